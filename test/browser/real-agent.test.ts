@@ -159,7 +159,7 @@ test('a page of another origin can neither read, nor send, nor frame', async () 
     expect(await page.evaluate('attempts')).toEqual(Array(4).fill('rejected'));
     expect(page.frames().at(-1)?.url()).toMatch(/^chrome-error:/);
     await click(page, 'Win');
-    await page.getByText('other websites may not use this agent').waitFor();
+    await page.getByText('cross-site requests are not allowed').waitFor();
   }
 
   // DNS rebinding: the attacker's script runs on a name that now leads to the agent.

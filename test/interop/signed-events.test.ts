@@ -90,7 +90,7 @@ test('a recorded query is refused with another payload, and when it comes again 
     return ask(web, `-payload-file=${join(folder, 'recorded')}`, 'hello');
   };
 
-  expect(await replay('ho')).toContain('refused: the payload is not the signed one');
+  expect(await replay('ho')).toContain('refused: the payload does not match the signature');
   expect(await replay('hi')).toContain('ada says hi');
   await web.kill();
   web = await startWeb();

@@ -52,7 +52,7 @@ test.runIf(existsSync('/dev/fuse'))(
     // More than Node.js has threads for files.
     for (const name of 'abcde') await site.push('web-1', `/shop/${name}.conf`, name);
     const complaints = (said: unknown) =>
-      JSON.stringify(said).match(/disk of \S+ does not answer/g);
+      JSON.stringify(said).match(/disk of \S+ is not responding/g);
 
     disk.signal('SIGSTOP');
 
@@ -61,7 +61,7 @@ test.runIf(existsSync('/dev/fuse'))(
     expect(complaints(await run('deploy', 'shop', '2', site.writeRelease('2')))).not.toBeNull();
     await call(tserf, 'event', '-coalesce=false', `-rpc-addr=${site.agent('web-1').rpc}`, 'go');
     await eventually(
-      () => expect(site.agent('web-1').process.stdout).toContain('script does not answer'),
+      () => expect(site.agent('web-1').process.stdout).toContain('script is not responding'),
       generous,
     );
     await site.push('web-1', '/local.conf', 'works');
@@ -91,7 +91,7 @@ test.runIf(existsSync('/dev/fuse'))(
 
     watcher.close();
     await site.push('web-1', '/local.conf', 'still works');
-    expect(JSON.stringify(await deploy)).toMatch(/disk of \S+ does not answer/);
+    expect(JSON.stringify(await deploy)).toMatch(/disk of \S+ is not responding/);
 
     disk.signal('SIGCONT');
 

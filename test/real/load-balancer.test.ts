@@ -114,13 +114,13 @@ test('a reload of HAProxy loses no request, no server, and no state that an oper
 
 test('HAProxy gets its servers and their states again after a restart without a state file', async () => {
   await haproxy.kill();
-  await balancer.process.printed(/Problem of plugin 'load-balancer': haproxy: cannot reach/);
+  await balancer.process.printed(/Problem with plugin 'load-balancer': haproxy: cannot reach/);
   rmSync(join(folder, 'web.state'));
 
   haproxy = startHaproxy();
 
   await eventually(async () => expect(await get(ports.haproxy)).toMatch(/^web-/), generous);
-  await balancer.process.printed(/Problem of plugin 'load-balancer' is over: haproxy/);
+  await balancer.process.printed(/Problem with plugin 'load-balancer' is over: haproxy/);
   expect(balancer.process.stdout.match(/'load-balancer': haproxy: cannot reach/g)).toHaveLength(1);
   // One was set to drain before.
   expect(await ask('show servers state web')).toMatch(/ 127\.0\.0\.1 \d 12 /);

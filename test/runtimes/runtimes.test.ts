@@ -63,7 +63,7 @@ describe.each(runtimes)('on $name', ({ name, command, flags }) => {
       handlers: [{ use: '@tserf/handlers/uptime' }],
     });
 
-    expect(agent.process.stdout).toContain(`the agent is made for Node.js. On ${name},`);
+    expect(agent.process.stdout).toContain(`the agent is designed for Node.js. On ${name},`);
     expect(await query(line, agent, 'echo', 'hello')).toContain("'guest': hello\ndone");
     expect(await query(line, agent, 'memory')).toContain('GiB used');
     expect(await agent.leave()).toBe(0);

@@ -221,7 +221,7 @@ describe.concurrent('on Windows', () => {
     expect(line.stderr).toContain('exit status 3');
     expect(list).toMatchObject({ code: 0, stdout: expect.stringContaining(JSON.stringify(words)) });
     expect(builtIn).toMatchObject({ code: 0, stdout: expect.stringContaining('hello') });
-    expect(unsafe.stderr).toContain('cmd.exe cannot pass on an argument with a quote');
+    expect(unsafe.stderr).toContain('cmd.exe cannot pass an argument that contains a quote');
 
     // The token that a crash leaves behind does not lock the user out of the next agent.
     await agent.process.kill();

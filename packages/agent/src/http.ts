@@ -1,6 +1,20 @@
 /**
- * The entry point `@tserf/agent/http`: the interface between an agent's HTTP listener and the app that it mounts. It does not load
- * the agent. See docs/reference/http.md, "Mount your own app".
+ * The interface between an agent's HTTP listener and the app that it mounts. Importing it does not
+ * load the agent. See docs/reference/http.md, "Mount your own app".
+ *
+ * @example
+ * ```ts
+ * import { type StartHttpApp, sendJson } from '@tserf/agent/http';
+ *
+ * export const startApp: StartHttpApp = (host) => ({
+ *   async serve({ response }, client) {
+ *     client.requirePermission('read');
+ *     sendJson(response, { members: host.members().length });
+ *   },
+ * });
+ * ```
+ *
+ * @module
  */
 
 export type { Action as Permission } from './auth/permissions.js';

@@ -1,4 +1,19 @@
-/** The entry point `@tserf/agent`: runs and configures agents. Plugins import `@tserf/agent/plugin`. */
+/**
+ * Runs and configures agents. Plugins should import `@tserf/agent/plugin` instead.
+ *
+ * @example
+ * ```ts
+ * import { startAgent } from '@tserf/agent';
+ *
+ * const agent = await startAgent({ node: 'web-1', tags: { role: 'web' } });
+ * await agent.join(['10.0.0.5']);
+ * console.log(agent.members());
+ * await agent.leave();
+ * await agent.shutdown();
+ * ```
+ *
+ * @module
+ */
 
 export { readKeyringFile } from '@tserf/core/internal';
 export { newToken } from './auth/access.js';

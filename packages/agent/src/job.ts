@@ -1,6 +1,23 @@
 /**
- * The entry point `@tserf/agent/job`: helpers for modules that `runJob` runs. Each thread of the pool loads its own copy of what such a
- * module imports, and `@tserf/agent/plugin`, which has these helpers too, would add zod to that.
+ * Helpers for modules that are run with `runJob`. `@tserf/agent/plugin` also exports them, but
+ * importing it would load zod in every thread of the pool.
+ *
+ * @example
+ * ```ts
+ * import { readFileSync } from 'node:fs';
+ * import { errorCode } from '@tserf/agent/job';
+ *
+ * export function countLines(path: string): number {
+ *   try {
+ *     return readFileSync(path, 'utf8').split('\n').length - 1;
+ *   } catch (error) {
+ *     if (errorCode(error) === 'ENOENT') return 0;
+ *     throw error;
+ *   }
+ * }
+ * ```
+ *
+ * @module
  */
 
 export { freeBytes } from '@tserf/core/free-bytes';

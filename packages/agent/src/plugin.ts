@@ -1,6 +1,23 @@
 /**
- * `@tserf/agent/plugin`: everything that a plugin needs, including the agent's copy of Zod. The built-in plugins use nothing else of the
- * agent. Start with `defineHandler` and `defineProtocol`, and see docs/guides/writing-plugins.md.
+ * Everything that a plugin needs, including the agent's copy of Zod. The built-in plugins use no
+ * other part of the agent. Start with `defineHandler` and `defineProtocol`, and see
+ * docs/guides/writing-plugins.md.
+ *
+ * @example
+ * ```ts
+ * import { defineHandler, z } from '@tserf/agent/plugin';
+ *
+ * export default defineHandler({
+ *   name: 'greeter',
+ *   options: z.strictObject({ greeting: z.string().default('hello') }),
+ *   on: ['member-join'],
+ *   onMembers({ members }, { log, options }) {
+ *     for (const { name } of members) log.info(`${options.greeting}, ${name}`);
+ *   },
+ * });
+ * ```
+ *
+ * @module
  */
 
 // Defining a plugin.
@@ -33,12 +50,12 @@ export {
 } from '@tserf/client';
 export type { Call, CallFunctions } from './plugins/calls.js';
 
-// Requests between members, and the owners of keys.
+// Member-to-member requests and key ownership.
 
 export type { IncomingRequest, RequestErrorCode } from '@tserf/core';
 export { Owners, RequestError } from '@tserf/core/internal';
 
-// The health of services.
+// Service health.
 
 export { type CheckResult, checkResultOf, type RunningCheck, runCheck } from './health/check.js';
 export {
@@ -59,7 +76,7 @@ export { downServices, downTag, serviceNamePattern } from './node/tags/down-tag.
 export { drainedServices, drainTag, isDrained } from './node/tags/drain-tag.js';
 export { warningNames, warnTag } from './node/tags/warn-tag.js';
 
-// The status of the cluster.
+// Cluster status.
 
 export { clusterStatus } from './status/cluster-status.js';
 export type { KnownNode, StatusFacts } from './status/facts.js';
@@ -103,7 +120,7 @@ export { maintenanceLimits } from './maintenance/command.js';
 export { maintenanceProtocol } from './maintenance/protocol.js';
 export type { NodeRecord } from './node/node-record.js';
 
-// What agents report about themselves: queries for `ask`, and their types.
+// Queries for agent reports, for use with `ask`, and their types.
 
 export {
   handlerSummariesQuery,
@@ -145,7 +162,7 @@ export {
 } from './system/processes/run-command.js';
 export { type JobOptions, runJob } from './system/processes/run-job.js';
 
-// Errors, timers, text, addresses and the selection of members.
+// Errors, timers, text, addresses and member selection.
 
 export {
   abortable,

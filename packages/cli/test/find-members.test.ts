@@ -33,7 +33,7 @@ test('join finds members by a provider, and leaves the agent itself out', async 
 
 test.each([
   [['provider=aws', 'tag_key=a'], "put the whole address in quotes: 'provider=… KEY=VALUE'"],
-  [['provider=awz'], "there is no provider 'awz' (did you mean aws?)"],
+  [['provider=awz'], "unknown provider 'awz' (did you mean aws?)"],
 ])('join %j explains the mistake, and joins nothing', async (addresses, message) => {
   expect(await joining(...addresses)).toMatchObject({
     code: 1,

@@ -3,39 +3,45 @@ import { after } from '@tserf/core/internal';
 import { type Action, isPermission, Permissions, unknownPermission } from './permissions.js';
 import type { AccessConfig } from './settings.js';
 
-/** A token that only the running agent knows. */
+/** A token that exists only in the running agent's memory. */
 export interface TemporaryToken {
   readonly token: string;
   readonly permissions: Permissions;
   revoke(): void;
 }
 
-/** Of temporary tokens for clients. Above `perCaller`, the oldest token of the same caller ends. */
+/**
+ * Limits on temporary client tokens. When a caller exceeds `perCaller`, its oldest token is
+ * revoked.
+ */
 const limits = { ttlMs: 24 * 3_600_000, perCaller: 256, permissions: 64 };
 
-/** A new secret, and what a configuration file stores of it. */
+/** Generates a token and the hash to store in a configuration file. */
 export function newToken(): { readonly token: string; readonly sha256: string } {
   const token = `tserf_${randomBytes(32).toString('base64url')}`;
   return { token, sha256: digestOf(token) };
 }
 
-/** Tokens are compared by their digests, so the time of a comparison says nothing about a token. */
+/** Tokens are compared by digest so that timing reveals nothing about them. */
 const digestOf = (token: string) => createHash('sha256').update(token).digest('hex');
 
 /** Decides which permissions the clients of an agent have. */
 export class Access {
-  /** Of a client that comes over TCP and shows no token. */
+  /** Permissions of a TCP client that presents no token. */
   readonly anonymous = new Permissions('a client without a token', () =>
     this.#anonymousPermissions(),
   );
-  /** Of a client that may open the Unix socket, or shows `rpc_auth` or the token of `newOwnerToken`. */
+  /**
+   * Permissions of a client that can open the Unix socket, or that presents `rpc_auth` or the token
+   * from `newOwnerToken`.
+   */
   readonly owner = new Permissions('the owner', () => ['all']);
   #config: AccessConfig;
   #hasPrivilegedPlugin = false;
   #ownerDigest: string | undefined;
-  /** By digest. */
+  /** Keyed by digest. */
   readonly #temporary = new Map<string, Permissions>();
-  /** By the name of the caller, the oldest first. */
+  /** Revoke functions by caller name, oldest first. */
   readonly #issued = new Map<string, Set<() => void>>();
   readonly #listeners = new Set<() => void>();
 
@@ -48,7 +54,7 @@ export class Access {
     this.#changed();
   }
 
-  /** Whether a plugin is configured that lets clients change machines. */
+  /** Records whether any configured plugin lets clients modify machines. */
   setPrivileged(hasPrivilegedPlugin: boolean): void {
     this.#hasPrivilegedPlugin = hasPrivilegedPlugin;
     this.#changed();
@@ -60,8 +66,8 @@ export class Access {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Undefined for an unknown token. */
-  rightsOf(token: string): Permissions | undefined {
+  /** Returns undefined for an unknown token. */
+  permissionsOf(token: string): Permissions | undefined {
     if (token === '') return undefined;
     const digest = digestOf(token);
     if (digest === digestOf(this.#config.rpcAuth) || digest === this.#ownerDigest)
@@ -72,14 +78,19 @@ export class Access {
     return new Permissions(`token '${name}'`, () => entry()?.permissions ?? []);
   }
 
-  /** Makes a token with the permissions of `owner`. It replaces the previous one, and is valid as long as the agent runs. */
+  /**
+   * Creates a token with the `owner` permissions. It replaces the previous one and is valid until
+   * the agent exits.
+   */
   newOwnerToken(): string {
     const { token, sha256 } = newToken();
     this.#ownerDigest = sha256;
     return token;
   }
 
-  /** Makes a token that is valid until it is revoked. It never allows more than `parent` may do at the time. */
+  /**
+   * Creates a token that is valid until revoked. It never allows more than `parent` currently does.
+   */
   grant(name: string, actions: readonly Action[], parent = this.owner): TemporaryToken {
     const { token, sha256 } = newToken();
     const permissions = new Permissions(
@@ -95,18 +106,19 @@ export class Access {
   }
 
   /**
-   * Makes a token for a client, with the permissions `asked`, or with all of the caller's if that is empty.
+   * Issues a temporary token with the `requested` permissions, or with all of the caller's if the list
+   * is empty.
    *
-   * @throws {Error} with a message for the client
+   * @throws {Error} With a message for the client.
    */
-  issue(caller: Permissions, asked: readonly string[], ttlMs: number): TemporaryToken {
+  issue(caller: Permissions, requested: readonly string[], ttlMs: number): TemporaryToken {
     if ([...this.#temporary.values()].includes(caller))
-      throw new Error('a temporary token cannot make further tokens');
+      throw new Error('a temporary token cannot create other tokens');
     if (!(ttlMs > 0 && ttlMs <= limits.ttlMs))
-      throw new Error('a temporary token must last longer than 0s, and at most 24h');
-    if (asked.length > limits.permissions)
-      throw new Error(`a temporary token has at most ${limits.permissions} permissions`);
-    const permissions = (asked.length > 0 ? asked : caller.list).map((permission) => {
+      throw new Error('the lifetime of a temporary token must be more than 0s and at most 24h');
+    if (requested.length > limits.permissions)
+      throw new Error(`a temporary token can have at most ${limits.permissions} permissions`);
+    const permissions = (requested.length > 0 ? requested : caller.list).map((permission) => {
       if (!isPermission(permission)) throw new Error(unknownPermission(permission));
       if (!caller.allows(permission)) throw new Error(caller.refusal(permission));
       return permission;
@@ -125,7 +137,7 @@ export class Access {
     return { ...granted, revoke };
   }
 
-  /** Ends the tokens of `issue`, whose timers would keep the process running. */
+  /** Revokes all tokens from `issue`, because their timers would keep the process alive. */
   revokeIssued(): void {
     for (const issued of this.#issued.values()) for (const revoke of issued) revoke();
   }

@@ -13,7 +13,7 @@ import type { Action, Permissions } from './permissions.js';
 /** Without a payload, these queries change nothing, start no script and return no secret. */
 const readingQueries: ReadonlySet<string> = new Set(['_serf_ping', handlersQuery, operatorsQuery]);
 
-/** The permission that sending a query needs. */
+/** Returns the permission required to send a query. */
 export function queryAction(
   name: string,
   payload: Uint8Array | undefined,
@@ -21,11 +21,11 @@ export function queryAction(
 ): Action {
   const event = carriedEvent(name);
   const isForTserf = Object.entries(onlyTserf).every(([tag, value]) => filterTags[tag] === value);
-  // Without this filter, members that run Serf would start their scripts for queries.
+  // Without this filter, Serf members would run their query handlers for it.
   if (event !== undefined) return isForTserf ? `event:${event}` : 'all';
   if (name === eventResultsQuery) return `event:${new TextDecoder().decode(payload)}`;
   if (!name.startsWith('_serf_')) return `query:${name}`;
-  // Every member would compile the patterns of other filters, and write invalid ones into its log.
+  // Any other filter would make every member compile its patterns and log the invalid ones.
   const isPlain = Object.keys(filterTags).length === (isForTserf ? 1 : 0);
   if (!isPlain || relayFactor !== 0) return 'all';
   const declared = parseWireName(name);
@@ -35,13 +35,18 @@ export function queryAction(
   return isTooLarge ? 'all' : pluginAction(declared.permission, declared.plugin);
 }
 
-/** What a client needs for a declared request or query with this permission. */
+/**
+ * Maps the permission of a declared request or query to the action that a client must be allowed.
+ */
 export function pluginAction(permission: Permission, plugin: string): Action {
   if (permission === 'plugin') return `plugin:${plugin}`;
   return permission === 'read' ? 'read' : 'all';
 }
 
-/** Whether a client may receive an event. Payloads can be secrets, so `read` only shows the changes of members. */
+/**
+ * Whether a client may receive an event. Payloads can contain secrets, so `read` covers only
+ * membership events.
+ */
 export function maySee(
   permissions: Permissions,
   { type, name = '' }: { readonly type: string; readonly name?: string },

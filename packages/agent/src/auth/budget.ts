@@ -1,20 +1,23 @@
 import { pause } from '@tserf/core/internal';
 
-/** Budget that was not used is kept for this long, so occasional requests never wait. */
+/** Unused budget accumulates for up to this long, so occasional requests never wait. */
 const burstMs = 3_000;
 
-/** Gossip has little room, so a larger request for other members takes several turns. */
+/** Gossip bandwidth is scarce, so a cluster-wide request costs one turn per this many bytes. */
 const turnBytes = 256;
 
-/** The clients with one token get a fifth of the time of the main thread. */
+/** Share of the main thread's time that the clients of one token may use. */
 const timeShare = 0.2;
 
-/** Unfinished requests to plugins, for one token. Each may hold a query, also when its client has gone. */
+/**
+ * Maximum number of in-flight plugin requests per token. Each may keep a query open even after its
+ * client disconnects.
+ */
 const pluginRequestLimit = 64;
 
 /**
- * Limits the work that the clients with one token, or all without a token, cause together. Above the limit, they wait in turn. The methods
- * reject when `signal` is aborted meanwhile.
+ * Rate-limits work per token; anonymous clients share one budget. Requests over the limit are
+ * queued. The methods reject if `signal` is aborted while they wait.
  */
 export class Budget {
   readonly #byHolder = new Map<string, Record<'local' | 'clusterWide', Turns>>();
@@ -31,11 +34,11 @@ export class Budget {
       await this.#turnsOf(holder).clusterWide.take(signal, async () => {});
   }
 
-  /** Runs a request to a plugin, or rejects if the holder has too many. */
+  /** Runs a plugin request, or rejects if the holder has too many in flight. */
   async ofPlugin<T>(holder: string, request: () => Promise<T>): Promise<T> {
     const count = () => this.#pluginRequests.get(holder) ?? 0;
     if (count() >= pluginRequestLimit)
-      throw new Error(`More than ${pluginRequestLimit} requests to plugins at once`);
+      throw new Error(`More than ${pluginRequestLimit} concurrent plugin requests`);
     this.#pluginRequests.set(holder, count() + 1);
     try {
       return await request();
@@ -54,15 +57,17 @@ export class Budget {
   }
 }
 
-/** Runs one piece of work at a time. Each connection has at most one waiting. */
+/**
+ * A rate-limited queue that runs one task at a time. Each connection has at most one task waiting.
+ */
 class Turns {
-  readonly #leastCostMs: number;
+  readonly #minCostMs: number;
   readonly #waiting = new Set<() => Promise<void>>();
   #nextMs = Number.NEGATIVE_INFINITY;
   #isRunning = false;
 
   constructor(perSecond: number) {
-    this.#leastCostMs = 1_000 / perSecond;
+    this.#minCostMs = 1_000 / perSecond;
   }
 
   take<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
@@ -86,12 +91,12 @@ class Turns {
     this.#isRunning = true;
     for (const turn of this.#waiting) {
       this.#waiting.delete(turn);
-      const beganMs = performance.now();
+      const startedMs = performance.now();
       await turn();
       const nowMs = performance.now();
-      const costMs = Math.max(this.#leastCostMs, (nowMs - beganMs) / timeShare);
-      // The upper bound is for work that seems long because the process was suspended.
-      this.#nextMs = Math.max(this.#nextMs, beganMs - burstMs) + Math.min(costMs, 2 * burstMs);
+      const costMs = Math.max(this.#minCostMs, (nowMs - startedMs) / timeShare);
+      // Cap the cost, because a task can appear slow if the process was suspended.
+      this.#nextMs = Math.max(this.#nextMs, startedMs - burstMs) + Math.min(costMs, 2 * burstMs);
       if (this.#nextMs > nowMs) await pause(this.#nextMs - nowMs);
     }
     this.#isRunning = false;

@@ -1,12 +1,15 @@
 import { conflict, type Problems } from '../config/config-error.js';
 import type { AccessSettings } from './settings.js';
 
-/** Of two entries for one token, only the first would count. Equal names are allowed, for replacing a token. */
+/**
+ * Rejects duplicate tokens, because only the first entry would apply. Duplicate names are allowed
+ * so that a token can be rotated.
+ */
 export function* accessProblems({ tokens = [] }: AccessSettings): Problems {
   for (const [index, token] of tokens.entries()) {
     const firstIndex = tokens.findIndex(({ sha256 }) => sha256 === token.sha256);
     if (firstIndex === index) continue;
-    const reason = `the same token as '${tokens[firstIndex]?.name}' (make another with "tserf token new")`;
+    const reason = `the same token as '${tokens[firstIndex]?.name}' (generate another with "tserf token new")`;
     yield conflict(
       ['tokens', String(index)],
       ['tokens', String(firstIndex)],

@@ -17,8 +17,8 @@ const namedKinds = ['event', 'query', 'respond', 'tags', 'plugin'] as const;
 type NamedKind = (typeof namedKinds)[number];
 
 /**
- * Something that a client wants to do, and the permission to do it (docs/guides/access.md). As a permission, `event` stands for every name, and
- * `event:deploy-*` for those with this beginning.
+ * An action that a client attempts, or the permission for it (docs/guides/access.md). As a
+ * permission, `event` matches every name, and `event:deploy-*` matches names with that prefix.
  */
 export type Action = (typeof plainKinds)[number] | NamedKind | `${NamedKind}:${string}`;
 
@@ -30,17 +30,23 @@ export function isPermission(text: string): text is Action {
   return permissionForm.test(text);
 }
 
-/** The message for a text that is not a permission. */
+/** Returns the error message for an invalid permission. */
 export function unknownPermission(text: string): string {
   const forms = [...plainKinds, ...namedKinds.map((kind) => `${kind}[:NAME]`)].join(', ');
   return `unknown permission '${shown(text)}' (expected ${forms})`;
 }
 
-/** What one client may do. It is always current: after a reload or the end of its token, the same object allows less. */
+/**
+ * A live view of one client's permissions. The same object allows less after its token is revoked
+ * or a reload restricts it.
+ */
 export class Permissions {
-  /** Names the client in messages: `token 'ci'`. */
+  /** Identifies the client in messages, such as `token 'ci'`. */
   readonly name: string;
-  /** Clients with the same holder share their limits. A temporary token has the holder of the client that made it. */
+  /**
+   * Clients with the same holder share rate limits. A temporary token inherits the holder of the
+   * client that created it.
+   */
   readonly holder: string;
   readonly #current: () => readonly Action[];
 
@@ -68,7 +74,7 @@ export class Permissions {
     return this.allows(kind) || this.list.some((permission) => permission.startsWith(`${kind}:`));
   }
 
-  /** The message for a client that may not do this. */
+  /** Returns the error message for a denied action. */
   refusal(action: Action): string {
     return `${refusals.permissionDenied}: ${this.name} lacks the permission '${shown(action)}'`;
   }

@@ -1,20 +1,24 @@
 import type { Access, TemporaryToken } from './access.js';
 import type { Action } from './permissions.js';
 
-/** What decides the permissions of a script. */
+/** The inputs that determine a script's permissions. */
 export interface ScriptPermissions {
   readonly name: string;
-  /** As its entry says. */
+  /** From the script's `handlers:` entry. */
   readonly permissions: readonly Action[] | undefined;
   readonly isSerfForm: boolean;
 }
 
-/** Returns the function that gives each run of a script its token, which is empty if none is needed. Call `revoke` after the run. */
+/**
+ * Returns a function that issues a token for each script run. The token is empty if none is needed.
+ * Call `revoke` after the run.
+ */
 export function scriptTokens(
   access: Access,
 ): (script: ScriptPermissions) => Pick<TemporaryToken, 'token' | 'revoke'> {
-  // Scripts for Serf cannot name their permissions, and may leave processes behind that call the agent later.
-  const forSerfForm = access.grant('a script of event_handlers', ['all']);
+  // Serf-style scripts cannot declare permissions, and may leave background processes that call the
+  // agent later.
+  const forSerfForm = access.grant('an event_handlers script', ['all']);
   return ({ name, permissions, isSerfForm }) => {
     if (permissions === undefined && access.anonymous.allows('all'))
       return { token: '', revoke() {} };

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { type Action, isPermission, unknownPermission } from './permissions.js';
 
 /** The `permissions:` of a token or of a script. */
-export const rightsSchema = z.array(
+export const permissionsSchema = z.array(
   z.string().refine(isPermission, {
     error: ({ input }) => unknownPermission(String(input)),
   }) as z.ZodType<Action>,
@@ -19,7 +19,7 @@ export const tokenSchema = z.strictObject({
       'must be the SHA-256 of the token, as "tserf token new" prints it',
     )
     .describe('SHA-256 hash of the token, as 64 lowercase hexadecimal digits.'),
-  permissions: rightsSchema
+  permissions: permissionsSchema
     .min(1, 'must name a permission')
     .describe('Permissions that the token grants, such as read, event:NAME, plugin:deploy or all.'),
 });

@@ -1,17 +1,17 @@
 import type { SettingPath } from './setting.js';
 
 /**
- * The configuration cannot be used. The message is for the operator: Serf's text, followed by a remedy. No file or socket
- * is open when it is thrown.
+ * The configuration is invalid. The message is meant for the operator and consists of Serf's
+ * wording followed by a suggested fix. It is thrown before any file or socket is left open.
  */
 export class ConfigError extends Error {
   override readonly name = 'ConfigError';
   readonly code: ConfigErrorCode;
-  /** The wrong setting, if the error is about one. */
+  /** The invalid setting, if the error concerns one. */
   readonly path: SettingPath | undefined;
   /** The earlier setting that it conflicts with. */
   readonly otherPath: SettingPath | undefined;
-  /** All problems of a file, one line each, with their places. */
+  /** Every problem in the file, one line each, with its location. */
   readonly problems: readonly string[];
 
   constructor(code: ConfigErrorCode, message: string, options: ConfigErrorOptions = {}) {
@@ -46,7 +46,7 @@ export type ConfigErrorCode =
   /** A value would make the agent fail at startup, where it is reported with Serf's message. */
   | 'BAD_START';
 
-/** Throws the errors as one, if there are any. */
+/** Throws the errors combined into one, if there are any. */
 export function throwAll(errors: readonly ConfigError[]): void {
   const [first] = errors;
   if (first === undefined) return;

@@ -8,37 +8,41 @@ import { placeText } from './origin.js';
 import type { SettingPath } from './setting.js';
 import { type Position, type Problem, SourceSyntaxError } from './source-tree.js';
 
-/** Larger than any configuration, and small enough to be read at a start. */
+/** Larger than any real configuration, but small enough to read quickly at startup. */
 const sizeLimitBytes = 4 * 1024 * 1024;
 
 /**
- * `.tmp-ID.NAME` is a temporary copy of `NAME`, which a tool validates and then renames. It keeps the extension, so
- * only this prefix keeps an agent from reading a file that is incomplete or about to be rejected.
+ * `.tmp-ID.NAME` is a temporary copy of `NAME` that a tool validates and then renames. It keeps the
+ * extension, so only this prefix stops the agent from reading a file that is incomplete or about to
+ * be rejected.
  */
 export const temporaryPrefix = /^\.tmp-[^.]+\./;
 
-/** npm creates them when a plugin is installed beside the configuration. */
+/** npm creates these when a plugin is installed next to the configuration. */
 const npmFiles = ['package.json', 'package-lock.json'];
 
-/** What the files of a program contain. */
+/** Describes the contents of an application's configuration files. */
 export interface ConfigFormat<Settings> {
   /** The decoder throws a `SourceSyntaxError` for text that is not valid YAML or JSON. */
   loadDecoder(): Promise<
     (text: string, language: { readonly isYaml: boolean }) => Decoded<Settings>
   >;
-  /** The paths that these settings name, such as a keyring. */
+  /** Returns the paths that these settings refer to, such as a keyring file. */
   filesNamedBy(settings: Settings): string[];
 }
 
 export interface Decoded<Settings> {
-  /** The settings whose values have the right types. */
+  /** The settings that passed type validation. */
   readonly settings: Settings;
-  /** Finds the place of a value, or of the value that contains it. */
+  /** Returns the position of a value, or of its nearest ancestor. */
   readonly placeOf: (path: SettingPath) => Position;
   readonly problems: readonly Problem[];
 }
 
-/** A configuration file. With an `error`, an agent does not start; the layer then has the settings without mistakes. */
+/**
+ * A configuration file that has been read. If `error` is set, the agent won't start, and the layer
+ * contains only the valid settings.
+ */
 export interface ReadFile<Settings extends object> {
   readonly file: string;
   readonly layer?: Layer<Settings>;
@@ -46,15 +50,16 @@ export interface ReadFile<Settings extends object> {
 }
 
 /**
- * Reads the files and directories that `-config-file` and `-config-dir` name, in order (protocol/agent §2.1), and goes
- * on after a bad one. A file may have any name; of a directory only `.json`, `.yaml` and `.yml` are read, in byte order
- * of their names. A directory may contain other files of the agent too: files that a setting names, such as the
- * keyring, the JSON Schema for editors, npm's files and temporary copies are not configuration. `ofFlags` are the settings of the command line.
+ * Reads the files and directories given by `-config-file` and `-config-dir`, in order
+ * (protocol/agent §2.1), continuing past invalid ones. A file may have any name. In a directory,
+ * only `.json`, `.yaml` and `.yml` files are read, sorted bytewise by name, and these are skipped:
+ * files that a setting refers to (such as the keyring), the JSON Schema, npm's files and temporary
+ * copies. `fromFlags` holds the settings from the command line.
  */
 export async function readConfigFiles<Settings extends object>(
   paths: readonly string[],
   format: ConfigFormat<Settings>,
-  ofFlags?: Settings,
+  fromFlags?: Settings,
 ): Promise<ReadFile<Settings>[]> {
   const files: (ReadFile<Settings> & { readonly identity: string | undefined })[] = [];
   for (const path of paths) {
@@ -71,13 +76,13 @@ export async function readConfigFiles<Settings extends object>(
   }
   const ofFiles = files.flatMap(({ layer }) => (layer ? [layer.settings] : []));
   const others: string[] = [];
-  // One after another: on a dead disk, each call would occupy a thread.
-  for (const path of [...(ofFlags ? [ofFlags] : []), ...ofFiles].flatMap(format.filesNamedBy))
+  // Resolve sequentially, because on a hung disk each call would tie up a thread.
+  for (const path of [...(fromFlags ? [fromFlags] : []), ...ofFiles].flatMap(format.filesNamedBy))
     others.push(await identityOf(path));
   return files.filter(({ identity }) => identity === undefined || !others.includes(identity));
 }
 
-/** One text for each file, also when a link leads to it. */
+/** Returns a file's canonical path, resolving symlinks. */
 function identityOf(path: string): Promise<string> {
   return realpath(path).catch(() => resolve(path));
 }
@@ -91,7 +96,7 @@ async function attempt<T>(read: () => Promise<T>): Promise<T | ConfigError> {
   }
 }
 
-/** Lists the configuration files of a directory; any other path is a file itself. */
+/** Lists the configuration files in a directory. Any other path is returned as is. */
 async function configFilesAt(path: string): Promise<string[]> {
   const found = await reading(path, () => stat(path));
   if (!found.isDirectory()) return [path];
@@ -105,9 +110,10 @@ async function configFilesAt(path: string): Promise<string[]> {
 }
 
 /**
- * Reads one file. `.yaml` and `.yml` are YAML, everything else is JSON, as in Serf.
+ * Reads one file. `.yaml` and `.yml` files are parsed as YAML, and everything else as JSON, as in
+ * Serf.
  *
- * @throws {ConfigError} when the file cannot be read at all
+ * @throws {ConfigError} If the file cannot be read at all.
  */
 async function readConfigFile<Settings extends object>(
   path: string,
@@ -149,12 +155,15 @@ async function textOf(path: string): Promise<string> {
       `Error reading '${path}': larger than ${sizeLimitBytes} bytes`,
     );
   }
-  // Windows editors write UTF-16, or a byte order mark, which the decoder removes.
+  // Windows editors may write UTF-16 or a byte order mark. The decoder strips the latter.
   const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
   return new TextDecoder(isUtf16 ? 'utf-16le' : 'utf-8').decode(bytes);
 }
 
-/** Reads up to the limit and one byte more. Pipes and devices do not have a size that could be checked before. */
+/**
+ * Reads at most one byte past the limit. Pipes and devices have no size that could be checked up
+ * front.
+ */
 async function bytesOf(path: string): Promise<Buffer> {
   const chunks: Buffer[] = [];
   try {

@@ -8,7 +8,10 @@ export interface IssueContext {
   readonly isYaml: boolean;
   /** The known keys of the object at a path. */
   keysAt(path: Path): readonly string[];
-  /** What follows "is not a known key": a similar key, or where this one belongs. `parent` is the object that has it. */
+  /**
+   * Returns the hint to append to "is not a known key": a similar key, or where this one belongs.
+   * `parent` is the object that contains the key.
+   */
   hintFor(path: Path, parent: SourceValue | undefined): string;
   settingOf(key: string): Setting | undefined;
 }
@@ -16,18 +19,20 @@ export interface IssueContext {
 type Issue = z.core.$ZodIssue;
 type Path = readonly (string | number)[];
 
-/** Describes an issue of the schema for the author of the file: the key, what was expected, and what the file has. */
+/**
+ * Describes a schema issue for the file's author: the key, the expected value and the actual value.
+ */
 export function describeIssue(issue: Issue, context: IssueContext, above: Path = []): Problem[] {
   const path = [...above, ...(issue.path as Path)];
   if (issue.code === 'unrecognized_keys') {
     return issue.keys.map((key) => unknownKey([...path, key], context));
   }
   if (issue.code === 'invalid_union') {
-    // A mistake inside one of the forms says more than that no form fits.
+    // An error inside one variant is more helpful than saying that no variant matches.
     const meant = issue.errors.find((issues) => issues.every(({ path }) => path.length > 0));
     if (meant !== undefined) return meant.flatMap((inner) => describeIssue(inner, context, path));
   }
-  const { at, found } = look(path, context.root);
+  const { at, found } = locate(path, context.root);
   return [{ at, text: wording(issue, path, found, context) }];
 }
 
@@ -35,12 +40,12 @@ function unknownKey(path: Path, context: IssueContext): Problem {
   const { root, keysAt, hintFor } = context;
   const key = String(path.at(-1));
   const known = keysAt(path.slice(0, -1));
-  const { keyAt } = look(path, root);
+  const { keyAt } = locate(path, root);
   const repeated = known.find((name) => name.toLowerCase() === key.toLowerCase());
   if (repeated !== undefined) {
     return { at: keyAt, text: `'${pathText(path, context)}' sets '${repeated}' a second time` };
   }
-  const hint = hintFor(path, look(path.slice(0, -1), root).found);
+  const hint = hintFor(path, locate(path.slice(0, -1), root).found);
   return { at: keyAt, text: `'${pathText(path, context)}' is not a known key${hint}` };
 }
 
@@ -56,7 +61,7 @@ function wording(
   if (issue.code === 'too_big' || issue.code === 'too_small') return range(issue, name);
   if (found === undefined) return aboutKey(name, typeText(issue, undefined));
   const isSecret = settingOf(String(path[0]))?.isSecret === true;
-  // `[::1]` is a list for YAML, and `echo a: b` an object.
+  // YAML parses `[::1]` as a list and `echo a: b` as an object.
   const isCollection = found.type === 'list' || found.type === 'map';
   const remedy =
     isYaml && isCollection && expectation(issue) === 'a string' ? ' (put it in quotes)' : '';
@@ -65,7 +70,7 @@ function wording(
 }
 
 function range(issue: Extract<Issue, { code: 'too_big' | 'too_small' }>, name: string): string {
-  // The schema has a message of its own.
+  // The schema provides a custom message.
   if (!issue.message.startsWith('Too ')) return `'${name}' ${issue.message}`;
   const [bound, words] =
     issue.code === 'too_big' ? [issue.maximum, 'at most'] : [issue.minimum, 'at least'];
@@ -86,7 +91,10 @@ export function nameOf(value: SourceValue): string {
   return type === 'number' ? `the number ${value.source}` : value.source;
 }
 
-/** As Serf writes a place inside a value: `start_join[0]`, `tags[role]`; and `handlers[0].on`. */
+/**
+ * Formats a path as Serf does (`start_join[0]`, `tags[role]`), with dots for nested keys
+ * (`handlers[0].on`).
+ */
 function pathText(path: Path, { settingOf }: IssueContext): string {
   return path
     .map((step, index) => {
@@ -97,8 +105,11 @@ function pathText(path: Path, { settingOf }: IssueContext): string {
     .join('');
 }
 
-/** Finds the value at a path, or the nearest value above it, and the place of its key. */
-function look(path: Path, root: SourceValue) {
+/**
+ * Finds the value at a path, with its position and that of its key. Positions fall back to the
+ * nearest ancestor.
+ */
+function locate(path: Path, root: SourceValue) {
   let found: SourceValue | undefined = root;
   let { at } = root;
   let keyAt = at;

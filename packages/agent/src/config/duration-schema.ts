@@ -1,10 +1,16 @@
 import { DurationError, parseGoDuration } from '@tserf/core/internal';
 import * as z from 'zod';
 
-/** The form of a duration, for editors (protocol/agent §1.5): `30s`, `1m30s`, `0`. An empty text means absent. */
+/**
+ * Duration syntax for the JSON Schema (protocol/agent §1.5): `30s`, `1m30s`, `0`. An empty string
+ * means absent.
+ */
 const pattern = '^([+-]?(0|((\\d+\\.?\\d*|\\.\\d+)(ns|us|µs|μs|ms|s|m|h))+))?$';
 
-/** Converts a Go duration to milliseconds. An empty text means absent, which is 0 in a merge. */
+/**
+ * Converts a Go duration to milliseconds. An empty string becomes 0, which merging treats as
+ * absent.
+ */
 export const anyDuration = z
   .string({ error: 'a duration such as "30s"' })
   .transform((value, context) => {
@@ -20,14 +26,20 @@ export const anyDuration = z
   .meta({ pattern });
 
 /**
- * A duration in the options of a plugin, such as `10s` or `1m30s`: `z.strictObject({ every: duration('1m') })`. The plugin gets
- * milliseconds. The option is required if no default is given.
+ * Returns a schema for a duration in a plugin's options. Users write a positive duration such as
+ * `10s` or `1m30s`, and the plugin receives milliseconds. The option is required unless a default
+ * is given.
+ *
+ * @example
+ * ```ts
+ * const options = z.strictObject({ every: duration('1m') });
+ * ```
  */
 export function duration(): z.ZodType<number, string>;
-export function duration(byDefault: string): z.ZodPrefault<z.ZodType<number, string>>;
-export function duration(byDefault?: string): z.ZodType<number, string | undefined> {
+export function duration(defaultValue: string): z.ZodPrefault<z.ZodType<number, string>>;
+export function duration(defaultValue?: string): z.ZodType<number, string | undefined> {
   const positive = anyDuration.refine((milliseconds) => milliseconds > 0, {
     error: 'must be longer than 0 (example: 30s)',
   });
-  return byDefault === undefined ? positive : positive.prefault(byDefault);
+  return defaultValue === undefined ? positive : positive.prefault(defaultValue);
 }

@@ -2,19 +2,22 @@ import type { z } from 'zod';
 
 type Issue = z.core.$ZodIssue;
 
-/** Puts the key before a text. Some texts continue the sentence that begins with the key, such as "is missing". */
+/**
+ * Prefixes a message with its key. Messages such as "is missing" continue the sentence and get no
+ * colon.
+ */
 export function aboutKey(key: string, text: string): string {
-  return `'${key}'${/^(is|must) /.test(text) ? '' : ':'} ${text}`;
+  return `'${key}'${/^(is|must|applies) /.test(text) ? '' : ':'} ${text}`;
 }
 
 /**
- * Says that a setting of the agent or an option of a plugin is missing or has the wrong type. `found` describes its value;
- * undefined when there is none.
+ * Describes an agent setting or plugin option that is missing or has the wrong type. `found`
+ * describes the actual value, if there is one.
  */
 export function typeText(issue: Issue, found: string | undefined): string {
-  const wanted = expectation(issue);
-  if (found === undefined) return `is missing: it must be ${wanted}`;
-  return `must be ${wanted}, got ${found}`;
+  const expected = expectation(issue);
+  if (found === undefined) return `is missing: it must be ${expected}`;
+  return `must be ${expected}, got ${found}`;
 }
 
 export function expectation(issue: Issue): string {
@@ -35,7 +38,7 @@ const kinds: ReadonlyMap<string, string> = new Map([
   ['object', 'an object'],
 ]);
 
-/** The type only: the value may be a secret. */
+/** Describes only the type, because the value may be a secret. */
 export function kindOf(value: unknown): string {
   if (value === null) return 'null';
   if (Array.isArray(value)) return 'a list';

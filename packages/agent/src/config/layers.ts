@@ -2,7 +2,7 @@ import { ConfigError } from './config-error.js';
 import { type Layer, type Origin, originText } from './origin.js';
 import type { SettingPath } from './setting.js';
 
-/** Adds the place of the setting, if it comes from a file. */
+/** Appends the setting's location to the error if it comes from a file. */
 export function located(error: ConfigError, layers: readonly Layer[]): ConfigError {
   const { code, cause, path } = error;
   const { origin, message, other } = placed(error, layers);
@@ -10,7 +10,7 @@ export function located(error: ConfigError, layers: readonly Layer[]): ConfigErr
   return new ConfigError(code, `${message} in ${originText(origin)}${other}`, { cause, path });
 }
 
-/** The error with its place in front, as compilers print it. */
+/** Formats the error with its location first, like a compiler diagnostic. */
 export function diagnosticOf(error: ConfigError, layers: readonly Layer[]): string {
   const { origin, message, other } = placed(error, layers);
   return origin === undefined ? message : `${originText(origin)}: ${message}${other}`;
@@ -26,7 +26,10 @@ function placed({ message, path, otherPath }: ConfigError, layers: readonly Laye
   };
 }
 
-/** Checks see the merged lists, but a reader counts the items in one file: `handlers[3]` may be its `handlers[0]`. */
+/**
+ * Checks run on the merged lists, but users count items per file: `handlers[3]` may be
+ * `handlers[0]` in its file.
+ */
 function renumbered(message: string, merged: SettingPath, own: SettingPath): string {
   const textOf = ([key, index, ...rest]: readonly string[]) =>
     [`${key}[${index}]`, ...rest].join('.');
@@ -37,14 +40,14 @@ function renumbered(message: string, merged: SettingPath, own: SettingPath): str
   return message;
 }
 
-/** Merges all layers, later over earlier ones. */
+/** Merges all layers. Later layers take precedence. */
 export function mergeLayers<Settings extends object>(layers: readonly Layer<Settings>[]): Settings {
   return layers.reduce((merged, { settings }) => mergeSettings(merged, settings), {} as Settings);
 }
 
 /**
- * Finds the source of a merged value; undefined for a default. Follows the merge rules: each item of a list has its own
- * origin; any other value comes from the last source that sets it.
+ * Returns the source of a merged value, or undefined for a default. Following the merge rules, each
+ * list item has its own origin, and any other value comes from the last source that sets it.
  */
 export function originOf(layers: readonly Layer[], path: SettingPath): Origin | undefined {
   const [key, index] = path;
@@ -69,10 +72,10 @@ function itemOrigin(layers: readonly Layer[], [key, index, ...rest]: SettingPath
   return undefined;
 }
 
-/** Whether these settings set the value when they are merged (protocol/agent §4). */
+/** Whether these settings contribute the value in a merge (protocol/agent §4). */
 function sets(settings: object, path: SettingPath): boolean {
   const value = valueAt(settings, path);
-  // An empty value in a map counts, such as an empty tag.
+  // Inside a map, an empty value (such as an empty tag) still counts as set.
   if (path.length > 1) return value !== undefined;
   if (typeof value === 'object' && value !== null) return Object.keys(value).length > 0;
   return Boolean(value);
@@ -85,9 +88,9 @@ function valueAt(settings: object, path: SettingPath): unknown {
 }
 
 /**
- * Merges `later` over `earlier` (protocol/agent §4). The rule depends on the kind of value: a text replaces unless it
- * is empty, a number unless it is 0, and `true` replaces `false` but not the reverse; lists are appended, tags merged
- * by name. So a later source cannot empty a value or switch it off, as in Serf.
+ * Merges `later` over `earlier` (protocol/agent §4). Non-empty strings, non-zero numbers and `true`
+ * override the earlier value. Lists are concatenated, and tags are merged by name. As in Serf, a
+ * later source therefore cannot clear a value or turn it off.
  */
 export function mergeSettings<Settings extends object>(
   earlier: Settings,

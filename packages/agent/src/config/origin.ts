@@ -9,21 +9,21 @@ export type Origin =
       readonly at: Position;
       /** The path of the value within this file, whose list indexes differ from those of the merged settings. */
       readonly path: SettingPath;
-      /** Further places that contribute to the value. */
+      /** Other sources that contribute to the value. */
       readonly mergedWith?: readonly Origin[];
     }
-  /** The name on the command line, without its dash. */
+  /** `flag` is the name without its leading dash. */
   | { readonly type: 'flag'; readonly flag: string }
-  /** A path of the metadata that Amazon EC2 offers to its instances. */
+  /** `path` is an EC2 instance metadata path. */
   | { readonly type: 'instance'; readonly path: string };
 
-/** The settings of one source, and their places in it. */
+/** The settings from one source, and their locations in it. */
 export interface Layer<Settings extends object = object> {
   readonly settings: Settings;
   origin(path: SettingPath): Origin | undefined;
 }
 
-/** `web.yaml:3:10`, as compilers print a place; or `-bind`. */
+/** Formats an origin, such as `web.yaml:3:10` or `-bind`. */
 export function originText(origin: Origin): string {
   if (origin.type === 'flag') return `-${origin.flag}`;
   if (origin.type === 'instance') return `metadata ${origin.path}`;

@@ -4,9 +4,10 @@ import type { BindAddress } from '@tserf/core/internal';
 /** One setting: a row in the `settings.ts` of a feature. */
 export interface Setting {
   /**
-   * The kind of value in a configuration file. An `address` becomes a host and a port, a `duration` such as `30s`
-   * milliseconds. A `file` is a path; the file is not read as configuration, even in a directory of configuration files.
-   * `entries` is a list of objects, whose schema the feature provides.
+   * The type of the value in a configuration file. An `address` is parsed into a host and a port,
+   * and a `duration` such as `30s` into milliseconds. A `file` is a path to a file that is never
+   * read as configuration, even if it is in a configuration directory. `entries` is a list of
+   * objects whose schema the feature provides.
    */
   readonly type:
     | 'text'
@@ -18,46 +19,58 @@ export interface Setting {
     | 'texts'
     | 'tags'
     | 'entries';
-  /** Name of its field in `AgentConfig`. Absent: the setting only changes other fields, or has no effect. */
+  /**
+   * The field in `AgentConfig`. Omitted if the setting only affects other fields or has no effect.
+   */
   readonly field?: string;
-  /** The flag of `tserf agent`, as its help shows it: `node=NAME`. Absent: only files have the setting. */
+  /**
+   * The `tserf agent` flag as shown in the help, such as `node=NAME`. Omitted if only files can set
+   * it.
+   */
   readonly flag?: string;
   /**
-   * Value when neither a file nor a flag has one, as a file would give it. In a file, `false`, 0 and an empty text mean "not
-   * set", as in Serf (protocol/agent §4). So a boolean is off by default: call it `disable_…` if it switches something off.
+   * The default, written as it would be in a file. In a file, `false`, 0 and an empty string mean
+   * "not set", as in Serf (protocol/agent §4). Booleans must therefore default to false; name one
+   * `disable_…` if it turns something off.
    */
   readonly default?: string | number | boolean;
   /** Describes a default that is not a fixed value. */
   readonly defaultText?: string;
-  /** A negative number means "not set", as 0 does. */
+  /** Treat negative numbers as "not set", like 0. */
   readonly ignoresNegative?: true;
   /** The allowed values. */
   readonly choices?: readonly string[];
-  /** The value may have any case; `AgentConfig` has it in upper case. */
+  /** The value is case-insensitive, and is converted to uppercase in `AgentConfig`. */
   readonly isAnyCase?: true;
-  /** The agent applies a new value at SIGHUP; other settings need a restart. */
+  /** A new value takes effect on SIGHUP. Other settings require a restart. */
   readonly isReloadable?: true;
-  /** No message or output contains the value. */
+  /** The value must never appear in messages or output. */
   readonly isSecret?: true;
-  /** YAML numbers and booleans are accepted as they are written: `version: 1.10` is the text "1.10". */
+  /** YAML numbers and booleans are taken as written, so `version: 1.10` is the string "1.10". */
   readonly isVerbatim?: true;
-  /** Serf does not have the setting. */
+  /** The setting is specific to tserf. */
   readonly isOwn?: true;
   readonly isDeprecated?: true;
-  /** Says what the setting is for, in the help, the JSON Schema and the documentation. One or two sentences. */
+  /**
+   * One or two sentences that describe the setting in the help, the JSON Schema and the
+   * documentation.
+   */
   readonly about: string;
-  /** Replaces `about` in the help, where the flag has the opposite meaning of the key. */
+  /** Replaces `about` in the help if the flag means the opposite of the key. */
   readonly flagAbout?: string;
-  /** Further sentences for the documentation alone, in Markdown. */
+  /** Additional Markdown text that appears only in the documentation. */
   readonly more?: string;
 }
 
 export type SettingTable = Readonly<Record<string, Setting>>;
 
-/** The key of a setting, then the steps into its value: `['tags', 'role']`, `['start_join', '0']`. */
+/**
+ * A setting's key followed by a path into its value, such as `['tags', 'role']` or `['start_join',
+ * '0']`.
+ */
 export type SettingPath = readonly [key: string, ...rest: string[]];
 
-/** Values in a configuration file, by the type of the setting. Durations are milliseconds. */
+/** The value type in a configuration file for each setting type. Durations are in milliseconds. */
 interface FileValues<Entry> {
   readonly text: string;
   readonly file: string;
@@ -70,12 +83,15 @@ interface FileValues<Entry> {
   readonly entries: readonly Entry[];
 }
 
-/** The values that a source gives to the rows of a table, by key. `Entry` is the item of its row of type `entries`. */
+/**
+ * The values that one source sets for a table, by key. `Entry` is the item type of the table's
+ * `entries` row.
+ */
 export type SettingsOf<Table extends SettingTable, Entry = unknown> = {
   readonly [Key in keyof Table]?: FileValues<Entry>[Table[Key]['type']] | undefined;
 };
 
-/** The validated values of the rows of a table, with defaults, by field. */
+/** A table's validated values with defaults applied, by field name. */
 export type ConfigOf<Table extends SettingTable, Entry = unknown> = {
   readonly [Key in keyof Table as FieldOf<Table[Key]>]: ConfigValue<Table[Key], Entry>;
 };
@@ -86,7 +102,7 @@ interface ConfigValues<Entry> extends Omit<FileValues<Entry>, 'address'> {
   readonly address: BindAddress;
 }
 
-/** These are never absent: without a default they are `false` or empty. */
+/** These types are never undefined. They default to `false` or empty. */
 type AlwaysPresent = 'boolean' | 'texts' | 'tags' | 'entries';
 
 type ConfigValue<Row extends Setting, Entry> = Row extends {
@@ -97,12 +113,12 @@ type ConfigValue<Row extends Setting, Entry> = Row extends {
     ? ConfigValues<Entry>[Row['type']]
     : ConfigValues<Entry>[Row['type']] | undefined;
 
-/** The name of the flag on the command line, without its dash: `node` for `node=NAME`. */
+/** Returns the bare flag name, such as `node` for `node=NAME`. */
 export function flagOf({ flag }: Pick<Setting, 'flag'>): string | undefined {
   return flag?.split('=', 1)[0];
 }
 
-/** Whether a value in a source leaves the setting as it is. */
+/** Whether a value counts as "not set". */
 export function isUnset({ ignoresNegative }: Setting, value: unknown): boolean {
   return value === undefined || (ignoresNegative === true && Number(value) < 0);
 }

@@ -1,24 +1,24 @@
-/** A place in a file, both counted from 1. */
+/** A position in a file. Lines and columns are 1-based. */
 export interface Position {
   readonly line: number;
   readonly column: number;
 }
 
-/** What is wrong in a file, and where. */
+/** An error in a file, with its position. */
 export interface Problem {
   readonly at: Position;
   readonly text: string;
 }
 
 /**
- * The content of a JSON or YAML file: every value with its place, and scalars with their text in the file. One schema
- * checks both languages (`decodeSettings`).
+ * The syntax tree of a JSON or YAML file. Every value has a position, and scalars keep their source
+ * text. `decodeSettings` validates both formats against one schema.
  */
 export type SourceValue = { readonly at: Position } & (
   | {
       readonly type: 'scalar';
       readonly value: string | number | boolean | null;
-      /** The text in the file: `1.10` for the number 1.1. */
+      /** The source text, such as `1.10` for the number 1.1. */
       readonly source: string;
     }
   | { readonly type: 'list'; readonly items: readonly SourceValue[] }
@@ -31,7 +31,7 @@ export interface SourceEntry {
   readonly value: SourceValue;
 }
 
-/** Finds the value of a key, with the place of the key, or the item of a list. */
+/** Looks up a list item, or a map value together with its key's position. */
 export function childOf(
   value: SourceValue | undefined,
   step: string,
@@ -56,5 +56,5 @@ export class SourceSyntaxError extends Error {
   }
 }
 
-/** Configuration files have four levels; a limit keeps the stack from overflowing. */
+/** Guards against stack overflow. Real configuration files are about four levels deep. */
 export const depthLimit = 64;

@@ -18,20 +18,21 @@ import {
   SourceSyntaxError,
   type SourceValue,
 } from './source-tree.js';
-import { keyMistake, quoteIt, yamlMistake } from './yaml-mistakes.js';
+import { describeYamlError, quoteIt, separatorProblem } from './yaml-errors.js';
 
 interface SourceOptions {
   readonly isYaml: boolean;
-  /** The words that an error may quote. Any other text may be a secret. */
+  /** Keys that are safe to quote in errors. Any other text may be a secret. */
   readonly knownKeys?: ReadonlySet<string>;
 }
 
 /**
- * Reads one YAML 1.2 document. Aliases, anchors and tags are errors, because most of them are texts without quotes, such as
- * `rpc_auth: *s3cret`. `%YAML 1.1`, where `on` is true and `010` is eight, is refused.
+ * Parses one YAML 1.2 document. Aliases, anchors and tags are rejected because they are usually
+ * unquoted strings, such as `rpc_auth: *s3cret`. `%YAML 1.1`, in which `on` is true and `010` is
+ * eight, is also rejected.
  *
- * JSON is YAML, but Serf accepts more in its files: the last of two equal keys counts, and what follows the first value is
- * ignored.
+ * JSON is parsed as YAML, but with Serf's leniency: the last duplicate key wins, and anything after
+ * the first value is ignored.
  */
 export function readSource(
   text: string,
@@ -50,28 +51,28 @@ export function readSource(
   const problem = document.errors.find(
     ({ code, pos }) => isYaml || code !== 'UNEXPECTED_TOKEN' || pos[0] < end,
   );
-  if (problem !== undefined) throw yamlMistake(text, lines, problem, knownKeys);
+  if (problem !== undefined) throw describeYamlError(text, lines, problem, knownKeys);
   const declared = document.directives?.yaml;
   if (declared?.explicit === true && declared.version !== '1.2') {
     throw new SourceSyntaxError(
       `%YAML ${declared.version} is not supported: remove the line or write %YAML 1.2, in which yes, no and 010 are not converted`,
-      // The library keeps no place of a directive.
+      // The library does not record the position of directives.
       { line: text.split('\n').findIndex((line) => line.startsWith('%YAML')) + 1, column: 1 },
     );
   }
   const { contents } = document;
-  // Serf refuses it, too: writing the file may have failed.
+  // Serf also rejects an empty file, which may be the result of a failed write.
   if (contents === null && !isYaml) {
     throw new SourceSyntaxError('the file is empty', { line: 1, column: 1 });
   }
   if (contents === null) {
     return { type: 'scalar', value: null, source: '', at: { line: 1, column: 1 } };
   }
-  // A text alone is a line without a key, or a comment of another language.
+  // A top-level scalar is either a line without a key or a comment in another language's syntax.
   const first = isScalar(contents) ? text.slice(contents.range?.[0]) : '';
   const mistake = first.startsWith('//')
-    ? 'begin a comment with "#"'
-    : keyMistake(first, knownKeys);
+    ? 'comments must start with "#"'
+    : separatorProblem(first, knownKeys);
   if (mistake !== undefined) throw new SourceSyntaxError(mistake, { line: 1, column: 1 });
   return new YamlReader(text, lines, knownKeys).value(contents, 0, 0);
 }
@@ -80,7 +81,7 @@ function parse(text: string, options: ParseOptions & DocumentOptions & SchemaOpt
   try {
     return parseDocument(text, options);
   } catch (error) {
-    // The library calls itself for each level.
+    // The library recurses for each level and can overflow the stack.
     if (!(error instanceof RangeError)) throw error;
     throw new SourceSyntaxError('nested too deeply', { line: 1, column: 1 });
   }
@@ -102,7 +103,7 @@ class YamlReader {
     const [from, to] = (node as Node | null)?.range ?? [keyOffset, keyOffset];
     const at = this.#at(from);
     if (depth > depthLimit) throw new SourceSyntaxError('nested too deeply', at);
-    this.#refuseSigns(node, from);
+    this.#rejectIndicators(node, from);
     if (isSeq(node)) {
       const items = node.items.map((item) => this.value(item, depth + 1, from));
       return { type: 'list', items, at };
@@ -114,26 +115,26 @@ class YamlReader {
     if (from === to) throw new SourceSyntaxError(this.#missing(keyOffset), this.#at(keyOffset));
     const { value, type } = node as Scalar<string | number | boolean | null>;
     const source = this.#text.slice(from, to);
-    if (type === 'PLAIN') this.#refusePlain(source, at);
+    if (type === 'PLAIN') this.#rejectTypos(source, at);
     return { type: 'scalar', value, source, at };
   }
 
   #entry(node: unknown, value: unknown, depth: number): SourceEntry {
     const [from, to] = (node as Node | null)?.range ?? [0, 0];
     const at = this.#at(from);
-    this.#refuseSigns(node, from);
-    if (!isScalar(node)) throw new SourceSyntaxError('a key must be a text', at);
-    // The key as it is written: `1.10:` is the key "1.10".
+    this.#rejectIndicators(node, from);
+    if (!isScalar(node)) throw new SourceSyntaxError('a key must be a string', at);
+    // Use the key as written, so that `1.10:` is the key "1.10".
     const key = typeof node.value === 'string' ? node.value : this.#text.slice(from, to);
     return { key, at, value: this.value(value, depth + 1, from) };
   }
 
-  /** Most aliases, anchors and tags are texts without quotes. */
-  #refuseSigns(node: unknown, offset: number): void {
+  /** Rejects aliases, anchors and tags, which are usually just strings that lack quotes. */
+  #rejectIndicators(node: unknown, offset: number): void {
     const { anchor, tag } = (node ?? {}) as { anchor?: string; tag?: string };
     const isSign = isAlias(node) || anchor !== undefined || tag !== undefined;
     if (!isSign) return;
-    // The library's range starts behind an anchor or a tag.
+    // The library's range starts after the anchor or tag.
     const before = isAlias(node) ? offset : this.#text.slice(0, offset).search(/[&!]\S*\s*$/);
     const sign = this.#text[before] ?? '';
     throw new SourceSyntaxError(
@@ -142,19 +143,21 @@ class YamlReader {
     );
   }
 
-  /** Explains why a key or an item of a list has no value. */
+  /** Explains why a key or list item has no value. */
   #missing(offset: number): string {
     const [line = ''] = this.#text.slice(offset).split('\n', 1);
     if (/^[^"'#]*:\s+#/.test(line)) {
       return `the value is missing: YAML reads "#" as the start of a comment; ${quoteIt}`;
     }
-    return keyMistake(line, this.#knownKeys) ?? 'the value is missing: add it, or remove the key';
+    return (
+      separatorProblem(line, this.#knownKeys) ?? 'the value is missing: add it, or remove the key'
+    );
   }
 
-  /** Mistakes that YAML accepts as a text without quotes. */
-  #refusePlain(source: string, at: Position): void {
+  /** Rejects typos that YAML would accept as an unquoted string. */
+  #rejectTypos(source: string, at: Position): void {
     if (/^[\u201c\u201d\u2018\u2019]/.test(source)) {
-      throw new SourceSyntaxError('replace the curly quotes by straight ones (")', at);
+      throw new SourceSyntaxError('replace the curly quotes with straight quotes (")', at);
     }
     if (/\n\s*- /.test(source)) {
       throw new SourceSyntaxError('the next line is indented too far for an item of this list', at);

@@ -2,8 +2,8 @@ import { canonicalIp, errorText, joinHostPort, networkInterfaces } from '@tserf/
 import type { Agent } from '../node/agent.js';
 import type { Log } from '../system/log/log-record.js';
 
-/** How many nodes are joined at once. Most of the others are members after that. */
-const joinedAtOnce = 3;
+/** Number of nodes to join concurrently. Most of the others become members as a result. */
+const joinBatchSize = 3;
 
 /** The address at which an agent can be joined. */
 export interface FoundHost {
@@ -16,10 +16,10 @@ export interface HostJoinerParts {
   /** The addresses of all alive members. */
   readonly alive: () => readonly FoundHost[];
   readonly log: Log;
-  /** Stands in front of its log lines. */
+  /** Prefix for log lines. */
   readonly component: string;
   readonly replay: boolean;
-  /** Ends the work. */
+  /** Stops joining when aborted. */
   readonly signal: AbortSignal;
 }
 
@@ -35,30 +35,33 @@ export function joinerParts(agent: Agent): Pick<HostJoinerParts, 'join' | 'alive
   };
 }
 
-/** Joins hosts that a search has found, unless they are members. */
+/** Joins discovered hosts that are not members yet. */
 export class HostJoiner {
   readonly #parts: HostJoinerParts;
-  readonly #troubled = new TroubledHosts();
+  readonly #backoff = new HostBackoff();
 
   constructor(parts: HostJoinerParts) {
     this.#parts = parts;
   }
 
-  /** Also true for this node itself, which is alive. */
+  /** Whether the host is an alive member, which includes this node. */
   isKnown(host: FoundHost): boolean {
     return this.#parts.alive().some((member) => isSame(member, host));
   }
 
-  /** Takes all hosts of one search. Joins a few at a time, because the others often become members meanwhile. */
+  /**
+   * Joins the hosts from one search in small batches, because the rest often become members in the
+   * meantime.
+   */
   async joinAll(found: readonly FoundHost[]): Promise<void> {
     const { signal, log, component } = this.#parts;
-    let waiting = found.filter((host) => this.#troubled.isDue(host));
+    let waiting = found.filter((host) => this.#backoff.isDue(host));
     let joined = 0;
     while (!signal.aborted) {
       waiting = waiting.filter((host) => !this.isKnown(host));
       if (waiting.length === 0) break;
-      const next = waiting.slice(0, joinedAtOnce);
-      waiting = waiting.slice(joinedAtOnce);
+      const next = waiting.slice(0, joinBatchSize);
+      waiting = waiting.slice(joinBatchSize);
       joined += await this.#join(next);
     }
     if (joined > 0) log('INFO', `${component}: Joined ${joined} hosts`);
@@ -71,12 +74,13 @@ export class HostJoiner {
         hosts.map(({ host, port }) => joinHostPort(host, port)),
         { replay },
       );
-      // One that answers and is no member under this address has another one for the members, for example behind NAT.
-      for (const host of hosts) this.#troubled[this.isKnown(host) ? 'joined' : 'failed'](host);
+      // A host that responds but is not a member at this address advertises a different one, for
+      // example behind NAT.
+      for (const host of hosts) this.#backoff[this.isKnown(host) ? 'joined' : 'failed'](host);
       return joined;
     } catch (error) {
       if (signal.aborted) return 0;
-      for (const host of hosts) this.#troubled.failed(host);
+      for (const host of hosts) this.#backoff.failed(host);
       log('ERR', `${component}: Failed to join: ${errorText(error)}`);
       return 0;
     }
@@ -100,27 +104,27 @@ export function isItself(
     .some((own) => own !== undefined && canonicalIp(own.address) === host);
 }
 
-/** A host that does not answer is tried again after 1, 2, 4, … polls, up to this many. */
-const longestWaitPolls = 32;
-/** How many hosts are remembered. Above it, the one that failed longest ago is forgotten. */
+/** Maximum backoff for an unresponsive host, which is retried after 1, 2, 4, … polls. */
+const maxBackoffPolls = 32;
+/** Maximum number of tracked hosts. Beyond it, the least recently failed host is evicted. */
 const hostLimit = 1_024;
 
-/** Hosts that were found but could not be joined. Each is tried again, at growing intervals. */
-export class TroubledHosts {
+/** Tracks exponential backoff for discovered hosts that could not be joined. */
+export class HostBackoff {
   readonly #hosts = new Map<string, { failures: number; waitPolls: number }>();
 
   /** Whether to try the host now. Call it once for each poll that found the host. */
   isDue(host: FoundHost): boolean {
-    const trouble = this.#hosts.get(keyOf(host));
-    if (trouble === undefined) return true;
-    trouble.waitPolls -= 1;
-    return trouble.waitPolls <= 0;
+    const backoff = this.#hosts.get(keyOf(host));
+    if (backoff === undefined) return true;
+    backoff.waitPolls -= 1;
+    return backoff.waitPolls <= 0;
   }
 
   failed(host: FoundHost): void {
     const key = keyOf(host);
     const failures = (this.#hosts.get(key)?.failures ?? 0) + 1;
-    const waitPolls = Math.min(2 ** (failures - 1), longestWaitPolls);
+    const waitPolls = Math.min(2 ** (failures - 1), maxBackoffPolls);
     this.#hosts.delete(key);
     this.#hosts.set(key, { failures, waitPolls });
     const [oldest] = this.#hosts.keys();

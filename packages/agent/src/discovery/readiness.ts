@@ -3,10 +3,16 @@ import type { Agent } from '../node/agent.js';
 import { findOtherSeeds, hasMetOthers } from './seeds.js';
 import type { DiscoveryConfig } from './settings.js';
 
-/** Anybody can ask, and providers are rate-limited, so the seeds are resolved at most this often. */
+/**
+ * Minimum interval between seed lookups, because the probe is unauthenticated and providers are
+ * rate-limited.
+ */
 const lookupIntervalMs = 5_000;
 
-/** Kubernetes gives a probe one second by default. The result of a slower lookup goes to the next probe. */
+/**
+ * Kubernetes probes time out after one second by default. If a lookup takes longer than this, the
+ * next probe uses its result.
+ */
 const lookupWaitMs = 500;
 
 /**
@@ -24,8 +30,8 @@ export class Readiness {
   }
 
   async check(): Promise<boolean> {
-    // Being contacted is not enough. During a rolling update, the old members find a new one whose own seeds are misspelled, and
-    // once they are all replaced, nobody could join any more.
+    // Being contacted is not enough. During a rolling update, old members can find a new one whose
+    // own seeds are misspelled, and once they have all been replaced, no node could join anymore.
     this.#isReady ||= this.#agent.hasJoined && hasMetOthers(this.#agent);
     if (this.#isReady) return true;
     if (performance.now() >= this.#nextLookupMs) this.#lookup = this.#lookUpSeeds();

@@ -5,17 +5,17 @@ import { type JoiningAgent, joinListed } from './providers/join-listed.js';
 import { findOtherSeeds, hasMetOthers } from './seeds.js';
 import type { DiscoveryConfig } from './settings.js';
 
-export type RetryJoinEnd = 'joined' | 'gave up' | 'stopped';
+export type RetryJoinResult = 'joined' | 'gave up' | 'stopped';
 
 /**
- * The pause before the first retry. It doubles with each retry up to the configured interval, because nodes that start at the
- * same time are ready within seconds.
+ * Delay before the first retry. It starts short and doubles up to the configured interval, because
+ * nodes that start together are ready within seconds.
  */
 const firstPauseMs = 1_000;
 
 /**
- * Tries to join in the background until one address answers (protocol/agent §8.2). The limit counts the retries after a whole
- * interval.
+ * Retries joining in the background until an address responds (protocol/agent §8.2). Only retries
+ * that waited a full interval count toward the limit.
  */
 export async function retryJoin(
   agent: JoiningAgent,
@@ -24,7 +24,7 @@ export async function retryJoin(
     'retryJoin' | 'retryIntervalMs' | 'retryMaxAttempts' | 'replayOnJoin'
   >,
   signal: AbortSignal,
-): Promise<RetryJoinEnd> {
+): Promise<RetryJoinResult> {
   const { retryIntervalMs, retryMaxAttempts, replayOnJoin: replay } = config;
   let pauseMs = firstPauseMs;
   let retries = 0;
@@ -81,7 +81,7 @@ export async function joinOtherSeeds(
   }
 }
 
-/** Whether a request failed because the agent has ended. */
+/** Whether a request failed because the agent has shut down. */
 export function hasEnded(error: unknown): boolean {
   return (
     error instanceof ClusterError && (error.code === 'SHUT_DOWN' || error.code === 'ENGINE_DIED')

@@ -5,11 +5,11 @@ import { type FoundHost, isItself } from './host-joiner.js';
 
 type SeededAgent = Pick<Agent, 'local' | 'bindAddress'>;
 
-/** What the seeds resolve to. Both lists are empty if they resolve only to the agent itself. */
+/** The resolved seeds. Both lists are empty if the seeds resolve only to the agent itself. */
 export interface OtherSeeds {
-  /** As `host:port`. */
+  /** In `host:port` form. */
   readonly addresses: readonly string[];
-  /** One message for each seed that resolves to nothing. */
+  /** One message for each seed that could not be resolved. */
   readonly problems: readonly string[];
 }
 
@@ -20,7 +20,7 @@ export function hasMetOthers(agent: Pick<Agent, 'members'>): boolean {
   return agent.members().length > 1;
 }
 
-/** Resolves entries of `start_join` and `retry_join`, and leaves out the agent's own addresses. */
+/** Resolves entries of `start_join` and `retry_join`, excluding the agent's own addresses. */
 export async function findOtherSeeds(
   agent: SeededAgent,
   entries: readonly string[],
@@ -43,7 +43,7 @@ export async function findOtherSeeds(
 }
 
 async function askProvider(entry: string, signal: AbortSignal): Promise<readonly string[]> {
-  // Loaded here, because few agents need it.
+  // Imported lazily, because most agents don't need it.
   const { findAddresses } = await import('./providers/find-addresses.js');
   return findAddresses(entry, { signal });
 }

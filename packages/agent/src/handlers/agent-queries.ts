@@ -42,7 +42,7 @@ const agentProtocol = defineProtocol({
 const logNotShared =
   '[WARN] This node does not share its log (disable_log_sharing). Use its own dashboard, or "tserf monitor" there.';
 
-/** Answers the declared queries that are addressed to the agent itself. */
+/** Serves the declared queries that are addressed to the agent itself. */
 export function agentTarget(
   agent: Agent,
   handlers: Handlers,

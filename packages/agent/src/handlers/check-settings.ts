@@ -23,8 +23,8 @@ import type { HandlersSettings } from './settings.js';
 type Settings = HandlersSettings & Pick<OperatorSettings, 'operators'>;
 
 /**
- * Checks the handlers and lets plugins check their options. With `isolatesPlugins`, each plugin is loaded in a thread of its own,
- * so that none can block this one.
+ * Validates the handlers and lets each plugin validate its options. With `isolatesPlugins`, each
+ * plugin is loaded in its own thread so that it cannot block the main thread.
  */
 export async function* handlerProblems(
   settings: Settings,
@@ -38,7 +38,7 @@ export async function* handlerProblems(
   yield* scheduleProblems(configs);
   const answered = new Map<string, number>();
   const shapes = loadShapes(configs, isolatesPlugins, isElsewhere);
-  // An agent stops at the first problem, and then nothing awaits the others.
+  // The caller may stop at the first problem, which would leave the remaining rejections unhandled.
   void Promise.allSettled(shapes);
   for (const [index, handler] of configs.entries()) {
     const shape = shapes[index];
@@ -46,7 +46,10 @@ export async function* handlerProblems(
   }
 }
 
-/** The roles that the plugins check in signed commands. `handlerProblems` reports plugins that cannot be loaded. */
+/**
+ * Returns the roles that plugins require for signed commands. Plugins that fail to load are
+ * skipped; `handlerProblems` reports them.
+ */
 export async function pluginRoles(
   configs: readonly HandlerConfig[],
   isolatesPlugins: boolean,
@@ -55,7 +58,10 @@ export async function pluginRoles(
   return results.flatMap((result) => (result.status === 'fulfilled' && result.value?.roles) || []);
 }
 
-/** What the plugins have noted about their options. `handlerProblems` reports plugins that cannot be loaded. */
+/**
+ * Returns the plugins' notes about their options. Plugins that fail to load are skipped;
+ * `handlerProblems` reports them.
+ */
 export async function pluginNotes(
   configs: readonly HandlerConfig[],
   isElsewhere: boolean,
@@ -64,7 +70,7 @@ export async function pluginNotes(
   return results.flatMap((result) => (result.status === 'fulfilled' && result.value?.notes) || []);
 }
 
-/** Loads all plugins at once, because threads start slowly. The entry of a script is undefined. */
+/** Loads all plugins concurrently, because threads are slow to start. Scripts map to undefined. */
 function loadShapes(
   configs: readonly HandlerConfig[],
   isolatesPlugins: boolean,
@@ -78,7 +84,7 @@ function loadShapes(
 }
 
 async function loadShape(plugin: PluginConfig): Promise<PluginShape> {
-  // Loaded here, because few agents need it.
+  // Imported lazily, because most agents don't need it.
   const { preparePlugin } = await import('../plugins/prepare-plugin.js');
   return (await preparePlugin(plugin)).shape;
 }
@@ -102,7 +108,7 @@ function* eventHandlerProblems({ event_handlers: handlers = [] }: Settings): Pro
   }
 }
 
-/** With `once` and `single`, agents know a handler by its name. */
+/** Handlers with `once` or `single` are identified by name, so their names must be unique. */
 function* sharedNames({ handlers = [] }: Settings): Problems {
   const firstByName = new Map<string, number>();
   for (const [index, { name, use = '', script = [], once, single }] of handlers.entries()) {
@@ -110,7 +116,7 @@ function* sharedNames({ handlers = [] }: Settings): Problems {
     if (!once && !single) continue;
     const first = firstByName.get(own);
     if (first !== undefined) {
-      const reason = `another handler with once or single is called '${own}', too (give each a name)`;
+      const reason = `another handler with once or single is also named '${own}' (give each a unique name)`;
       yield conflict(
         ['handlers', String(index)],
         ['handlers', String(first)],
@@ -149,7 +155,10 @@ async function* scheduleProblems(configs: readonly HandlerConfig[]): AsyncGenera
   }
 }
 
-/** Checks a plugin that is being loaded, and its entry. `answered` maps each plugin with queries to the entry that answers them. */
+/**
+ * Validates a plugin and its `handlers:` entry. `answered` maps each plugin that declares queries
+ * to the index of the entry that serves them.
+ */
 async function* pluginProblems(
   index: number,
   handler: HandlerConfig,
@@ -158,20 +167,20 @@ async function* pluginProblems(
   { operators }: Settings,
 ): AsyncGenerator<ConfigError> {
   const { on } = handler;
-  const wrong = (steps: readonly string[], reason: string, code: ConfigErrorCode = 'BAD_VALUE') =>
+  const invalid = (steps: readonly string[], reason: string, code: ConfigErrorCode = 'BAD_VALUE') =>
     new ConfigError(code, aboutKey(`handlers[${index}].${steps.join('.')}`, reason), {
       path: ['handlers', String(index), ...steps],
     });
-  // Loaded here, because few agents need them.
+  // Imported lazily, because most agents don't need them.
   const { PluginError } = await import('../plugins/load-plugin.js');
   const { defaultEvents, missingFunction } = await import('../plugins/plugin-shape.js');
   try {
     const shape = await loading;
     const plugin = `plugin '${shape.name}'`;
     for (const { key, reason, code } of signatureProblems(shape, handler, Boolean(operators)))
-      yield wrong(key, reason, code);
+      yield invalid(key, reason, code);
     const hasDeclared = shape.protocol.calls.some(({ kind }) => kind === 'query');
-    // A node answers a query once, so two entries would compete for it.
+    // A node responds to a query only once, so two entries would compete for it.
     const rival = answered.get(shape.name);
     if (rival !== undefined) {
       const remedy = "entries with the same 'use' and 'name' are merged";
@@ -183,36 +192,40 @@ async function* pluginProblems(
       );
     }
     if (hasDeclared) answered.set(shape.name, rival ?? index);
-    // Plugins with queries of their own do their work whatever `on` says. The log mentions the events that they ignore.
+    // A plugin that declares queries is useful regardless of `on`, so events that it ignores are
+    // only logged.
     for (const event of hasDeclared ? [] : (on ?? [])) {
       const missing = missingFunction(shape, event);
       if (missing === undefined) continue;
-      yield wrong(['on'], `${plugin} has no ${missing} function, so it never runs for ${event}`);
+      yield invalid(['on'], `${plugin} has no ${missing} function, so it never runs for ${event}`);
     }
     const { schedule } = handler;
     const events = defaultEvents(shape);
     const hasOnSchedule = shape.functions?.includes('onSchedule');
     if (schedule !== undefined && hasOnSchedule === false)
-      yield wrong([schedule.type], `${plugin} has no onSchedule function`);
+      yield invalid([schedule.type], `${plugin} has no onSchedule function`);
     if (schedule === undefined && hasOnSchedule && events.length === 0)
-      yield wrong(['use'], `${plugin} only runs on a schedule: add 'every' or 'cron'`);
+      yield invalid(['use'], `${plugin} only runs on a schedule: add 'every' or 'cron'`);
     const triggers = schedule === undefined ? events : [...events, 'schedule'];
-    // The schema has checked the events of the configuration.
+    // An explicit `on` has already been validated by the schema.
     for (const key of on === undefined ? keysWithoutEffect(handler, triggers) : []) {
       // `from` and `signed` also apply to declared queries.
       if (hasDeclared && key !== 'once') continue;
-      yield wrong([key], `is only for user events and queries, and ${plugin} handles none`);
+      yield invalid([key], `applies only to user events and queries, and ${plugin} handles none`);
     }
   } catch (error) {
     if (!(error instanceof PluginError)) throw error;
     for (const { message, path, isNotInstalled } of error.problems) {
       const code = isNotInstalled ? 'NOT_INSTALLED' : 'BAD_VALUE';
-      yield wrong(path === undefined ? ['use'] : ['with', ...path], message, code);
+      yield invalid(path === undefined ? ['use'] : ['with', ...path], message, code);
     }
   }
 }
 
-/** Checks that the agent can verify the signed commands that a plugin takes, and that `signed: true` protects all that it promises to. */
+/**
+ * Checks that the agent can verify the plugin's signed commands, and that `signed: true` leaves
+ * none of its queries unprotected.
+ */
 export function* signatureProblems(
   { name, takesSignedCommands, protocol }: PluginShape,
   handler: HandlerConfig,
@@ -262,7 +275,10 @@ export function* signatureProblems(
   }
 }
 
-/** Logs, requests and data directories tell plugins apart by their names. */
+/**
+ * Finds a name that two plugin entries share. Logs, requests and data directories identify plugins
+ * by name.
+ */
 export function repeatedPlugin({ handlers = [] }: Settings): string | undefined {
   const names = handlers.flatMap(({ name, use }) => (use === undefined ? [] : [name || use]));
   return names.find((name, index) => names.indexOf(name) < index);

@@ -12,17 +12,23 @@ export interface GateHost {
   readonly log: Log;
 }
 
-/** Takes an event, and resolves to whether the handler has finished with it: false when it was dropped or interrupted. */
+/**
+ * Consumes an event. Resolves to true if the handler finished it, or false if it was dropped or
+ * interrupted.
+ */
 type Sink = (event: ClusterEvent) => Promise<boolean>;
 
 export interface GateOptions {
   /** The name of the handler. */
   readonly name: string;
-  /** The senders whose user events and queries it gets. Undefined: all. */
+  /** Selects the senders whose user events and queries are accepted. If undefined, all are. */
   readonly from: MemberMismatch | undefined;
-  /** One of these members handles each event. Undefined: every member with the handler. */
+  /**
+   * Selects the members of which exactly one handles each event. If undefined, every member with
+   * the handler does.
+   */
   readonly oneOf: MemberMismatch | undefined;
-  /** Remembers the user events and queries that it has finished with, so that it gets each only once. */
+  /** Records finished user events and queries so that each is delivered only once. */
   readonly journal: EventJournal | undefined;
 }
 
@@ -33,18 +39,20 @@ interface Held {
   readonly atMs: number;
 }
 
-/** A member that has failed is usually noticed within this time. */
+/**
+ * How long events are held for failover. A member's failure is usually detected within this time.
+ */
 const holdMs = 30_000;
 const heldLimit = 1_000;
 
-/** Decides by `from`, `single` and `once` which events one handler gets. */
+/** Filters one handler's events according to `from`, `single` and `once`. */
 export class EventGate {
   readonly #options: GateOptions;
   readonly #next: Sink;
   readonly #host: GateHost;
   readonly #rareLog: RareLog;
   #held: Held[] = [];
-  /** The result of `owners`, until the member list changes. */
+  /** Caches the result of `owners` until the member list changes. */
   #ranked: { readonly members: unknown; readonly names: readonly string[] } | undefined;
 
   constructor(options: GateOptions, next: Sink, host: GateHost) {
@@ -54,12 +62,15 @@ export class EventGate {
     this.#rareLog = new RareLog(host.log);
   }
 
-  /** Resolves to whether the handler has finished with the event, as the sink does; false when it does not get the event now. */
+  /** Resolves like the sink, or to false if the event is not delivered to the handler now. */
   async take(event: ClusterEvent): Promise<boolean> {
     return this.isFromSender(event) && this.#handleIfFirst(event, performance.now());
   }
 
-  /** Whether `from` selects the sender of a user event, query or request. Changes of members have no sender. */
+  /**
+   * Whether `from` matches the sender of a user event, query or request. Membership events have no
+   * sender and always pass.
+   */
   isFromSender(event: ClusterEvent | IncomingRequest): boolean {
     const { name, from } = this.#options;
     const reason = from === undefined ? undefined : this.#refusal(event, from);
@@ -70,8 +81,9 @@ export class EventGate {
   }
 
   /**
-   * With `single`: the live members that `where` selects, ranked as `ownersOf` ranks them for the handler's name. The first one is in
-   * charge. All members know the same list, so they agree without a message.
+   * For `single` handlers, returns the live members that match `where`, ranked by `ownersOf` for
+   * the handler's name. The first is the owner. All members have the same member list, so they
+   * agree without coordinating.
    */
   owners(): readonly string[] | undefined {
     const { name, oneOf } = this.#options;
@@ -85,8 +97,8 @@ export class EventGate {
   }
 
   /**
-   * These members have failed. Until now they counted as alive, so the events that they should have handled since are handled by
-   * the next member, perhaps for the second time.
+   * Fails over from members that have just been declared failed. They were considered alive until
+   * now, so the next member in line handles their recent events, possibly for the second time.
    */
   takeOver(failed: readonly Pick<SerfMember, 'name'>[]): void {
     const names = new Set(failed.map(nameOf));
@@ -100,8 +112,8 @@ export class EventGate {
   #refusal(event: ClusterEvent | IncomingRequest, mismatchOf: MemberMismatch): string | undefined {
     if ('members' in event) return undefined;
     const { from } = event;
-    // Members with a Serf older than 0.9.0 do not name themselves.
-    if (!from) return 'it does not name its sender (tserf event -to does)';
+    // Serf versions before 0.9.0 don't identify the sender.
+    if (!from) return 'it does not identify its sender (send it with tserf event -to)';
     const sender = this.#host.members().find((member) => member.name === from);
     if (sender === undefined) return `its sender '${printable(from)}' is not a known member`;
     const mismatch = mismatchOf(sender);
@@ -111,13 +123,16 @@ export class EventGate {
   async #handleIfFirst(event: ClusterEvent, atMs: number): Promise<boolean> {
     const first = this.#firstMember(event);
     if (first === undefined || first === this.#host.self().name) return this.#handleOnce(event);
-    // The answer to a query would be too late.
+    // Don't hold queries, because the response would be too late.
     if (event.type !== 'query') this.#held.push({ event, member: first, atMs });
     if (this.#held.length > heldLimit) this.#held.shift();
     return false;
   }
 
-  /** Members that join with this event come last: to them, all others seem to join. */
+  /**
+   * Members that are joining in this event rank last, because from their point of view it is
+   * everyone else who joins.
+   */
   #firstMember(event: ClusterEvent): string | undefined {
     const names = this.owners() ?? [];
     const joining = new Set(event.type === 'member-join' ? event.members.map(nameOf) : []);
@@ -126,7 +141,7 @@ export class EventGate {
 
   async #handleOnce(event: ClusterEvent): Promise<boolean> {
     const { name, journal } = this.#options;
-    // The same change of a member has another id each time.
+    // Membership events have no stable ID, so they cannot be deduplicated.
     if (journal === undefined || 'members' in event) return this.#next(event);
     const key = eventKeyOf(event);
     if (journal.begin(key)) {
@@ -134,7 +149,7 @@ export class EventGate {
       journal.end(key, isFinished);
       return isFinished;
     }
-    const text = `agent: Skipping ${eventText(event)} for '${name}', which has handled it before`;
+    const text = `agent: Skipping ${eventText(event)} for '${name}', which has already handled it`;
     this.#host.log('INFO', text);
     return false;
   }

@@ -1,21 +1,21 @@
 import { type EventPattern, parseEventPattern } from '../node/events/event-pattern.js';
 
-/** One element of a handler in Serf's form. */
+/** One filter element of a Serf-style handler, with its script. */
 export interface EventHandler {
   readonly pattern: EventPattern;
   readonly script: string;
 }
 
-/** The filter of a handler holds an unknown event. The message is Serf's. */
+/** A handler's filter contains an unknown event. The message matches Serf's. */
 export class EventHandlerError extends Error {
   override readonly name = 'EventHandlerError';
 }
 
 /**
- * Parses `[FILTER=]SCRIPT` (protocol/agent §15.1). The text is split at the first `=`, and each element of the filter
- * becomes a handler of its own. Without a filter, the script runs for every event.
+ * Parses `[FILTER=]SCRIPT` (protocol/agent §15.1). The string is split at the first `=`, and each
+ * filter element becomes a separate handler. Without a filter, the script runs for every event.
  *
- * @throws {EventHandlerError} for the first unknown event
+ * @throws {EventHandlerError} For the first unknown event.
  */
 export function parseEventHandler(text: string): EventHandler[] {
   const at = text.indexOf('=');

@@ -8,14 +8,15 @@ import { RareLog } from '../system/log/rare-log.js';
 /** The journal remembers at least this many events, and at most twice as many: 480 kB in two files. */
 const defaultFileLimit = 10_000;
 
-/** Of the keys that `eventKeyOf` makes. */
+/** Length of the keys from `eventKeyOf`. */
 const keyLength = 22;
 
 /**
- * Remembers on disk which events a handler has handled. Each one is a line of a file that only grows. When the file is full, it
- * replaces the one before it. So a crash can damage the last line at most, and a damaged line is ignored.
+ * Persists which events a handler has processed, one per line in an append-only file. When the file
+ * is full, it is rotated and replaces the previous one. A crash can corrupt at most the last line,
+ * and corrupt lines are ignored.
  *
- * When the disk fails, the agent logs it and goes on with what it has in memory.
+ * On a disk error, the agent logs a warning and continues with its in-memory state.
  */
 export class EventJournal {
   readonly #file: string;
@@ -33,7 +34,10 @@ export class EventJournal {
     this.#keys = this.#read(this.#file);
   }
 
-  /** Whether an event is to be handled now: false when it has been handled, or is in progress. `end` must follow. */
+  /**
+   * Claims an event. Returns false if it has already been handled or is in progress; otherwise the
+   * caller must call `end`.
+   */
   begin(key: string): boolean {
     if (this.#inProgress.has(key) || this.has(key)) return false;
     this.#inProgress.add(key);
@@ -54,7 +58,7 @@ export class EventJournal {
     this.#keys.add(key);
     try {
       createDir(dirname(this.#file), 0o700);
-      // The line end comes first: it ends a line that a crash has left incomplete.
+      // Write the newline first, to terminate any partial line left by a crash.
       appendFileSync(this.#file, `\n${key}`, { mode: 0o600 });
       if (this.#keys.size >= this.#fileLimit) renameSync(this.#file, this.#olderFile);
     } catch (error) {
@@ -71,7 +75,7 @@ export class EventJournal {
 
   #read(file: string): Set<string> {
     try {
-      // A power failure can leave zero bytes in place of a line and its line break.
+      // A power failure can leave NUL bytes in place of a line and its newline.
       const lines = readFileSync(file, 'latin1').split(/[\n\0]+/);
       return new Set(lines.filter((line) => line.length === keyLength).slice(-this.#fileLimit));
     } catch (error) {

@@ -3,19 +3,28 @@ import type { ClusterEvent, QueryEvent } from '@tserf/core';
 import { within } from '@tserf/core/internal';
 import type { Handled } from './ordered-handlers.js';
 
-/** How many questions may be open. A further one displaces the oldest, whose sender chose the deadline and may be long gone. */
+/**
+ * Maximum number of pending result queries. Beyond it, the oldest is evicted: its sender chose the
+ * deadline and may be long gone.
+ */
 const questionLimit = 1_000;
 
-const longestError = 2_000;
+const errorLengthLimit = 2_000;
 
-/** Tells members that ask how the handlers of this node did with the next event of a name. */
+/**
+ * Reports to other members, on request, how this node's handlers fared with the next event of a
+ * given name.
+ */
 export class EventResults {
   readonly #questions = new Set<{
     readonly name: string;
     readonly answer: (results: Promise<EventResult[]> | undefined) => void;
   }>();
 
-  /** Resolves to the answer when the event was handled, and to undefined at the deadline of the query. */
+  /**
+   * Resolves to the response once the event has been handled, or to undefined at the query's
+   * deadline.
+   */
   async answer({ text, deadline }: QueryEvent): Promise<string | undefined> {
     for (const oldest of this.#questions) {
       if (this.#questions.size < questionLimit) break;
@@ -33,7 +42,7 @@ export class EventResults {
     return known && JSON.stringify(known);
   }
 
-  /** `handled` has an element for each handler of the event. */
+  /** `handled` has one element per handler of the event. */
   add(event: ClusterEvent, handled: readonly Promise<readonly Handled[]>[]): void {
     if (event.type !== 'user') return;
     for (const { name, answer } of this.#questions)
@@ -46,5 +55,5 @@ export function resultOf({ queue, isFinished, refusal }: Handled): EventResult {
   if (refusal !== undefined) return { handler: name, outcome: 'failed', error: refusal };
   if (!isFinished) return { handler: name, outcome: 'unhandled' };
   if (lastResult === 'succeeded') return { handler: name, outcome: 'succeeded' };
-  return { handler: name, outcome: 'failed', error: lastError?.slice(0, longestError) };
+  return { handler: name, outcome: 'failed', error: lastError?.slice(0, errorLengthLimit) };
 }

@@ -4,56 +4,66 @@ import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { HandlerSettings } from './handler-schema.js';
 import type { ScheduleConfig } from './schedule/schedule.js';
 
-/** One checked entry of `handlers:`: a script or a plugin with a queue of its own. Times are milliseconds. */
+/**
+ * A validated `handlers:` entry: a script or plugin with its own queue. Times are in milliseconds.
+ */
 export interface HandlerConfig {
-  /** Names it in logs and counters. Undefined: the name that the plugin gives itself. */
+  /** Name in logs and counters. If undefined, the plugin's own name is used. */
   readonly name: string | undefined;
-  /** A command for the shell, or a list: a program and its arguments, run without a shell; or a plugin. */
+  /**
+   * A shell command, a list of an executable and its arguments to run without a shell, or a plugin.
+   */
   readonly runs: string | readonly string[] | PluginConfig;
-  /** Elements of Serf's filters: `member-join`, `user:deploy`, `query`, `*`. Undefined: the default of the plugin. */
+  /**
+   * Serf filter elements, such as `member-join`, `user:deploy`, `query` or `*`. If undefined, the
+   * plugin's default applies.
+   */
   readonly on: readonly string[] | undefined;
-  /** When it runs without an event. */
+  /** Schedule for runs that are not triggered by an event. */
   readonly schedule: ScheduleConfig | undefined;
-  /** For `memberMismatch`: selects the nodes on which the handler runs. */
+  /** Selects the nodes on which the handler runs. See `memberMismatch`. */
   readonly where: Tags;
-  /** Selects the senders whose user events and queries it handles. Undefined: all. */
+  /** Selects the senders whose user events and queries are handled. If undefined, all are. */
   readonly from: Tags | undefined;
-  /** User events and queries need the signature of an operator. */
+  /** User events and queries must be signed by an operator. */
   readonly signed: boolean;
-  /** Each user event and query is handled once, also when it arrives again after a restart. */
+  /** Each user event and query is handled only once, even if it is redelivered after a restart. */
   readonly once: boolean;
-  /** Of the live members that match `where`, the owner of the handler's name handles each event and scheduled run. */
+  /**
+   * Each event and scheduled run is handled only by the owner of the handler's name among the live
+   * members that match `where`.
+   */
   readonly single: boolean;
-  /** The permissions of a script's token. Undefined: the default of `scriptTokens`. */
+  /** Permissions of the script's token. If undefined, `scriptTokens` picks the default. */
   readonly permissions: readonly Action[] | undefined;
-  /** Counted from the start of a run. Undefined: no limit. */
+  /** Measured from the start of a run. If undefined, there is no limit. */
   readonly timeoutMs: number | undefined;
-  /** How many runs there may be at the same time. With one, events are handled in order. */
+  /** Maximum number of concurrent runs. With 1, events are handled in order. */
   readonly concurrency: number;
-  /** How many events may wait. Further events are dropped and counted. */
+  /** Maximum number of queued events. Additional events are dropped and counted. */
   readonly queueLimit: number;
   readonly retry: RetryConfig;
-  /** How many of the last bytes of the output are kept, for the log and as the answer to a query. */
+  /** Number of bytes to keep from the end of the output, for the log and for query responses. */
   readonly outputLimitBytes: number;
 }
 
 interface RetryConfig {
-  /** Further runs after a failed one; 0 disables retries. */
+  /** Number of retries after a failed run. 0 disables retries. */
   readonly attempts: number;
-  /** Before the first retry. The delay doubles with each further one. */
+  /** Delay before the first retry. It doubles after each retry. */
   readonly delayMs: number;
-  readonly longestDelayMs: number;
+  readonly maxDelayMs: number;
 }
 
 const defaults = {
   concurrency: 1,
   queueLimit: 1_024,
   retryDelayMs: 1_000,
-  longestRetryDelayMs: 60_000,
+  maxRetryDelayMs: 60_000,
   outputLimitBytes: 8_192,
 } as const;
 
-/** An entry of `handlers:` with all its defaults. Its plugin is looked up from `dir`. */
+/** Applies defaults to a `handlers:` entry. Its plugin is resolved relative to `dir`. */
 export function handlerConfig(settings: HandlerSettings, dir = process.cwd()): HandlerConfig {
   const { name, script = '', use, on, where, timeout, retry } = settings;
   const scriptName = typeof script === 'string' ? script : script.join(' ');
@@ -78,7 +88,7 @@ export function handlerConfig(settings: HandlerSettings, dir = process.cwd()): H
     retry: {
       attempts: retry?.attempts ?? 0,
       delayMs: retry?.delay ?? defaults.retryDelayMs,
-      longestDelayMs: retry?.max_delay ?? defaults.longestRetryDelayMs,
+      maxDelayMs: retry?.max_delay ?? defaults.maxRetryDelayMs,
     },
     outputLimitBytes: settings.output_limit ?? defaults.outputLimitBytes,
   };
@@ -86,7 +96,7 @@ export function handlerConfig(settings: HandlerSettings, dir = process.cwd()): H
 
 function scheduleOf({ every, cron, timezone }: HandlerSettings): ScheduleConfig | undefined {
   if (every !== undefined) return { type: 'every', intervalMs: every };
-  // Not the machine's time zone, because members must agree on the times.
+  // Default to UTC instead of the local time zone, because members must agree on the schedule.
   if (cron !== undefined) return { type: 'cron', expression: cron, timezone: timezone ?? 'UTC' };
   return undefined;
 }

@@ -12,10 +12,10 @@ import { RareLog } from '../system/log/rare-log.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { HandlerConfig } from './handler-config.js';
 
-/** Handles one event. Rejects when that fails, and ends soon after `signal` is aborted. */
+/** Handles one event. Rejects on failure, and must settle soon after `signal` is aborted. */
 export type RunHandler = (event: HandlerEvent, signal: AbortSignal) => Promise<void>;
 
-/** Why a handler failed, and what it had written until then. */
+/** A handler failure, with the output produced up to that point. */
 export class HandlerError extends Error {
   override readonly name = 'HandlerError';
   readonly output: string;
@@ -29,23 +29,26 @@ export class HandlerError extends Error {
 export interface QueueOptions
   extends Pick<HandlerConfig, 'timeoutMs' | 'concurrency' | 'queueLimit' | 'retry'> {
   readonly name: string;
-  /** The log calls a handler by its kind and name: `script './deploy.sh'`. */
+  /** Logs refer to a handler by kind and name, as in `script './deploy.sh'`. */
   readonly kind: 'script' | 'plugin';
   /** Awaited before each run. This time does not count against the timeout. */
   readonly ready?: () => Promise<unknown>;
-  /** A run that takes longer is considered hung, which `add` explains. Default: never. */
+  /** A run that takes longer than this is considered hung (see `add`). Default: no limit. */
   readonly hungMs?: number;
-  /** A function that ignores its signal blocks its queue no longer than this after the timeout. Default: 10 seconds. */
+  /**
+   * How long after its timeout a function that ignores its signal may keep blocking the queue.
+   * Default: 10 seconds.
+   */
   readonly abortLimitMs?: number;
 }
 
 export interface QueueHost {
   log(level: LogLevel, text: string): void;
-  /** Aborted when the agent ends. Aborts every run, and no further one starts. */
+  /** Aborted when the agent shuts down, which cancels all runs and prevents new ones. */
   readonly ending: AbortSignal;
 }
 
-/** The log mentions a run that takes longer, unless the handler has a timeout. */
+/** A warning is logged for runs that take longer than this, unless the handler has a timeout. */
 const longRunMs = 30_000;
 
 type Result = 'succeeded' | 'failed' | 'timed out';
@@ -54,9 +57,9 @@ type Result = 'succeeded' | 'failed' | 'timed out';
 export interface HandlerState {
   readonly name: string;
   readonly kind: string;
-  /** Events in progress, including those that wait for their next attempt. */
+  /** Number of events in progress, including those waiting for a retry. */
   readonly running: number;
-  /** When the oldest event in progress began. */
+  /** Start time of the oldest event in progress. */
   readonly runningSince: number | undefined;
   readonly waiting: number;
   /** A run has taken longer than `hungMs`. */
@@ -79,8 +82,8 @@ interface Job {
 }
 
 /**
- * The events of one handler. Runs any function for them; queue limit, timeout, retries, concurrency and counters work the
- * same for all.
+ * The event queue of one handler. It applies the same queue limit, timeout, retries, concurrency
+ * and counters to any kind of handler function.
  */
 export class HandlerQueue {
   readonly #options: QueueOptions;
@@ -90,12 +93,12 @@ export class HandlerQueue {
   readonly #rareLog: RareLog;
   readonly #counters = { succeeded: 0, failed: 0, timedOut: 0, retried: 0, dropped: 0 };
   readonly #waiting: Job[] = [];
-  /** When each event in progress began. */
+  /** Start time of each event in progress. */
   readonly #running = new Map<Job, number>();
   #isHung = false;
   #hasWarned = false;
   #isRemoved = false;
-  /** Whether the last result is the failure of a declared query. */
+  /** Whether the last result was a failed declared query. */
   #hasQueryFailed = false;
   #last: Pick<HandlerState, 'lastResult' | 'lastResultAt' | 'lastError' | 'lastErrorAt'> = {
     lastResult: undefined,
@@ -128,12 +131,13 @@ export class HandlerQueue {
   }
 
   /**
-   * Resolves to true when the handler has succeeded or failed for good, and to false when the event was dropped or the agent ends.
-   * While a run hangs, it resolves early for the events behind that run, which keep their places in the queue.
+   * Enqueues an event. Resolves to true once the handler has succeeded or exhausted its retries,
+   * and to false if the event is dropped or the agent shuts down. While a run is hung, the promises
+   * of the events behind it resolve early, but those events stay in the queue.
    */
   add(event: HandlerEvent): Promise<boolean> {
     const { concurrency, queueLimit } = this.#options;
-    if (this.#isOver) return Promise.resolve(false);
+    if (this.#isClosed) return Promise.resolve(false);
     if (this.#running.size >= concurrency && this.#waiting.length >= queueLimit) {
       this.drop('full');
       return Promise.resolve(false);
@@ -146,8 +150,9 @@ export class HandlerQueue {
   }
 
   /**
-   * Counts a declared query, which ran outside of this queue. Dashboards and other members ask all the time, and that must neither raise
-   * the counters nor hide the failure of an event. So a success counts only with `isRun`, or if it follows a failed query.
+   * Records the result of a declared query, which runs outside this queue. Dashboards and other
+   * members poll constantly, which must neither inflate the counters nor mask a failed event. A
+   * success is therefore recorded only with `isRun`, or after a failed query.
    */
   countQuery(result: Result, { isRun = false, error }: { isRun?: boolean; error?: string }): void {
     if (result === 'succeeded' && !isRun && !this.#hasQueryFailed) return;
@@ -155,7 +160,10 @@ export class HandlerQueue {
     this.#hasQueryFailed = result !== 'succeeded';
   }
 
-  /** Counts an event for which there is no room, or a query that waited past its sender's deadline. */
+  /**
+   * Counts an event that was dropped because the queue is full, or a query that expired while
+   * queued.
+   */
   drop(reason: 'full' | 'expired'): void {
     this.#counters.dropped += 1;
     const what =
@@ -164,8 +172,8 @@ export class HandlerQueue {
   }
 
   /**
-   * The handler is no longer configured in this way. Runs in progress go on, but their retries are dropped. A successor gets the
-   * waiting events and the counters.
+   * Retires the queue after its handler was removed or reconfigured. Runs in progress continue but
+   * are not retried. A successor inherits the queued events and the counters.
    */
   remove(successor?: HandlerQueue): void {
     this.#isRemoved = true;
@@ -179,16 +187,16 @@ export class HandlerQueue {
     }
     for (const { done } of waiting) done(false);
     if (waiting.length === 0) return;
-    const text = `agent: Removed ${this.#label}, waiting events dropped: ${waiting.length}`;
+    const text = `agent: Removed ${this.#label}, queued events dropped: ${waiting.length}`;
     this.#host.log('WARN', text);
   }
 
-  get #isOver(): boolean {
+  get #isClosed(): boolean {
     return this.#isRemoved || this.#host.ending.aborted;
   }
 
   #startNext(): void {
-    if (this.#running.size >= this.#options.concurrency || this.#isOver) return;
+    if (this.#running.size >= this.#options.concurrency || this.#isClosed) return;
     const job = this.#nextJob();
     if (job === undefined) return;
     this.#running.set(job, Date.now());
@@ -199,7 +207,7 @@ export class HandlerQueue {
     });
   }
 
-  /** A plugin skips queries whose senders have given up. A script runs for them, as in Serf. */
+  /** Plugins skip expired queries. Scripts still run for them, as in Serf. */
   #nextJob(): Job | undefined {
     for (;;) {
       const job = this.#waiting.shift();
@@ -215,15 +223,15 @@ export class HandlerQueue {
     for (let attempt = 1; ; attempt += 1) {
       const result = await this.#attempt(event);
       if (result === 'succeeded') return true;
-      if (this.#isOver) return false;
-      const waitMs = Math.min(retry.delayMs * 2 ** (attempt - 1), retry.longestDelayMs);
+      if (this.#isClosed) return false;
+      const waitMs = Math.min(retry.delayMs * 2 ** (attempt - 1), retry.maxDelayMs);
       if (attempt > retry.attempts || isPastDeadline(event, waitMs)) {
         const text = `agent: Gave up on ${eventText(event)} for ${this.#label} (attempts: ${attempt})`;
         if (retry.attempts > 0) this.#host.log('ERR', text);
         return true;
       }
       await pause(waitMs, this.#host.ending);
-      if (this.#isOver) return false;
+      if (this.#isClosed) return false;
       this.#counters.retried += 1;
     }
   }
@@ -234,37 +242,37 @@ export class HandlerQueue {
     try {
       if (ready !== undefined) await ready();
     } catch (error) {
-      return this.#ended('failed', error);
+      return this.#finish('failed', error);
     }
     const hasLimit = Math.min(timeoutMs, hungMs) < Infinity;
     const timers = [
-      after(hungMs, () => this.#hangs()),
-      after(hasLimit ? Infinity : longRunMs, () => this.#isLong(event)),
+      after(hungMs, () => this.#markHung()),
+      after(hasLimit ? Infinity : longRunMs, () => this.#warnSlow(event)),
     ];
     return withSignal([this.#host.ending], timeoutMs, async (signal) => {
       try {
         const run = this.#run(event, signal).then(() => true);
         if (!(await within(timeoutMs + abortLimitMs, run, false))) {
-          const late = `which still runs ${formatGoDuration(abortLimitMs)} after its timeout`;
-          this.#host.log('WARN', `agent: Not waiting any longer for ${this.#label}, ${late}`);
+          const late = `which is still running ${formatGoDuration(abortLimitMs)} after its timeout`;
+          this.#host.log('WARN', `agent: No longer waiting for ${this.#label}, ${late}`);
         }
-        return this.#ended(signal.aborted ? 'timed out' : 'succeeded');
+        return this.#finish(signal.aborted ? 'timed out' : 'succeeded');
       } catch (error) {
-        return this.#ended(signal.aborted ? 'timed out' : 'failed', error);
+        return this.#finish(signal.aborted ? 'timed out' : 'failed', error);
       } finally {
         for (const timer of timers) timer.cancel();
       }
     });
   }
 
-  #ended(result: Result, error?: unknown): Result {
+  #finish(result: Result, error?: unknown): Result {
     this.#isHung = false;
     this.#hasQueryFailed = false;
     return this.#count(result, error);
   }
 
   #count(result: Result, error: unknown): Result {
-    // The agent's shutdown aborted it, which is no failure.
+    // A run that is aborted by shutdown does not count as a failure.
     if (this.#host.ending.aborted) return result;
     const nowMs = Date.now();
     this.#last = { ...this.#last, lastResult: result, lastResultAt: nowMs };
@@ -281,28 +289,28 @@ export class HandlerQueue {
     return result;
   }
 
-  /** Once: some handlers need that long. */
-  #isLong(event: HandlerEvent): void {
+  /** Warns only once, because some handlers are legitimately slow. */
+  #warnSlow(event: HandlerEvent): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     const what = `${this.#label} after ${formatGoDuration(longRunMs)}: ${eventText(event)}`;
-    this.#host.log('WARN', `agent: Still waiting for ${what} (a timeout would limit this)`);
+    this.#host.log('WARN', `agent: Still waiting for ${what} (set a timeout to limit this)`);
   }
 
-  #hangs(): void {
+  #markHung(): void {
     this.#isHung = true;
-    const text = `agent: Other handlers no longer wait for ${this.#label}, which still runs`;
+    const text = `agent: Other handlers no longer wait for ${this.#label}, which is still running`;
     this.#host.log('WARN', text);
     for (const { done } of this.#waiting) done(false);
   }
 }
 
-/** The asker of a query no longer listens then. */
+/** Whether a query's sender will have stopped listening after `waitMs`. */
 function isPastDeadline(event: HandlerEvent, waitMs: number): boolean {
   return event.type === 'query' && Date.now() + waitMs >= event.deadline;
 }
 
-/** What the log shows of the output of a failed handler. The stack trace of a Node.js program fits. */
+/** How much of a failed handler's output is logged. It is enough for a Node.js stack trace. */
 const shown = { lines: 15, lineLength: 500 };
 
 function lastLines(output: string): string[] {

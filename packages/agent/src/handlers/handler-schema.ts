@@ -1,9 +1,9 @@
 import * as z from 'zod';
-import { rightsSchema } from '../auth/token-schema.js';
+import { permissionsSchema } from '../auth/token-schema.js';
 import { anyDuration } from '../config/duration-schema.js';
 import { eventForms, keysWithoutEffect, parseEventPattern } from '../node/events/event-pattern.js';
 
-/** The largest answer to a query that a stream between members carries. */
+/** Maximum size of a query response sent over a stream. */
 const outputLimitBytes = 16 * 1_024 * 1_024;
 
 const script = z.string().min(1, 'must not be empty');
@@ -98,7 +98,7 @@ const entry = z.strictObject({
     .describe(
       'Handle each event and scheduled run on only one of the members that match `where`. Default: false.',
     ),
-  permissions: rightsSchema
+  permissions: permissionsSchema
     .optional()
     .describe(
       "Permissions of the script's token, such as event:NAME or tags. Default: read, or all if anonymous clients have full access.",
@@ -127,35 +127,35 @@ const entry = z.strictObject({
     .describe('Number of bytes to keep from the end of the output. Default: 8192.'),
 });
 
-/** One entry of `handlers:`. `handlerConfig` adds the defaults. */
+/** One `handlers:` entry. `handlerConfig` applies the defaults. */
 export const handlerSchema = entry.superRefine(({ script, use, on, ...rest }, { addIssue }) => {
   const problem = (key: string, message: string) =>
     addIssue({ code: 'custom', path: [key], message });
   const isScheduled = rest.every !== undefined || rest.cron !== undefined;
   if (script === undefined && use === undefined)
-    problem('script', 'is missing: a handler runs a script, or uses a plugin (use: NAME)');
+    problem('script', 'is missing: a handler needs either a script or a plugin (use: NAME)');
   else if (script !== undefined && use !== undefined)
-    problem('use', 'a handler has either a script or a plugin');
+    problem('use', 'a handler cannot have both a script and a plugin');
   else if (script !== undefined && on === undefined && !isScheduled)
     problem(
       'on',
-      `is missing: it must be an event (${eventForms}), unless there is 'every' or 'cron'`,
+      `is missing: it must be an event (${eventForms}), unless 'every' or 'cron' is set`,
     );
   if (rest.every !== undefined && rest.cron !== undefined)
-    problem('cron', "a handler has either 'every' or 'cron'");
+    problem('cron', "a handler cannot have both 'every' and 'cron'");
   if (rest.timezone !== undefined && rest.cron === undefined)
-    problem('timezone', "is only for 'cron'");
+    problem('timezone', "applies only to 'cron'");
   if (rest.once && use === undefined && !rest.name)
-    problem('name', 'is missing: with once, a handler is known by its name');
-  // A plugin without `on` has default events, which are known only when it is loaded.
+    problem('name', "is missing: a handler with 'once' needs a name");
+  // A plugin without `on` has default events, which are unknown until it is loaded.
   const events = [on ?? (isScheduled && use === undefined ? 'schedule' : [])].flat();
   for (const key of keysWithoutEffect(rest, events))
-    problem(key, "is only for user events and queries, and 'on' names none");
+    problem(key, "applies only to user events and queries, and 'on' names none");
   if (use === undefined && rest.with !== undefined) problem('with', 'only plugins have options');
   if (use !== undefined && rest.permissions !== undefined)
-    problem('permissions', 'only for scripts: a plugin is a part of the agent');
+    problem('permissions', 'applies only to scripts, because a plugin runs inside the agent');
   if (rest.thread && use === undefined)
-    problem('thread', 'only for plugins: a script has a process of its own');
+    problem('thread', 'applies only to plugins, because a script already runs in its own process');
 });
 
 export type HandlerSettings = z.output<typeof handlerSchema>;

@@ -26,7 +26,7 @@ import { Handlers } from './handlers.js';
 import { progressRequest } from './schedule/schedules.js';
 import type { HandlersConfig } from './settings.js';
 
-/** Runs the handlers of an agent. */
+/** Starts the service that runs the agent's handlers. */
 export async function startHandlers(
   agent: Agent<HandlersConfig & OperatorConfig & StatusConfig>,
   records: RecordStore,
@@ -56,7 +56,7 @@ export async function startHandlers(
     knownNodes: () => status.knownNodes(),
     operators() {
       if (!agent.config.operators) return undefined;
-      // Undefined would mean that commands need no signature.
+      // Returning undefined would mean that commands need no signature.
       if (operators === undefined) throw new Error('the agent cannot verify signed commands yet');
       return operators;
     },
@@ -89,14 +89,15 @@ export async function startHandlers(
   agent.peers.onRequest(progressRequest, (request) => handlers.schedules.respond(request));
   const startedAtMs = Date.now();
   let own: Promise<QueryTarget> | undefined;
-  // Loaded by the first query, because its schemas need zod.
+  // Loaded on the first query, because its schemas need zod.
   const ownTarget = () => {
     own ??= import('./agent-queries.js').then(({ agentTarget }) =>
       agentTarget(agent, handlers, leases, status, startedAtMs),
     );
     return own;
   };
-  // Not awaited: each plugin has its own bounds, and a busy one must not use up those of this responder.
+  // Not awaited: each plugin has its own limits, and a busy plugin must not exhaust those of this
+  // shared responder.
   agent.onQuery(declaredQueryPrefix, (query) => {
     void answerQuery(query, (plugin) => {
       if (plugin === maintenancePlugin) return maintenance.target();
@@ -130,7 +131,10 @@ export async function startHandlers(
       if (agent.leaving.aborted) return;
       await services.drainStarting();
       for (const { name } of handlers.states().filter(({ state }) => state === 'starting'))
-        agent.log('WARN', `agent: Going online although the setup of plugin '${name}' still runs`);
+        agent.log(
+          'WARN',
+          `agent: Going online although the setup of plugin '${name}' is still running`,
+        );
     },
     reload: () => configure(agent.config),
     async answerRequest(request) {

@@ -28,12 +28,12 @@ import { type HandlerHost, type Script, ScriptRunner } from './script-runner.js'
 import type { HandlersConfig } from './settings.js';
 import { SignedEvents, unwrapEvent } from './signed-events.js';
 
-/** What runs the events of a queue. */
+/** A queue, and the script or plugin that consumes it. */
 interface Runner {
   readonly queue: HandlerQueue;
   /** Undefined for a script. */
   readonly plugin: PluginRunner | undefined;
-  /** The events that the configuration gives the plugin. */
+  /** The events that the plugin is configured to handle. */
   readonly on?: readonly string[] | undefined;
   /** Runs the declared queries of a plugin. */
   readonly queries?: QueryQueue;
@@ -45,30 +45,38 @@ interface Handler extends Runner {
   readonly isSigned: boolean;
   readonly patterns: readonly EventPattern[];
   isFor(event: ClusterEvent): boolean;
-  /** Why the handler does not run on this node: `where` does not select it. */
+  /** Returns why `where` does not match this node, or undefined if it does. */
   mismatch(): string | undefined;
 }
 
-/** After this time a script in Serf's form no longer delays the handlers behind it. */
+/** After this long, a Serf-style script no longer blocks the handlers after it. */
 const hungMs = 10_000;
 
-/** Characters of an error or problem in a list of handlers. The list of all handlers must fit into the answer to a query. */
-const longestReason = 2_000;
+/**
+ * Maximum length of an error or problem in the handler list, which must fit in a single query
+ * response.
+ */
+const reasonLengthLimit = 2_000;
 
-/** How long a plugin that ends may delay the plugins of the new configuration, and the end of the agent. */
-const stopLimits = { reloadMs: 10_000, endMs: 2_000 };
+/** How long a stopping plugin may delay a reload or the agent's shutdown. */
+const stopLimits = { reloadMs: 10_000, shutdownMs: 2_000 };
 
-/** How long the service declarations of a replaced plugin outlast it, if the `setup` of a new plugin hangs. */
+/** How long a replaced plugin's service declarations are kept if the new plugin's `setup` hangs. */
 const handoverLimitMs = 60_000;
 
 interface HandlersHost extends HandlerHost, PluginHost {
-  /** Reports how long a run of a handler took. */
+  /** Reports the duration of a handler run. */
   ran?(handler: string, ms: number): void;
-  /** Reports whether a privileged plugin is configured, before that takes requests. */
+  /**
+   * Reports whether a privileged plugin is configured. Called before that plugin accepts requests.
+   */
   setPrivileged?(isPrivileged: boolean): void;
 }
 
-/** All handlers of an agent: scripts in Serf's form, and scripts and plugins of `handlers:`. Each has a queue. */
+/**
+ * All of an agent's handlers, each with its own queue: Serf-style scripts, and the scripts and
+ * plugins in `handlers:`.
+ */
 export class Handlers {
   readonly #host: HandlersHost;
   readonly #scripts: ScriptRunner;
@@ -82,28 +90,30 @@ export class Handlers {
   readonly schedules: Schedules;
   readonly #ending = new AbortController();
   readonly #runs = new Set<Promise<void>>();
-  /** Resolves when the plugins that reloads have removed have ended. */
+  /** Resolves once all plugins removed by reloads have stopped. */
   #removed: Promise<unknown> = Promise.resolve();
   #started: Promise<unknown> = Promise.resolve();
   #handlers: readonly Handler[] = [];
-  /** By the names of the handlers with `once`. */
+  /** Journals of `once` handlers, by handler name. */
   readonly #journals = new Map<string, EventJournal>();
-  /** By everything that the configuration says about them. */
+  /** Keyed by the handler's serialized configuration. */
   #runners: ReadonlyMap<string, Runner> = new Map();
 
   constructor(host: HandlersHost) {
     this.#host = host;
     this.#scripts = new ScriptRunner(host);
     this.schedules = new Schedules(host);
-    // Every run listens. By default Node.js warns of a leak when there are more than ten.
+    // Every run adds a listener, and Node.js warns about a leak beyond ten.
     setMaxListeners(0, this.#ending.signal);
   }
 
   /**
-   * Applies a new configuration from the next event on. Runs in progress are not disturbed, and a handler whose settings did
-   * not change keeps its queue, its counters and, if it is a plugin, its state.
+   * Applies a new configuration, starting with the next event. Runs in progress are not
+   * interrupted. A handler whose settings are unchanged keeps its queue, its counters and any
+   * plugin state.
    *
-   * @throws {EventHandlerError | GoRegexError | PluginError | ScheduleError} when the configuration is invalid; then the old one stays
+   * @throws {EventHandlerError | GoRegexError | PluginError | ScheduleError} If the configuration
+   *   is invalid. The previous one stays in effect.
    */
   async configure(config: HandlersConfig): Promise<void> {
     const eventHandlers = config.eventHandlers.flatMap(parseEventHandler);
@@ -201,13 +211,16 @@ export class Handlers {
     }
   }
 
-  /** Resolves when the `setup` of every plugin has finished or failed, after `limitMs`, or when the handlers stop. */
+  /**
+   * Resolves once every plugin's `setup` has settled, `limitMs` has elapsed, or the handlers are
+   * stopped.
+   */
   async started(limitMs: number): Promise<void> {
     const started = abortable(this.#ending.signal, () => this.#started).catch(() => undefined);
     await within(limitMs, started, undefined);
   }
 
-  /** Never waits. */
+  /** Dispatches an event to its handlers without blocking. */
   take(arrived: ClusterEvent): void {
     const { event, signedCommand } = unwrapEvent(arrived);
     const handled = [this.#ordered.take(event)];
@@ -224,7 +237,10 @@ export class Handlers {
     this.results.add(event, handled);
   }
 
-  /** As `serf info` lists them: `user:deploy` and its script. Of several for one event, the last. */
+  /**
+   * Maps filters such as `user:deploy` to scripts, as `serf info` lists them. If several scripts
+   * share a filter, the last one wins.
+   */
   eventHandlers(): Record<string, string> {
     return Object.fromEntries(
       this.#ordered.handlers.map(({ pattern, script }) => [
@@ -251,7 +267,7 @@ export class Handlers {
       const { isHung, ...state } = queue.state;
       const mismatch = mismatches.get(queue);
       const resting = mismatch === undefined ? 'idle' : 'inactive';
-      // The event in progress waits for the plugin's setup.
+      // While the plugin's setup is running, its current event counts as waiting.
       const held = plugin?.trouble === 'starting' ? state.running : 0;
       const busy = isHung ? 'hung' : state.running > 0 ? 'running' : resting;
       return {
@@ -261,8 +277,8 @@ export class Handlers {
         state: plugin?.trouble ?? busy,
         mismatch,
         nextRun: this.schedules.nextRun(state.name),
-        lastError: state.lastError?.slice(0, longestReason),
-        problem: plugin?.problem?.slice(0, longestReason),
+        lastError: state.lastError?.slice(0, reasonLengthLimit),
+        problem: plugin?.problem?.slice(0, reasonLengthLimit),
         counters: plugin?.counters ?? {},
         gauges: plugin?.gauges.summary() ?? [],
         plugin: plugin?.shape.name,
@@ -272,14 +288,16 @@ export class Handlers {
   }
 
   /**
-   * Resolves when all plugins and all scripts with a process group of their own have ended. The others go on by themselves,
-   * as they do when Serf ends.
+   * Resolves once all plugins have stopped and all scripts with their own process group have
+   * exited. Other scripts keep running, as they do when Serf exits.
    */
   async stop(): Promise<void> {
     this.#ending.abort();
     this.schedules.stop();
-    const plugins = [...this.#runners.values()].map(({ plugin }) => plugin?.stop(stopLimits.endMs));
-    const removed = within(stopLimits.endMs, this.#removed, undefined);
+    const plugins = [...this.#runners.values()].map(({ plugin }) =>
+      plugin?.stop(stopLimits.shutdownMs),
+    );
+    const removed = within(stopLimits.shutdownMs, this.#removed, undefined);
     await Promise.allSettled([...this.#runs, removed, ...plugins]);
   }
 
@@ -334,7 +352,7 @@ export class Handlers {
     return { queue: this.#queue(options, run), plugin: undefined };
   }
 
-  /** `changed`: the plugins whose entries are no longer configured in this way, by name. */
+  /** @param changed Plugins whose entries were changed or removed, by name. */
   #plugin(
     config: HandlerConfig,
     { shape, create }: PreparedPlugin,
@@ -362,16 +380,16 @@ export class Handlers {
     await plugin?.start(this.#removed);
     const ignored = on.filter((event) => plugin && missingFunction(plugin.shape, event));
     if (ignored.length === 0) return;
-    this.#host.log('WARN', `agent: Plugin '${plugin?.name}' does nothing at ${ignored.join(', ')}`);
+    this.#host.log('WARN', `agent: Plugin '${plugin?.name}' does not handle ${ignored.join(', ')}`);
   }
 
   #queue(options: QueueOptions, run: RunHandler): HandlerQueue {
     const measured: RunHandler = async (event, signal) => {
-      const beganMs = performance.now();
+      const startedMs = performance.now();
       try {
         await run(event, signal);
       } finally {
-        this.#host.ran?.(options.name, performance.now() - beganMs);
+        this.#host.ran?.(options.name, performance.now() - startedMs);
       }
     };
     return new HandlerQueue(options, measured, {
@@ -381,7 +399,7 @@ export class Handlers {
   }
 }
 
-/** A script in Serf's form as an entry of `handlers:`. */
+/** Converts a Serf-style script to a `handlers:` entry. */
 function serfForm(script: string, timeoutMs: number | undefined): HandlerConfig {
   return {
     ...handlerConfig({ script, on: '*' }),

@@ -8,18 +8,19 @@ import type { HandlerSettings } from './handler-schema.js';
 import type { HandlersSettings } from './settings.js';
 
 /*
- * Entries of `handlers:` with the same plugin and name are one handler, so that each app can have a file of its own.
- * See docs/guides/handlers.md, "One plugin in several files". Nothing is overridden: what can't be combined is a conflict.
+ * `handlers:` entries with the same plugin and name are merged into one handler, so that each app
+ * can have its own file. See docs/guides/handlers.md, "One plugin in several files". Values are
+ * never overridden; anything that can't be combined is a conflict.
  */
 
 export interface MergedLayers<Settings extends HandlersSettings> {
-  /** Each handler is in the place of its first entry. Its values keep their origins. */
+  /** Each merged handler takes the position of its first entry. Its values keep their origins. */
   readonly layers: Layer<Settings>[];
-  /** Their paths refer to the layers before the merge. The earlier value of a conflict is kept. */
+  /** Conflict paths refer to the unmerged layers. In a conflict, the earlier value is kept. */
   readonly conflicts: ConfigError[];
 }
 
-/** One entry, as its file has it. */
+/** One entry as written in its file. */
 interface Part {
   readonly entry: HandlerSettings;
   /** Its position among the entries of all layers. */
@@ -33,16 +34,22 @@ type Mapping = Readonly<Record<string, unknown>>;
 /** A value that one part contributes. */
 interface Contribution {
   readonly value: unknown;
-  /** The path of the value, or of something inside it, among the entries of all layers. */
+  /**
+   * Returns the path to the value, or to something nested in it, in the concatenated entries of all
+   * layers.
+   */
   pathTo(...inner: Steps): SettingPath;
 }
 
 type Report = (later: SettingPath, earlier: SettingPath, reason: string) => void;
 
-/** These decide where and when the whole handler runs, so one file must not narrow them for the others. */
+/**
+ * These keys determine where and when the whole handler runs, so one file must not narrow them for
+ * the others.
+ */
 const selectors = ['on', 'every', 'cron', 'timezone', 'where', 'from', 'single', 'once'] as const;
 
-/** Two items of a list that agree in one of these keys define the same thing. */
+/** List items with the same value for one of these keys are duplicates. */
 const identityKeys = ['name', 'path'];
 
 export function mergeHandlerEntries<Settings extends HandlersSettings>(
@@ -69,7 +76,7 @@ export function mergeHandlerEntries<Settings extends HandlersSettings>(
   return { layers: merged, conflicts };
 }
 
-/** The handlers that begin in each layer, each with its parts from all layers. */
+/** Groups entries into handlers, and lists each handler under the layer of its first entry. */
 function handlersByLayer<Settings extends HandlersSettings>(layers: readonly Layer<Settings>[]) {
   const byIdentity = new Map<string, Part[]>();
   let count = 0;
@@ -88,7 +95,10 @@ function handlersByLayer<Settings extends HandlersSettings>(layers: readonly Lay
   });
 }
 
-/** Scripts are never merged. A relative path means another plugin in each directory. */
+/**
+ * Scripts are never merged. Relative plugin paths are resolved, because they differ between
+ * directories.
+ */
 function identityOf({ entry: { use, name = '' }, index, origin }: Part): string {
   if (use === undefined) return String(index);
   const source = origin([]);
@@ -109,14 +119,15 @@ function mergeParts(parts: readonly Part[], report: Report): HandlerSettings {
   const keys = new Set(parts.flatMap(({ entry }) => Object.keys(entry)));
   for (const key of ['use', 'name', ...selectors]) keys.delete(key);
   const merged = [...keys].map((key) => {
-    // The options are merged, and so is each map among them, such as `apps`. What is in that map is defined once.
+    // Merge the options and each map directly inside them, such as `apps`. Each entry of such a map
+    // may be defined only once.
     const mapLevels = key === 'with' ? 2 : 1;
     return [key, mergeValues(valuesAt(parts.map(contributionOf), key), mapLevels, report)];
   });
   return { ...first.entry, ...Object.fromEntries(merged) };
 }
 
-/** Normalizes the spellings that mean the same. */
+/** Normalizes equivalent spellings for comparison. */
 function selectionOf(entry: HandlerSettings, key: (typeof selectors)[number]): unknown {
   if (key === 'on') return new Set([entry.on ?? []].flat());
   if (key === 'where') return entry.where ?? {};
@@ -147,7 +158,7 @@ function mergeValues(given: readonly Contribution[], mapLevels: number, report: 
     reportRepeatedItems(given, report);
     return given.flatMap(({ value }) => value);
   }
-  // A list of strings may be a command line or an allowlist, so it is one value.
+  // A list of strings may be a command line or an allowlist, so it is treated as a single value.
   for (const { value, pathTo } of others) {
     if (isMapping(value)) report(pathTo(), first.pathTo(), 'is defined twice');
     else if (!isDeepStrictEqual(value, first.value))
@@ -170,13 +181,15 @@ function reportRepeatedItems(lists: readonly Contribution[], report: Report): vo
       const first = earlier.get(identity);
       if (first !== undefined) report(path, first, 'is defined twice');
     }
-    // Repeats within one list are for the plugin to judge.
+    // Duplicates within one list are left for the plugin to validate.
     for (const { identity, path } of identities)
       earlier.set(identity, earlier.get(identity) ?? path);
   }
 }
 
-/** Follows a path of the merged entry back to the part that has its value, or else the value nearest to it. */
+/**
+ * Traces a path in the merged entry back to the part that set the value, or its nearest ancestor.
+ */
 function originIn(parts: readonly Part[], steps: Steps): Origin | undefined {
   if (steps.length === 0) {
     const [first, ...others] = parts.flatMap((part) => part.origin([]) ?? []);

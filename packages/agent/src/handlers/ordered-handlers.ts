@@ -10,12 +10,12 @@ export interface OrderedHandler {
   readonly queue: HandlerQueue;
 }
 
-/** How a handler has ended with an event. */
+/** The outcome of one handler for one event. */
 export interface Handled {
   readonly queue: HandlerQueue;
   /** False when the event was dropped or interrupted. */
   readonly isFinished: boolean;
-  /** Why a handler with `signed: true` did not get it. */
+  /** Why a handler with `signed: true` rejected the event. */
   readonly refusal?: string;
 }
 
@@ -24,23 +24,24 @@ interface WaitingEvent {
   readonly done: (handled: readonly Handled[]) => void;
 }
 
-/** Longer than most scripts need. */
+/** How long an event may hold up the next one. Most scripts finish sooner. */
 const defaultPatienceMs = 5_000;
 
-/** Serf's own buffers hold some 2000 events. */
+/** For comparison, Serf buffers about 2,000 events. */
 export const waitingLimit = 16_384;
 
 /**
- * Runs handlers in Serf's order (protocol/agent §15.2): one event at a time, and its handlers one after another as
- * listed.
+ * Runs handlers in Serf's order (protocol/agent §15.2): one event at a time, with its handlers
+ * running sequentially in the configured order.
  *
- * Under Serf, a script that hangs stops all others. Here the next event starts after `patienceMs`. When it comes to a
- * script that is still busy, it waits for that script, and the event after it starts: a script that is merely slow still
- * sees each event before the scripts behind it in the list do. Once the queue considers a script hung, events skip it,
- * and it catches up later. A script never runs twice at the same time.
+ * In Serf, one hung script blocks all others. Here, the next event starts after `patienceMs`. If it
+ * reaches a script that is still busy, it waits for that script while the following event starts,
+ * so a script that is merely slow still sees each event before the scripts listed after it. Once
+ * the queue considers a script hung, events bypass it and it catches up later. A script never runs
+ * concurrently with itself.
  */
 export class OrderedHandlers {
-  /** A new list applies from the next event on. */
+  /** Changes take effect with the next event. */
   handlers: readonly OrderedHandler[] = [];
   readonly #patienceMs: number;
   readonly #events: WaitingEvent[] = [];
@@ -63,10 +64,10 @@ export class OrderedHandlers {
     });
   }
 
-  /** Events for this queue that have not had their turn. */
+  /** Counts the events for this queue that have not been dispatched yet. */
   waitingFor(queue: HandlerQueue): number {
     const isFor = ({ event }: WaitingEvent) =>
-      this.#handlersOf(event).some((of) => of.queue === queue);
+      this.#handlersOf(event).some((handler) => handler.queue === queue);
     return this.#events.filter(isFor).length;
   }
 

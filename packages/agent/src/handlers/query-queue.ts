@@ -27,9 +27,10 @@ interface Lane {
 type Options = Pick<HandlerConfig, 'queueLimit' | 'timeoutMs' | 'signed'>;
 
 /**
- * Runs the declared queries and the responders of one plugin. They don't wait for its events, and a slow query doesn't delay those with other names. The
- * entry's `queue` bounds how many wait in total, and one that waits past its sender's deadline is dropped.
- * They are never retried, because a signed command is valid only once.
+ * Runs one plugin's declared queries and responders. They don't wait for the plugin's events, and a
+ * slow query doesn't delay queries with other names. The entry's `queue` setting limits the total
+ * backlog, and calls that expire while queued are dropped. Calls are never retried, because a
+ * signed command is valid only once.
  */
 export class QueryQueue implements QueryTarget {
   readonly #plugin: PluginRunner;
@@ -53,13 +54,14 @@ export class QueryQueue implements QueryTarget {
   }
 
   async answer(call: IncomingCall, declared: CallShape): Promise<Outcome> {
-    // The configuration check rejects this combination, but a program can start an agent without that check.
+    // Configuration validation rejects this combination, but an embedding application can bypass
+    // it.
     if (this.#options.signed && isUnsignedWrite(declared))
       return failure('REFUSED', "the handler has 'signed: true', and this query cannot be signed");
     const outcome = await this.#inLane(`query ${call.name}`, call, () => this.#run(call, declared));
     if (outcome === 'full') return failure('BUSY', 'too many queries are waiting for the plugin');
     if (outcome === 'expired')
-      return failure('BUSY', 'the query expired while it waited for the plugin');
+      return failure('BUSY', 'the query expired while waiting for the plugin');
     return outcome;
   }
 
@@ -99,7 +101,7 @@ export class QueryQueue implements QueryTarget {
       this.#counters.drop('expired');
       return 'expired';
     } finally {
-      // The next call takes over the slot.
+      // Pass the slot directly to the next waiting call.
       const next = lane.waiting.shift();
       if (next !== undefined) next();
       else if (--lane.running === 0) this.#lanes.delete(name);

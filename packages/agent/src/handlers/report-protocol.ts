@@ -11,7 +11,7 @@ export const reportLimits = {
   characters: 500,
 };
 
-/** The same for the counters and gauges of one handler. */
+/** Equivalent limits for one handler's counters and gauges. */
 const metricLimits = { count: 100, labels: 10, characters: 100 };
 
 const time = z.number().describe('Milliseconds since the epoch.');
@@ -26,23 +26,26 @@ function boundedRecord<Value extends z.ZodType>(value: Value, limit: number) {
     .refine((record) => Object.keys(record).length <= limit, 'too many keys');
 }
 
-/** How full a memory or a disk is. */
+/** Used and total capacity of memory or a disk, in bytes. */
 export const usageSchema = z
   .object({ used: z.number().nonnegative(), total: z.number().nonnegative() })
   .describe('In bytes.');
 
-/** A summary of one node that is small enough to poll from all of them. */
+/** A summary of one node that is small enough to poll from every node. */
 const nodeReportSchema = z.object({
-  /** When its agent started. */
+  /** When the agent started. */
   startedAtMs: time,
   /** Load averages over 1, 5 and 15 minutes. */
   load: z.array(z.number()).max(3),
   cores: z.int(),
-  /** That of its container, if that has a limit. The file cache doesn't count as used. */
+  /**
+   * The container's memory if it has a limit, otherwise the machine's. The page cache doesn't count
+   * as used.
+   */
   memory: usageSchema.optional(),
-  /** The file system of its data directory. */
+  /** The file system that contains the data directory. */
   disk: usageSchema.optional(),
-  /** Handlers that hang or report a problem. */
+  /** Handlers that are hung or report a problem. */
   problems: z
     .array(
       z.object({
@@ -59,7 +62,7 @@ const nodeReportSchema = z.object({
     .max(reportLimits.plugins),
   /** The names of the Serf queries that its handlers listen for. */
   queries: z.array(shortText).max(reportLimits.queries),
-  /** The newest entry that `timelineQuery` would return. */
+  /** ID of the newest entry that `timelineQuery` would return. */
   newestTimelineId: z.string().max(64).optional(),
 });
 
@@ -110,5 +113,8 @@ export const nodeReportQuery = queries.report;
 /** Asks agents for the state of their handlers, with the counters and gauges of plugins. */
 export const handlerSummariesQuery = queries.handlers;
 
-/** Asks agents for the last lines of their log, oldest first. With `disable_log_sharing`, the only line says so. */
+/**
+ * Asks agents for their most recent log lines, oldest first. With `disable_log_sharing`, the reply
+ * is a single line that says so.
+ */
 export const logQuery = queries.log;

@@ -9,12 +9,14 @@ import type { PluginRunner } from '../plugins/plugin-runner.js';
 import type { EventGate } from './event-gate.js';
 import type { QueryQueue } from './query-queue.js';
 
-/** What the routing needs of an entry of `handlers:`. A script has neither `plugin` nor `queries`. */
+/**
+ * The parts of a `handlers:` entry that routing needs. Scripts have neither `plugin` nor `queries`.
+ */
 interface Entry {
   readonly plugin: PluginRunner | undefined;
   readonly queries?: QueryQueue;
   readonly gate: Pick<EventGate, 'isFromSender'>;
-  /** Why `where` does not select this node. */
+  /** Returns why `where` does not match this node, or undefined if it does. */
   mismatch(): string | undefined;
 }
 
@@ -31,7 +33,10 @@ export class RunningPlugins {
     this.#node = node;
   }
 
-  /** What answers a declared query for a plugin, given by its own name. Undefined if `where` does not select this node. */
+  /**
+   * Finds the target for a declared query by plugin name. Returns undefined if `where` does not
+   * match this node.
+   */
   queryTarget(name: string, query: QueryEvent): QueryTarget | undefined {
     const entry = this.#entries().find(
       ({ plugin, mismatch }) => plugin?.shape.name === name && mismatch() === undefined,
@@ -47,17 +52,23 @@ export class RunningPlugins {
     };
   }
 
-  /** Hands a member's request to the plugin that has a responder for it. Rejects with a `RequestRefusal` if its entry doesn't allow that. */
+  /**
+   * Passes a member's request to the plugin's responder. Rejects with a `RequestRefusal` if the
+   * plugin's entry doesn't allow it.
+   */
   async respond(runner: PluginRunner, request: IncomingRequest): Promise<Payload> {
     const entry = this.#entries().find(({ plugin }) => plugin === runner);
     if (entry?.queries === undefined || entry.mismatch() !== undefined)
-      throw new RequestRefusal('NO_RESPONDER', `the plugin '${runner.name}' is inactive there`);
+      throw new RequestRefusal(
+        'NO_RESPONDER',
+        `the plugin '${runner.name}' is inactive on that node`,
+      );
     if (!entry.gate.isFromSender(request))
       throw new RequestRefusal('REFUSED', "the handler's 'from' does not select the sender");
     return entry.queries.respond(request);
   }
 
-  /** Hands a declared request to its plugin. Never rejects. */
+  /** Passes a declared request to its plugin. Never rejects. */
   async answerRequest(request: PluginRequest): Promise<Outcome> {
     const { handler, plugin, ...call } = request;
     const from = this.#node();
@@ -70,7 +81,7 @@ export class RunningPlugins {
     }
     const configured = namesOf(this.#runners()) || 'none';
     const what = handler === plugin ? '' : ` with the plugin '${printable(plugin)}'`;
-    const message = `no handler '${printable(handler)}'${what} on node '${printable(from)}' (plugins there: ${configured}): add it to 'handlers' in the configuration of this node`;
+    const message = `no handler '${printable(handler)}'${what} on node '${printable(from)}' (configured plugins: ${configured}): add it to 'handlers' in the configuration of this node`;
     return failure('NO_PLUGIN', message);
   }
 
@@ -112,7 +123,10 @@ export class RunningPlugins {
     return this.#runners().filter(({ shape }) => shape.name === plugin);
   }
 
-  /** The handler with the given name. A request that names only the plugin goes to the handler that runs it, unless several do. */
+  /**
+   * Finds a handler by name. A request that names only the plugin goes to the handler that uses it,
+   * provided there is exactly one.
+   */
   #runnerFor({ handler, plugin }: RequestAddress): PluginRunner | undefined {
     const running = this.#runnersOf(plugin);
     const named = running.find(({ name }) => name === handler);

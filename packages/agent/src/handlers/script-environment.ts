@@ -8,22 +8,23 @@ type Environment = Readonly<Record<string, string | undefined>>;
 export interface RpcAccess {
   readonly host: string;
   readonly port: number;
-  /** Empty: the agent asks for none. */
+  /** Empty if the agent requires no token. */
   readonly authKey: string;
-  /** Ends the token. */
+  /** Revokes the token. */
   revoke?(): void;
 }
 
 /**
- * The environment of a script (protocol/agent §15.4): the agent's own, then variables for the event and for this node.
- * When several tags map to one variable, the last one in the order of their names counts.
+ * Builds a script's environment (protocol/agent §15.4) from the agent's own, plus variables for the
+ * event and this node. If several tags map to the same variable, the last one in name order wins.
  */
 export function scriptEnvironment(
   inherited: Environment,
   { name, tags }: { readonly name: string; readonly tags: Tags },
   event: HandlerEvent,
 ): Record<string, string | undefined> {
-  // No process starts with this byte in a variable, so one tag would stop all scripts.
+  // A process cannot be spawned with a NUL byte in its environment, so one such tag would break all
+  // scripts.
   const textOf = (tag: string) => tags[tag]?.replaceAll('\0', '\ufffd') ?? '';
   const environment: Record<string, string | undefined> = {
     ...inherited,
@@ -46,8 +47,8 @@ export function scriptEnvironment(
 }
 
 /**
- * Variables for `serf` and `tserf` commands in a script, so that they talk to this agent. `tserf` prefers `TSERF_…`, which
- * may name another agent, so these variables are removed.
+ * Returns variables that point `serf` and `tserf` commands in a script at this agent. The `TSERF_…`
+ * variables are unset because they take precedence and may refer to another agent.
  */
 export function rpcEnvironment({ host, port, authKey }: RpcAccess): Environment {
   return {
@@ -59,10 +60,10 @@ export function rpcEnvironment({ host, port, authKey }: RpcAccess): Environment 
   };
 }
 
-/** Nothing can be sent to the address that stands for all of a host's addresses. */
+/** Clients cannot connect to a wildcard address, so use loopback instead. */
 const loopbackFor: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '::1' };
 
-/** One line for each variable that several tags map to. */
+/** Returns a warning for each variable that several tags map to. */
 export function tagCollisions(tags: Tags): string[] {
   const byVariable = new Map<string, string[]>();
   for (const tag of sortedNames(tags)) {
@@ -73,13 +74,14 @@ export function tagCollisions(tags: Tags): string[] {
     .filter(([, names]) => names.length > 1)
     .map(([variable, names]) => {
       const list = names.map((name) => `'${printable(name)}'`).join(' and ');
-      return `Tags ${list} all set ${variable} for handlers; the last one counts`;
+      return `Tags ${list} all set ${variable} for handlers; the last one wins`;
     });
 }
 
 /**
- * `SERF_TAG_` and the tag's name in upper case, with `_` for every code point outside A to Z, 0 to 9 and `_`. JavaScript
- * turns some letters into two (ß into SS). Go doesn't, so these become `_` as well.
+ * Returns `SERF_TAG_` plus the uppercased tag name, with every code point other than A-Z, 0-9 and
+ * `_` replaced by `_`. JavaScript uppercases some letters to two (ß to SS) and Go doesn't, so those
+ * also become `_`.
  */
 function tagVariable(tag: string): string {
   const letters = Array.from(tag, (character) => {
@@ -89,7 +91,7 @@ function tagVariable(tag: string): string {
   return `SERF_TAG_${letters.join('')}`;
 }
 
-/** In code point order, which does not depend on the order in which tags were set. */
+/** Sorts by code point so that the result does not depend on the order in which tags were set. */
 function sortedNames(tags: Readonly<Record<string, string>>): string[] {
   return Object.keys(tags).sort(byCodePoint);
 }
@@ -97,8 +99,8 @@ function sortedNames(tags: Readonly<Record<string, string>>): string[] {
 const lineFeed = 0x0a;
 
 /**
- * The standard input of a script (protocol/agent §15.5): one line for each member, or the payload, followed by a line
- * feed if it does not end with one. An event without payload has no input.
+ * Builds a script's standard input (protocol/agent §15.5): one line per member, or the payload with
+ * a trailing newline added if it lacks one. An event without a payload has no input.
  */
 export function scriptInput(event: HandlerEvent): Uint8Array {
   if (event.type === 'schedule') return new Uint8Array();
@@ -109,19 +111,19 @@ export function scriptInput(event: HandlerEvent): Uint8Array {
 
 /** Name, address, role and tags, separated by tabs. */
 function memberLine({ name, address, tags }: SerfMember): string {
-  return `${clean(name)}\t${address}\t${clean(tags['role'] ?? '')}\t${tagList(tags)}\n`;
+  return `${escapeField(name)}\t${address}\t${escapeField(tags['role'] ?? '')}\t${tagList(tags)}\n`;
 }
 
 function tagList(tags: Tags): string {
-  return clean(
+  return escapeField(
     sortedNames(tags)
       .map((tag) => `${tag}=${tags[tag]}`)
       .join(','),
   );
 }
 
-/** Escapes only tabs and line feeds, as Serf does; not even backslashes. */
-function clean(text: string): string {
+/** As in Serf, only tabs and newlines are escaped. Backslashes are not. */
+function escapeField(text: string): string {
   return text.replaceAll('\t', '\\t').replaceAll('\n', '\\n');
 }
 

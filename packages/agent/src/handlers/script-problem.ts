@@ -6,14 +6,15 @@ import { fromDisk } from '../system/disk.js';
 import { CmdSyntaxError } from '../system/processes/windows.js';
 import { programOf } from './script-program.js';
 
-/** A command that begins with a path, without quotes or other signs that only a shell understands. */
+/** Matches a command that starts with a plain path, without quotes or shell metacharacters. */
 const leadingPath = /^\s*([\w.@+-]*\/[\w./@+-]*)(?=\s|$)/;
 
 /**
- * Explains why a script file cannot be started. The shell only says `not found` when the directory, the interpreter or the line
- * ends are wrong. Resolves to undefined when nothing is wrong, or when the command does not begin with a path.
+ * Explains why a script file cannot be run, since the shell only says `not found` for a wrong
+ * directory, a missing interpreter or CRLF line endings. Resolves to undefined if there is no
+ * problem or the command does not start with a path.
  *
- * @param checksRelative False if the agent may run in another directory than this process.
+ * @param checksRelative Pass false if the agent's working directory may differ from this process's.
  */
 export async function scriptProblem(
   script: string | readonly string[],
@@ -49,7 +50,7 @@ function windowsProblem(script: string | readonly string[], checksRelative: bool
   const [, quoted, plain] = typeof script === 'string' ? (leadingWord.exec(script) ?? []) : [];
   const file = typeof script === 'string' ? (quoted ?? plain ?? '') : (script[0] ?? '');
   if (file.endsWith('.sh'))
-    return `${file}: Windows runs no shell scripts by itself (write: bash ${file})`;
+    return `${file}: Windows cannot run shell scripts directly (write: bash ${file})`;
   if (plain !== undefined && /^\.\.?\//.test(plain))
     return `${file}: cmd.exe needs backslashes (write: ${file.replaceAll('/', '\\')})`;
   const isAbsolute = win32.isAbsolute(file);

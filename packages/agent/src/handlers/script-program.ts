@@ -3,8 +3,8 @@ import { shellProgram } from '../system/processes/run-process.js';
 import { windowsProgram } from '../system/processes/windows.js';
 
 /**
- * @param script A command for the shell, or an executable and its arguments.
- * @throws {CmdSyntaxError} On Windows, if cmd.exe would change the command.
+ * @param script A shell command, or an executable and its arguments.
+ * @throws {CmdSyntaxError} On Windows, if cmd.exe would alter the command.
  */
 export function programOf(script: string | readonly string[]): Program {
   if (typeof script === 'string') return shellProgram(script);

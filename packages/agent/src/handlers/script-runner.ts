@@ -21,19 +21,19 @@ import {
 import { scriptProblem } from './script-problem.js';
 import { programOf } from './script-program.js';
 
-/** A script that runs longer is worth a line (protocol/agent §15.3). */
+/** Scripts that run longer than this are logged as slow (protocol/agent §15.3). */
 const slowMs = 1_000;
 
-/** How many of the last bytes of the output the log shows. */
+/** Number of trailing output bytes to log. */
 const loggedBytes = 8_192;
 
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** What handlers need of their agent. */
+/** The parts of the agent that handlers need. */
 export interface HandlerHost {
-  /** Name and tags as they are now. */
+  /** Returns the node's current name and tags. */
   localNode(): { readonly name: string; readonly tags: Tags };
-  /** For one run. */
+  /** Returns RPC credentials for one run. */
   rpc(script: ScriptPermissions): RpcAccess;
   log(level: LogLevel, text: string): void;
 }
@@ -41,14 +41,15 @@ export interface HandlerHost {
 export interface Script
   extends ScriptPermissions,
     Pick<ProcessOptions, 'hasOwnGroup' | 'waitsForOutput' | 'outputLimitBytes'> {
-  /** Names it in the log. */
+  /** Name in the log. */
   readonly name: string;
-  /** A command for the shell, or a program and its arguments. */
+  /** A shell command, or an executable and its arguments. */
   readonly script: string | readonly string[];
 }
 
 /**
- * Runs scripts by Serf's contract: environment, input, log, and output as the answer to a query (protocol/agent §15).
+ * Runs scripts according to Serf's contract for the environment, input, logging and query responses
+ * (protocol/agent §15).
  */
 export class ScriptRunner {
   readonly #host: HandlerHost;
@@ -58,14 +59,14 @@ export class ScriptRunner {
     this.#host = host;
   }
 
-  /** Logs why the script file cannot be started, if that is so. */
+  /** Logs the reason if the script file cannot be run. */
   async check(level: LogLevel, { name, script }: Script): Promise<void> {
     const problem = await scriptProblem(script);
     if (problem !== undefined)
       this.#host.log(level, `agent: Cannot run script '${name}': ${problem}`);
   }
 
-  /** @throws {HandlerError} when the script fails or is aborted */
+  /** @throws {HandlerError} If the script fails or is aborted. */
   async run(script: Script, event: HandlerEvent, signal: AbortSignal): Promise<void> {
     const { name } = script;
     refuseCmdSyntax(event);
@@ -115,7 +116,7 @@ export class ScriptRunner {
     this.#host.log('DEBUG', `agent: Event '${event.type}' script output: ${logged}`);
   }
 
-  /** Once for the same tags. */
+  /** Warns only once per set of tags. */
   #warnOfCollisions(tags: Tags): void {
     if (tags === this.#checkedTags) return;
     this.#checkedTags = tags;
@@ -135,14 +136,17 @@ export class ScriptRunner {
 }
 
 /**
- * Unlike `/bin/sh`, cmd.exe expands variables before it parses a line. So `echo %SERF_USER_EVENT%` would run the commands that a sender
- * has put into the name.
+ * Unlike `/bin/sh`, cmd.exe expands variables before it parses a line, so `echo %SERF_USER_EVENT%`
+ * would run any commands that a sender injected into the name.
  */
 function refuseCmdSyntax(event: HandlerEvent): void {
   if (process.platform !== 'win32' || !('name' in event) || !/["&|<>^()%\r\n]/.test(event.name))
     return;
   const characters = 'one of " & | < > ^ ( ) % or a line break';
-  throw new HandlerError(`not run: the name has ${characters}, which cmd.exe would interpret`, '');
+  throw new HandlerError(
+    `not run: the name contains ${characters}, which cmd.exe would interpret`,
+    '',
+  );
 }
 
 /** A shell exits with 126 when it cannot execute a file, and with 127 when it does not find it. */

@@ -13,7 +13,7 @@ interface SignedHandler {
   readonly gate: { take(event: ClusterEvent): Promise<boolean> };
 }
 
-/** How many events may wait for their check. Further ones are dropped and counted. */
+/** Maximum number of events awaiting verification. Additional events are dropped and counted. */
 const waitingLimit = 1_024;
 
 /** Separates an event from the signed command in its payload. `signedCommand` is empty if there is none. */
@@ -29,7 +29,10 @@ function copyOf(event: Message, fields: Partial<Pick<Message, 'payload' | 'signe
     : new QueryEvent({ ...event, ...fields, respond: (answer) => event.respond(answer) });
 }
 
-/** Passes user events and queries to the handlers with `signed: true` if an operator has signed them, in the order of their arrival. */
+/**
+ * Verifies the operator signatures of user events and queries in arrival order, and passes valid
+ * ones to the handlers with `signed: true`.
+ */
 export class SignedEvents {
   readonly #operators: () => Operators | undefined;
   #checking: Promise<unknown> = Promise.resolve();
@@ -39,7 +42,7 @@ export class SignedEvents {
     this.#operators = operators;
   }
 
-  /** Resolves when the handlers have finished with the event, or when it was refused. */
+  /** Resolves once the handlers have finished with the event, or it has been rejected. */
   async take(event: Message, text: string, handlers: readonly SignedHandler[]): Promise<Handled[]> {
     if (this.#waiting >= waitingLimit) {
       for (const { queue } of handlers) queue.drop('full');
@@ -69,9 +72,11 @@ export class SignedEvents {
     const verdict = await this.#operators()?.accept(text, {
       ...subjectOf(event),
       check: ({ sha256 }) =>
-        sha256 === payloadHash(event.payload) ? undefined : 'the payload is not the signed one',
+        sha256 === payloadHash(event.payload)
+          ? undefined
+          : 'the payload does not match the signature',
     });
-    if (verdict === undefined) return { refusal: "this node has no setting 'operators'" };
+    if (verdict === undefined) return { refusal: "this node has no 'operators' setting" };
     return verdict.refusal && text === ''
       ? { refusal: `${verdict.refusal} (send it with -sign)` }
       : verdict;

@@ -4,7 +4,10 @@ import type { Outcome } from '../plugins/calls.js';
 import type { NodeStatus } from '../status/node-status.js';
 import { statusProtocol } from '../status/protocol.js';
 
-/** Answers a client's request for the status. It is a request, because the status of a large cluster exceeds the size limit of a query. */
+/**
+ * Handles a client's status request. This is a request instead of a query because a large cluster's
+ * status exceeds the query size limit.
+ */
 export function answerStatusRequest(request: PluginRequest, status: NodeStatus): Promise<Outcome> {
   const target = builtInTarget(statusProtocol, { requests: { status: () => status.read() } });
   const { kind, name, permission } = statusProtocol.requests.status;

@@ -6,7 +6,7 @@ import { reasonOf } from '../system/reason-of.js';
 
 const time = z.number().nonnegative();
 
-/** The observed time, and how much of it the service was fine, in milliseconds: by the number of a minute, hour or day. */
+/** Healthy and total observed milliseconds, keyed by the index of the minute, hour or day. */
 const sharesSchema = z.record(z.string(), z.tuple([time, time]));
 type Shares = z.output<typeof sharesSchema>;
 
@@ -16,18 +16,20 @@ const recordSchema = z.object({
   reason: z.string().optional(),
   /** The warning of the most recent check that passed. */
   warning: z.string().optional(),
-  /** When it went down or up. */
+  /** When the service last went down or came up. */
   sinceMs: time,
   minutes: sharesSchema.default(() => ({})),
   hours: sharesSchema,
   days: sharesSchema,
 });
 
-/** What is remembered of a service. */
+/** The persisted state of a service. */
 type ServiceRecord = z.output<typeof recordSchema>;
 
 const fileSchema = z.object({
-  /** The time of the history when the file was written, and that of the machine. */
+  /**
+   * The history clock when the file was written. `savedMs` is the wall clock at the same moment.
+   */
   clockMs: time,
   savedMs: z.number(),
   services: z.record(z.string(), recordSchema),
@@ -43,17 +45,17 @@ export interface AvailabilityHost {
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 const dayMs = 24 * hourMs;
-const kept = { minutes: 60, hours: 24, days: 30 };
+const retention = { minutes: 60, hours: 24, days: 30 };
 const saveMs = 60_000;
 
 /**
- * Remembers the services of this node over restarts. It has a clock of its own, which stands still when the clock of the machine jumps: only
- * the time between two runs of the agent is taken from there.
+ * Persists the availability of this node's services across restarts. It keeps its own monotonic
+ * clock, and uses the wall clock only to measure the time between agent runs.
  */
 export class Availability {
   readonly services = new Map<string, ServiceRecord>();
   readonly #host: AvailabilityHost;
-  /** The time of the history when `performance.now()` was 0. */
+  /** The history clock's value when `performance.now()` was 0. */
   #originMs = -performance.now();
   #savedMs = Number.NEGATIVE_INFINITY;
   #saving: Promise<void> | undefined;
@@ -63,17 +65,21 @@ export class Availability {
     this.#host = host;
   }
 
-  /** Reads what was saved before the last restart. It blocks once, like the creation of the directory. */
+  /**
+   * Loads the state saved before the last restart. The read is synchronous, like the creation of
+   * the directory, but happens only once.
+   */
   restore(): void {
     try {
       const saved = readJson(fileSchema, readFileSync(this.#path));
-      if (saved === undefined) throw new Error('the file is damaged');
+      if (saved === undefined) throw new Error('the file is corrupt');
       const { clockMs, savedMs, services } = saved;
-      // The clock may have been wrong then, or may be wrong now.
-      const awayMs = Math.min(Math.max(0, Date.now() - savedMs), kept.days * dayMs);
+      // Clamp the gap, because the wall clock may have been wrong then or may be wrong now.
+      const awayMs = Math.min(Math.max(0, Date.now() - savedMs), retention.days * dayMs);
       this.#originMs += clockMs + awayMs;
-      // Services that the plugin no longer has are dropped when their last result is too old to count.
-      const firstDay = Math.floor(this.#nowMs() / dayMs) - kept.days;
+      // Drop services whose last result is older than the retention period, such as those the
+      // plugin no longer has.
+      const firstDay = Math.floor(this.#nowMs() / dayMs) - retention.days;
       for (const [name, record] of Object.entries(services))
         if (shareOf(record.days, firstDay) !== undefined) this.services.set(name, record);
     } catch (error) {
@@ -82,7 +88,10 @@ export class Availability {
     }
   }
 
-  /** Adds the result of a check, which stands for the time until the next one. With an `everyMs` of 0, only the state changes. */
+  /**
+   * Records a check result, weighted by the time until the next check. If `everyMs` is 0, only the
+   * state is updated.
+   */
   add(
     name: string,
     { isDown, reason, warning }: Pick<ServiceRecord, 'isDown' | 'reason' | 'warning'>,
@@ -100,13 +109,13 @@ export class Availability {
     const sinceMs = old.isDown === isDown ? old.sinceMs : nowMs;
     const { minutes, hours, days } = old;
     this.services.set(name, { isDown, reason, warning, sinceMs, minutes, hours, days });
-    addShare(minutes, Math.floor(nowMs / minuteMs), kept.minutes, isHealthy, everyMs);
-    addShare(hours, Math.floor(nowMs / hourMs), kept.hours, isHealthy, everyMs);
-    addShare(days, Math.floor(nowMs / dayMs), kept.days, isHealthy, everyMs);
+    addShare(minutes, Math.floor(nowMs / minuteMs), retention.minutes, isHealthy, everyMs);
+    addShare(hours, Math.floor(nowMs / hourMs), retention.hours, isHealthy, everyMs);
+    addShare(days, Math.floor(nowMs / dayMs), retention.days, isHealthy, everyMs);
     if (old.isDown !== isDown || nowMs - this.#savedMs > saveMs) void this.save();
   }
 
-  /** For how long the service has been up or down, and the shares of the time in which it was fine. */
+  /** Returns how long the service has been in its current state, and its uptime ratios. */
   summary(name: string) {
     const record = this.services.get(name);
     if (record === undefined) return undefined;
@@ -114,22 +123,28 @@ export class Availability {
     const today = Math.floor(nowMs / dayMs);
     return {
       forMs: Math.max(0, nowMs - record.sinceMs),
-      day: shareOf(record.hours, Math.floor(nowMs / hourMs) - kept.hours),
+      day: shareOf(record.hours, Math.floor(nowMs / hourMs) - retention.hours),
       week: shareOf(record.days, today - 7),
-      month: shareOf(record.days, today - kept.days),
+      month: shareOf(record.days, today - retention.days),
     };
   }
 
-  /** A character for each minute of the last hour, oldest first. `1`: fine, `0`: a check has failed, `-`: there was none. */
+  /**
+   * Returns one character per minute of the last hour, oldest first: `1` for healthy, `0` if a
+   * check failed, and `-` if none ran.
+   */
   lastHour(name: string): string {
-    const first = Math.floor(this.#nowMs() / minuteMs) - kept.minutes + 1;
-    return Array.from({ length: kept.minutes }, (_, index) => {
+    const first = Math.floor(this.#nowMs() / minuteMs) - retention.minutes + 1;
+    return Array.from({ length: retention.minutes }, (_, index) => {
       const share = this.services.get(name)?.minutes[first + index];
       return share === undefined ? '-' : Number(share[0] === share[1]);
     }).join('');
   }
 
-  /** Writes the file. A failure is reported, and the next save tries again. On a disk that hangs, there is only one attempt. */
+  /**
+   * Writes the file. Failures are reported, and the next save retries. Only one write is in flight
+   * at a time, in case the disk hangs.
+   */
   save(): Promise<void> {
     this.#saving ??= this.#write().finally(() => {
       this.#saving = undefined;
@@ -163,13 +178,16 @@ export class Availability {
 
 function addShare(shares: Shares, at: number, count: number, isHealthy: boolean, ms: number): void {
   if (ms === 0) return;
-  const [fineMs, allMs] = shares[at] ?? [0, 0];
-  shares[at] = [fineMs + (isHealthy ? ms : 0), allMs + ms];
-  if (allMs > 0) return;
+  const [healthyMs, totalMs] = shares[at] ?? [0, 0];
+  shares[at] = [healthyMs + (isHealthy ? ms : 0), totalMs + ms];
+  if (totalMs > 0) return;
   for (const key of Object.keys(shares)) if (Number(key) <= at - count) delete shares[key];
 }
 
-/** The share since `after`, from 0 to 1. Undefined if nothing is known about this time. */
+/**
+ * Returns the uptime ratio since `after`, from 0 to 1, or undefined if there is no data for that
+ * period.
+ */
 function shareOf(shares: Shares, after: number): number | undefined {
   const known = Object.entries(shares).filter(([key]) => Number(key) > after);
   const sum = (index: 0 | 1) => known.reduce((total, [, share]) => total + share[index], 0);

@@ -15,9 +15,10 @@ interface RunOptions extends Pick<CommandOptions, 'signal' | 'file' | 'dir' | 'e
 }
 
 /**
- * Runs a check once. Resolves when the service is healthy.
+ * Runs a check once. Resolves if the service is healthy.
  *
- * @throws {Error} With the reason in a few words, such as `status 503`. A failed command throws its `ShellCommandError`.
+ * @throws {Error} With a short reason, such as `status 503`. A failed command throws its
+ *   `ShellCommandError`.
  */
 export async function runCheck(
   check: CheckSettings,
@@ -32,7 +33,7 @@ export async function runCheck(
   return {};
 }
 
-/** What a check has shown. */
+/** The result of a check. The service is healthy unless `problem` is set. */
 export interface CheckResult extends CheckDetails {
   /** Why the service is unhealthy. */
   readonly problem?: string | undefined;

@@ -16,7 +16,7 @@ const pattern = z.union(
   { error },
 );
 
-/** The HTTP statuses with which a check passes. */
+/** The HTTP status codes that count as success. */
 export const expectedStatusSchema = z.union([pattern, z.array(pattern).min(1, error).max(20)], {
   error,
 });

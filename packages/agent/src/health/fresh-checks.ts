@@ -5,7 +5,10 @@ import type { FreshCheck } from './service-report.js';
 /** How long a request waits for a check. */
 const waitMs = 1_500;
 
-/** How long a result is reused. One that missed the request that started it is kept longer, for the next request. */
+/**
+ * How long a result is cached. One that arrived too late for the request that triggered it is kept
+ * longer, for the next request.
+ */
 const reuseMs = { timely: 1_000, late: 3_000 };
 
 /** Failures that are further apart don't count as consecutive. */
@@ -21,12 +24,12 @@ export class FreshChecks {
   readonly #run: (service: string) => Promise<CheckResult | undefined>;
   readonly #entries = new Map<string, Entry>();
 
-  /** @param run Checks a service once. It never rejects, and has a timeout of its own. */
+  /** @param run Checks a service once. It must never reject, and must enforce its own timeout. */
   constructor(run: (service: string) => Promise<CheckResult | undefined>) {
     this.#run = run;
   }
 
-  /** The latest result, if it may still be reused. */
+  /** Returns the cached result, if it is still fresh. */
   recent(service: string): FreshCheck | undefined {
     const latest = this.#entries.get(service)?.latest;
     return latest && performance.now() - latest.atMs < latest.forMs ? latest.check : undefined;
@@ -44,7 +47,7 @@ export class FreshChecks {
     return this.recent(service) ?? { status: 'running', consecutiveFailures };
   }
 
-  /** Discards what is known about a service, including the result of a run in progress. */
+  /** Discards a service's cached result, and that of any run in progress. */
   forget(service: string): void {
     this.#entries.delete(service);
   }

@@ -20,9 +20,9 @@ const defaultWarningDays = 14;
 const dayMs = 86_400_000;
 
 /**
- * Runs an `http` or `tcp` check of `address`.
+ * Runs an `http` or `tcp` check against `address`.
  *
- * @throws {Error} With the reason in a few words, and never with the body of the response.
+ * @throws {Error} With a short reason that never includes the response body.
  */
 export function runNetworkCheck(
   address: string,
@@ -43,7 +43,7 @@ export function runNetworkCheck(
 }
 
 async function checkTcp(address: string, _: CheckSettings, options: Options): Promise<Measured> {
-  // A scheme that `URL` does not know leaves international names unconverted.
+  // Parse as `http`, because `URL` doesn't convert internationalized names for unknown schemes.
   const { host } = endpointOf(new URL(address.replace(/^tcp/, 'http')));
   const port = Number(new URL(address).port);
   const startMs = performance.now();
@@ -84,13 +84,13 @@ function statusProblem({ status, headers: { location }, url }: HttpResponse): st
 }
 
 async function findText(body: AsyncIterable<Uint8Array>, text: string): Promise<void> {
-  const wanted = Buffer.from(text);
+  const needle = Buffer.from(text);
   let window = Buffer.alloc(0);
   let readBytes = 0;
   for await (const chunk of body) {
     // The text may span chunks.
-    window = Buffer.concat([window.subarray(-wanted.length), chunk]);
-    if (window.includes(wanted)) return;
+    window = Buffer.concat([window.subarray(-needle.length), chunk]);
+    if (window.includes(needle)) return;
     readBytes += chunk.length;
     if (readBytes > bodyLimitBytes)
       throw new Error(`the first MiB of the body does not contain "${text}"`);

@@ -20,15 +20,18 @@ import type { ServiceState } from './service-state.js';
 export interface ServiceChecks {
   /** The services that the plugin watches or reports. */
   names(): readonly string[];
-  /** Whether no check has passed since the agent started, and the grace period is not over. */
+  /** Whether the service is within its startup grace period and has not passed a check yet. */
   isStarting(name: string): boolean;
-  /** Resolves when the services that are starting have been checked once. */
+  /** Resolves once every starting service has been checked once. */
   firstChecks(): Promise<void>;
   /** Undefined if the plugin neither watches nor reports the service. */
   stateOf(name: string): ServiceState | undefined;
-  /** Runs the check now, without recording its result. Undefined if there is none, or it cannot tell. Never rejects. */
+  /**
+   * Runs the check now without recording the result. Resolves to undefined if there is no check or
+   * it is inconclusive. Never rejects.
+   */
   checkNow(name: string): Promise<CheckResult | undefined>;
-  /** Records a result that was not scheduled. */
+  /** Records the result of an unscheduled check. */
   record(name: string, result: CheckResult, forMs: number): void;
   /** Notes that a rollout has changed the service. */
   changed(name: string): void;
@@ -37,14 +40,17 @@ export interface ServiceChecks {
 export interface NodeServicesHost {
   /** Rejects with a `TagsSizeError` if the value doesn't fit. */
   setTag(owner: object, name: string, value: string | undefined): Promise<void>;
-  /** Sends a change of the `down` tag that is waiting for its pause to end. */
+  /** Immediately broadcasts any `down` tag change that is being held back by rate limiting. */
   flushTags(): Promise<void>;
   log(level: LogLevel, text: string): void;
   /** Called when the result of `list` may have changed. */
   changed?(): void;
 }
 
-/** How long the first checks may keep the node offline. A service with a slower check is drained until it passes. */
+/**
+ * How long the first checks may delay going online. A service with a slower check is drained until
+ * it passes.
+ */
 const firstChecksLimitMs = 2_000;
 
 /**
@@ -54,14 +60,16 @@ const firstChecksLimitMs = 2_000;
 export class NodeServices {
   readonly #host: NodeServicesHost;
   readonly #plugins = new Set<ServiceChecks>();
-  /** During a reload, this still has the declarations of plugins that have stopped. */
+  /** During a reload, this still contains the declarations of stopped plugins. */
   readonly #declarations = new Map<ServiceChecks, ReadonlyMap<string, ServiceDeclaration>>();
   readonly #fresh = new FreshChecks((name) => this.#checkForLease(name));
   #reloads = 0;
   #isInMaintenance = false;
   #startupGraceEndMs: number | undefined;
   #drainsStarting = false;
-  /** The names for the `drain` tag. Undefined after a failure, so that the next declaration tries again. */
+  /**
+   * The value of the `drain` tag. Undefined after a failure, so that the next declaration retries.
+   */
   #drained: string | undefined = '';
   #drainSent: Promise<void> = Promise.resolve();
   #drainProblem: string | undefined;
@@ -74,7 +82,10 @@ export class NodeServices {
     this.#host = host;
   }
 
-  /** While the agent's plugins start: when the grace period of their services ends, by `performance.now()`. */
+  /**
+   * While plugins are starting, the `performance.now()` time at which their services' grace period
+   * expires.
+   */
   get startupGraceEndMs(): number | undefined {
     return this.#startupGraceEndMs;
   }
@@ -88,7 +99,10 @@ export class NodeServices {
     this.#startupGraceEndMs = undefined;
   }
 
-  /** Call it before the node goes online. It waits briefly for the first checks, so that a restart of the agent drains no healthy service. */
+  /**
+   * Call this before the node goes online. It waits briefly for the first checks so that restarting
+   * the agent doesn't drain healthy services.
+   */
   async drainStarting(): Promise<void> {
     const checks = [...this.#plugins].map((plugin) => plugin.firstChecks());
     await within(firstChecksLimitMs, Promise.all(checks), undefined);
@@ -96,13 +110,13 @@ export class NodeServices {
     await this.#updateDrain();
   }
 
-  /** A plugin watches other services than before, or one of them is no longer starting. */
+  /** Called when a plugin's set of watched services changes, or one of them finishes starting. */
   checksChanged(): void {
     if (this.#drainsStarting) void this.#updateDrain();
     this.#host.changed?.();
   }
 
-  /** The services of `names`, as the other members get to know them. */
+  /** Lists the services from `names` as they are published to other members. */
   list(): LocalService[] {
     const declared = this.#allDeclarations();
     const versions = new Map(
@@ -124,13 +138,19 @@ export class NodeServices {
     this.#plugins.add(plugin);
   }
 
-  /** Forgets a plugin that has stopped. During a reload, its declarations stay until its successor has had its turn. */
+  /**
+   * Removes a stopped plugin. During a reload, its declarations are kept until its successor has
+   * started.
+   */
   async remove(plugin: ServiceChecks): Promise<void> {
     this.#plugins.delete(plugin);
     if (this.#reloads === 0) await this.declare(plugin, []);
   }
 
-  /** Keeps the declarations of plugins that stop until `started` resolves, so that the `drain` tag has no gap. */
+  /**
+   * Keeps the declarations of stopped plugins until `started` resolves, so that the `drain` tag has
+   * no gap.
+   */
   async keepDeclarationsUntil(started: Promise<unknown>): Promise<void> {
     this.#reloads += 1;
     await started;
@@ -139,7 +159,10 @@ export class NodeServices {
     await Promise.all(stopped.map((plugin) => this.remove(plugin)));
   }
 
-  /** Replaces the declarations of a plugin. Resolves when the `drain` tag was sent, and never rejects. */
+  /**
+   * Replaces a plugin's declarations. Resolves once the `drain` tag has been sent, and never
+   * rejects.
+   */
   declare(plugin: ServiceChecks, services: readonly ServiceDeclaration[]): Promise<void> {
     const before = this.#declarations.get(plugin);
     const now = new Map(services.map((service) => [service.name, service]));
@@ -154,7 +177,10 @@ export class NodeServices {
     return this.#updateDrain();
   }
 
-  /** For a plugin that has crashed: it no longer changes anything, but an empty service stays empty. */
+  /**
+   * Drops a crashed plugin's declarations, except `empty` ones: it is no longer changing anything,
+   * but an empty service is still empty.
+   */
   keepOnlyEmpty(plugin: ServiceChecks): Promise<void> {
     const declared = [...(this.#declarations.get(plugin)?.values() ?? [])];
     return this.declare(
@@ -163,12 +189,12 @@ export class NodeServices {
     );
   }
 
-  /** Takes the tags that are being sent to the cluster, and those among them that the operator has set. */
+  /** Records the tags being announced to the cluster, and the subset that the operator set. */
   tagsAnnounced(tags: Tags, operatorTags: Tags): void {
     const nowMs = performance.now();
     const recent = this.#replaced.filter(({ atMs }) => nowMs - atMs < propagationMs);
     this.#replaced = [...recent, { tags: this.#announced, atMs: nowMs }];
-    // A check that has passed a moment ago must not outvote the failures since then.
+    // A cached success must not override the failures that followed it.
     const wereDown = downServices(this.#announced);
     for (const name of downServices(tags))
       if (!wereDown.includes(name) && this.#fresh.recent(name)?.status === 'passed')
@@ -184,12 +210,12 @@ export class NodeServices {
     return [...new Set([...declared, ...watched])].sort(byCodePoint);
   }
 
-  /** Checks still run during a maintenance, but don't count toward availability. */
+  /** Checks still run during maintenance, but don't count toward availability. */
   get isInMaintenance(): boolean {
     return this.#isInMaintenance;
   }
 
-  /** Restarts during a maintenance are intended, so they don't leave a service flapping after it. */
+  /** Restarts during maintenance are intentional, so the flapping state is reset afterward. */
   setMaintenance(isInMaintenance: boolean): void {
     if (this.#isInMaintenance && !isInMaintenance)
       for (const plugin of this.#plugins) for (const name of plugin.names()) plugin.changed(name);
@@ -205,23 +231,28 @@ export class NodeServices {
     return worstOf(await Promise.all([...this.#plugins].map((plugin) => plugin.checkNow(name))));
   }
 
-  /** The availability from what is known. Undefined if this node doesn't run the service. */
+  /**
+   * Reports availability from cached state. Returns undefined if this node doesn't run the service.
+   */
   known(name: string): ServiceReport | undefined {
     return this.#report(name, this.#fresh.recent(name) ?? { status: 'none' });
   }
 
-  /** The availability from a fresh check. Takes at most 1.5 s. */
+  /** Reports availability based on a fresh check. Takes at most 1.5 s. */
   async probe(name: string): Promise<ServiceReport | undefined> {
     if (this.#conditionOf(name) !== 'ready') return this.known(name);
     return this.#report(name, await this.#fresh.get(name));
   }
 
-  /** Results count only for a service that is down or starting: a lease may speed up its recovery, but must not raise alerts. */
+  /**
+   * Results are recorded only for a service that is down or starting, because a lease may speed up
+   * recovery but must not raise alerts.
+   */
   async #checkForLease(name: string): Promise<CheckResult | undefined> {
     const checking = [...this.#plugins].map(async (plugin) => {
       const result = await plugin.checkNow(name);
-      const isOut = plugin.stateOf(name)?.isDown || plugin.isStarting(name);
-      if (result && isOut && !this.isChanging(name)) plugin.record(name, result, 1);
+      const isUnavailable = plugin.stateOf(name)?.isDown || plugin.isStarting(name);
+      if (result && isUnavailable && !this.isChanging(name)) plugin.record(name, result, 1);
       return result;
     });
     const results = await Promise.all(checking);
@@ -299,11 +330,11 @@ export class NodeServices {
   async #sendDrain(names: string): Promise<void> {
     if (await this.#setDrain(names)) return this.#logDrainProblem(undefined);
     if (this.#drained !== names) return this.#drainSent;
-    const problem = `the tags of this node have no room for ${drainTag}=${names}`;
+    const problem = `this node's tags have no room for ${drainTag}=${names}`;
     if (await this.#setDrain(drainAll))
       return this.#logDrainProblem(`${problem}, so all its services are drained`);
     if (this.#drained === names) this.#drained = undefined;
-    this.#logDrainProblem(`${problem}, so it still gets requests`);
+    this.#logDrainProblem(`${problem}, so it still receives requests`);
   }
 
   /** Resolves to whether the value fits. */
@@ -312,7 +343,7 @@ export class NodeServices {
       await this.#host.setTag(this, drainTag, value || undefined);
     } catch (error) {
       if (error instanceof TagsSizeError) return false;
-      // The tag is set, and gossip goes on.
+      // The tag is set locally and will still spread by gossip.
       this.#host.log('WARN', `agent: Cannot confirm the tag ${drainTag}: ${errorText(error)}`);
     }
     return true;

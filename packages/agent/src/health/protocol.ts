@@ -2,7 +2,7 @@ import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
 import { serviceNamePattern } from '../node/tags/down-tag.js';
 
-/** Maximum number of services of one plugin, and in the reply of one node. */
+/** Maximum number of services per plugin, and per node in a reply. */
 export const serviceLimit = 1_000;
 
 /** Maximum length of the reason for a failure. */
@@ -13,17 +13,22 @@ const share = z.number().min(0).max(1).optional();
 /** The state and availability of a service, as its node reports them. */
 export const serviceStatusSchema = z.object({
   name: z.string().regex(serviceNamePattern),
-  /** `unknown` until the first result. `starting` after a start of the agent, until a check passes or `startup_grace` is over. */
+  /**
+   * `unknown` until the first result. `starting` after the agent starts, until a check passes or
+   * `startup_grace` expires.
+   */
   state: z.enum(['up', 'down', 'starting', 'unknown']),
   /** Whether results alternate so often that the service is unreliable. It may be up or down. */
   isFlapping: z.boolean(),
   /** Reason for the most recent failure, even if the service has recovered since. */
   reason: z.string().max(reasonLimit).optional(),
-  /** The response time of the most recent check, if it passed and measures one. */
+  /** Response time of the most recent check, if it passed and measured one. */
   responseMs: z.number().nonnegative().optional(),
   /** How long it has been in this state. */
   forMs: z.number().nonnegative().optional(),
-  /** The share of the last day, week and month in which it was healthy, from 0 to 1. Time without results doesn't count. */
+  /**
+   * Uptime over the last day, week and month, from 0 to 1. Periods without results are excluded.
+   */
   day: share,
   week: share,
   month: share,
@@ -37,8 +42,10 @@ export type ServiceStatus = z.output<typeof serviceStatusSchema>;
  * Asks agents for the services of all their plugins.
  *
  * @example
+ * ```ts
  * for await (const reply of client.ask(servicesQuery, {}))
  *   if (reply.status === 'ok') console.log(reply.from, reply.output);
+ * ```
  */
 export const servicesQuery = defineProtocol({
   plugin: 'tserf',
@@ -51,12 +58,12 @@ export const servicesQuery = defineProtocol({
   },
 }).queries.services;
 
-/** Something on a node that needs attention, but takes no service down. */
+/** A condition on a node that needs attention but does not mark any service as down. */
 const warningSchema = z.object({
-  /** What it is about: a service, or something like `disk`. */
+  /** The subject: a service name, or something like `disk`. */
   name: z.string().regex(serviceNamePattern),
   message: z.string().max(reasonLimit),
-  /** How long ago the running agent raised it. */
+  /** Time since the warning was raised, in the current agent process. */
   forMs: z.number().nonnegative(),
 });
 

@@ -3,16 +3,22 @@ export interface ServiceDeclaration {
   readonly name: string;
   /** `empty`: the node has nothing to serve yet. `changing`: the plugin is updating the service, so its scheduled checks are skipped. */
   readonly condition: 'ready' | 'empty' | 'changing';
-  /** Whether this node's `drain` tag names the service. */
+  /** Whether to list the service in this node's `drain` tag. */
   readonly isDrained: boolean;
-  /** The version that this node runs, for `tserf status` and the dashboard. It is cut to 100 characters. */
+  /**
+   * The version that this node runs, shown by `tserf status` and the dashboard. Truncated to 100
+   * characters.
+   */
   readonly version?: string | undefined;
 }
 
-/** A service of this node, as the other members get to know it. */
+/** One of this node's services, as published to other members. */
 export interface LocalService {
   readonly name: string;
-  /** `starting`: no check has passed since the agent started, and `startup_grace` is not over. */
+  /**
+   * `starting` means that no check has passed since the agent started, and `startup_grace` has not
+   * expired.
+   */
   readonly condition: 'ready' | 'empty' | 'starting';
   readonly version?: string | undefined;
 }
@@ -36,7 +42,7 @@ export const reportReasonLimit = 300;
 
 /** The outcome of the checks that were run on demand. */
 export type FreshCheck =
-  /** None was asked for, the service has no check, or its checks cannot tell. */
+  /** No check was requested, the service has none, or the result was inconclusive. */
   | { readonly status: 'none' }
   | { readonly status: 'running'; readonly consecutiveFailures: number }
   | { readonly status: 'passed' }
@@ -51,7 +57,10 @@ export interface ServiceFacts {
   readonly health: 'up' | 'down' | 'flapping';
   /** Reason for the most recent failure of a scheduled check. */
   readonly reason: string | undefined;
-  /** Who has put the service into the announced `down` tag, if it is there. No check overrides the operator. */
+  /**
+   * Who put the service in the announced `down` tag, if it is there. Checks never override the
+   * operator.
+   */
   readonly announcedDownBy: 'checks' | 'operator' | undefined;
   readonly isAnnouncedDrained: boolean;
   /** Time since the announced `down` and `drain` tags stopped covering the service. Infinity if they never did. */
@@ -62,7 +71,10 @@ export interface ServiceFacts {
 /** How long load balancers may take to learn that a service is back. */
 export const propagationMs = 1_500;
 
-/** Decides whether this node serves a service. See docs/internals/protocol/rollouts.md, "Availability". */
+/**
+ * Determines whether this node is serving a service. See docs/internals/protocol/rollouts.md,
+ * "Availability".
+ */
 export function serviceReport(facts: ServiceFacts): ServiceReport {
   const { name, condition } = facts;
   const explained = (availability: ServiceAvailability, reason: string): ServiceReport => ({
@@ -79,8 +91,8 @@ export function serviceReport(facts: ServiceFacts): ServiceReport {
 }
 
 function downReason(facts: ServiceFacts): string | undefined {
-  const { health, fresh, reason = 'the down tag names it' } = facts;
-  if (facts.announcedDownBy === 'operator') return 'an operator has named it in the down tag';
+  const { health, fresh, reason = 'it is listed in the down tag' } = facts;
+  if (facts.announcedDownBy === 'operator') return 'an operator listed it in the down tag';
   if (health === 'flapping') return `flapping: ${reason}`;
   switch (fresh.status) {
     case 'none':
@@ -100,7 +112,8 @@ function pendingReason(facts: ServiceFacts): string | undefined {
   if (fresh.status === 'running') return 'its check has not finished';
   if (fresh.status === 'failed') return `its check failed once: ${fresh.problem}`;
   if (countsAsDown(facts)) return 'it is recovering';
-  if (facts.sinceReturnMs < propagationMs) return 'load balancers may not know yet that it is back';
+  if (facts.sinceReturnMs < propagationMs)
+    return 'load balancers may not have noticed yet that it is back';
   return undefined;
 }
 
@@ -108,7 +121,7 @@ function countsAsDown({ health, announcedDownBy }: ServiceFacts): boolean {
   return health !== 'up' || announcedDownBy !== undefined;
 }
 
-/** A service that counts as up gets a second chance. */
+/** A service that is considered up must fail twice before it is reported as down. */
 function isConfirmed(facts: ServiceFacts, consecutiveFailures: number): boolean {
   return consecutiveFailures >= (countsAsDown(facts) ? 1 : 2);
 }

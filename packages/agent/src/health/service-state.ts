@@ -1,7 +1,7 @@
 import type { CheckResult } from './check.js';
 import type { Check } from './check-schema.js';
 
-/** What the checks of a service have shown so far. */
+/** The state accumulated from a service's checks. */
 export interface ServiceState {
   readonly isDown: boolean;
   /** Whether results change so often that the service is unreliable. It may be up or down. */
@@ -12,11 +12,14 @@ export interface ServiceState {
   readonly warning?: string | undefined;
   /** The response time of the most recent check, if it passed. */
   readonly responseMs?: number | undefined;
-  /** The last result. Undefined before the first check since the start of the agent. */
+  /** Whether the last check failed. Undefined until the first check after the agent starts. */
   readonly wasBad?: boolean;
-  /** How many results in a row contradict `isDown`. */
+  /** Number of consecutive results that contradict `isDown`. */
   readonly consecutiveResults: number;
-  /** How often good and bad results have alternated lately: each change adds 1, and each check takes away 2 %. */
+  /**
+   * A decaying count of transitions between success and failure. Each transition adds 1, and each
+   * check decays it by 2%.
+   */
   readonly flapScore: number;
 }
 
@@ -27,12 +30,16 @@ export const newService: ServiceState = {
   flapScore: 0,
 };
 
-/** One failure adds 2, so flapping begins with the third one in a short time. It ends after about 35 equal results. */
-const flapping = { begin: 5, end: 3, most: 6 };
+/**
+ * An isolated failure adds 2, so flapping starts with the third in quick succession. It stops after
+ * about 35 identical results.
+ */
+const flapping = { begin: 5, end: 3, max: 6 };
 
 /**
- * The state after one more check. A service is down after `failures` bad results in a row, and up after `recoveries` good ones. The first
- * check since the start of the agent decides at once. While a service flaps, it can go down, but not up.
+ * Returns the state after another check. A service goes down after `failures` consecutive failures,
+ * and up after `recoveries` consecutive successes. The first check after the agent starts takes
+ * effect immediately. A flapping service can go down but not up.
  */
 export function afterCheck(
   state: ServiceState,
@@ -41,26 +48,29 @@ export function afterCheck(
 ): ServiceState {
   const isBad = problem !== undefined;
   const { wasBad = isBad } = state;
-  const flapScore = Math.min(flapping.most, state.flapScore * 0.98 + (isBad === wasBad ? 0 : 1));
+  const flapScore = Math.min(flapping.max, state.flapScore * 0.98 + (isBad === wasBad ? 0 : 1));
   const isFlapping = flapScore > (state.isFlapping ? flapping.end : flapping.begin);
   const consecutiveResults = isBad === state.isDown ? 0 : state.consecutiveResults + 1;
   const isEnough = isBad
     ? consecutiveResults >= failures
     : consecutiveResults >= recoveries && !isFlapping;
-  const hasTurned = consecutiveResults > 0 && (isEnough || state.wasBad === undefined);
+  const hasFlipped = consecutiveResults > 0 && (isEnough || state.wasBad === undefined);
   return {
-    isDown: hasTurned ? isBad : state.isDown,
+    isDown: hasFlipped ? isBad : state.isDown,
     isFlapping,
     reason: problem ?? state.reason,
     warning: isBad ? state.warning : warning,
     responseMs,
     wasBad: isBad,
-    consecutiveResults: hasTurned ? 0 : consecutiveResults,
+    consecutiveResults: hasFlipped ? 0 : consecutiveResults,
     flapScore,
   };
 }
 
-/** The state after a rollout has changed the service. What flapped was the previous version, so a fix need not wait for that to end. */
+/**
+ * Resets flapping after a rollout has changed the service. It was the previous version that
+ * flapped, so a fix should not have to wait.
+ */
 export function afterChange(state: ServiceState): ServiceState {
   return { ...state, isFlapping: false, flapScore: 0 };
 }

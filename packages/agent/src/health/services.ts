@@ -22,33 +22,41 @@ export type ServiceCheck = (
 type Verdict = CheckResult | boolean | 'unknown' | undefined;
 
 export interface WatchOptions {
-  /** Time between two checks. Default: 5,000. */
+  /** Interval between checks, in milliseconds. Default: 5,000. */
   readonly everyMs?: number;
-  /** A check that takes longer has failed, and its signal is aborted. Default: 10,000. */
+  /** Time in milliseconds after which a check fails and its signal is aborted. Default: 10,000. */
   readonly timeoutMs?: number;
   /** Consecutive failures after which the service is down. Default: 3. */
   readonly failures?: number;
   /** Consecutive successes after which it is up again. Default: 2. */
   readonly recoveries?: number;
-  /** By default, the first result decides at once, except during the agent's `startup_grace`. Set this if the service is known to be healthy, so that `failures` applies to it, too. */
+  /**
+   * By default, the first result takes effect immediately, except during the agent's
+   * `startup_grace`. Set this if the service is known to be healthy, so that `failures` applies
+   * from the start.
+   */
   readonly assumeUp?: boolean;
 }
 
 /**
- * The services of a plugin. The agent names those that are down in this node's `down` tag, which load balancers, DNS and notifications
- * follow. It also tracks their availability across restarts, for `tserf uptime`, the dashboard and the metrics.
+ * Tracks a plugin's services. The agent lists those that are down in this node's `down` tag, which
+ * load balancers, DNS and notifications act on. It also tracks their availability across restarts,
+ * for `tserf uptime`, the dashboard and the metrics.
  *
- * A name has 1 to 64 letters, digits, dots, dashes and underscores, and is neither `true` nor `false`. A plugin can have 1,000 services;
- * they are removed when it stops.
+ * A name consists of 1 to 64 letters, digits, dots, dashes and underscores, and cannot be `true` or
+ * `false`. A plugin can have up to 1,000 services, which are removed when it stops.
  *
  * @example
+ * ```ts
  * context.services.watch('queue', (signal) => queue.ping({ signal }), { everyMs: 10_000 });
  * context.services.report('backup', { problem: 'the last backup failed' });
+ * ```
  */
 export interface Services {
   /**
-   * Runs `check` periodically, never overlapping. Calling it again replaces the check and keeps the state. A service that is watched from
-   * the start of the agent is drained until a check passes, and is not down before the agent's `startup_grace` is over.
+   * Runs `check` periodically, without overlapping runs. Calling it again replaces the check and
+   * keeps the state. A service that is watched from agent startup is drained until a check passes,
+   * and is not marked down until `startup_grace` has expired.
    *
    * @throws {TypeError} For an invalid name or option.
    */
@@ -61,34 +69,46 @@ export interface Services {
    */
   report(name: string, result?: CheckResult): void;
   /**
-   * Raises a warning, or resolves it if there is no message. A warning is sent by `notify` and shown in `tserf uptime` and the dashboard,
-   * but takes nothing down. `name` need not be a service.
+   * Raises a warning, or resolves it if `message` is omitted. Warnings are sent by `notify` and
+   * shown in `tserf uptime` and the dashboard, but don't mark anything as down. `name` does not
+   * have to be a service.
    *
    * @throws {TypeError} For an invalid name.
    * @example
+   * ```ts
    * context.services.warn('queue', length > 1_000 ? `${length} jobs are waiting` : undefined);
+   * ```
    */
   warn(name: string, message?: string): void;
   /** Stops tracking a service and discards its availability. */
   remove(name: string): void;
-  /** The state and availability of this plugin's services. In a thread, they may be up to a second old. */
+  /**
+   * Returns the state and availability of this plugin's services. In a worker thread, the data may
+   * be up to a second old.
+   */
   list(): readonly ServiceStatus[];
   /**
-   * Replaces all declarations of this plugin. The node's `drain` tag names the services that any plugin declares with `isDrained`; if the
-   * names don't fit, it becomes `drain=true`. Resolves when the tag was sent, and is cheap when nothing has changed.
+   * Replaces all of this plugin's declarations. The node's `drain` tag lists the services that any
+   * plugin declares with `isDrained`; if the names don't fit, it becomes `drain=true`. Resolves
+   * once the tag has been sent, and is cheap if nothing has changed.
    *
-   * Await it in `setup` for a service that has nothing to serve: the node stays offline until then. A reload that restarts the plugin keeps
-   * the declarations until the new `setup` has finished.
+   * Await it in `setup` for a service that has nothing to serve, because the node stays offline
+   * until then. A reload that restarts the plugin keeps the declarations until the new `setup` has
+   * finished.
    *
-   * @throws {TypeError} For an invalid or repeated name, or an unknown condition.
+   * @throws {TypeError} For an invalid or duplicate name, or an unknown condition.
    * @example
+   * ```ts
    * await context.services.declare([{ name: 'shop', condition: 'changing', isDrained: true }]);
+   * ```
    */
   declare(services: readonly ServiceDeclaration[]): Promise<void>;
   /**
-   * Runs the checks that all plugins have for a service, even while it is `changing`. The result doesn't affect the `down` tag.
+   * Runs every plugin's checks for a service, even while it is `changing`. The result doesn't
+   * affect the `down` tag.
    *
-   * @returns A result with a `problem` if a check fails, one without if they pass, and undefined if the service has no check, or none that can tell.
+   * @returns A result with a `problem` if any check fails, one without if all pass, or undefined if
+   *   the service has no check or all are inconclusive.
    */
   check(name: string): Promise<CheckResult | undefined>;
 }
@@ -139,7 +159,8 @@ export class ServiceTracker implements Services {
   readonly report: Services['report'] = (name, given = {}) => {
     const { everyMs } = checkedWatch(name, {});
     const result = normalized(given) ?? {};
-    // Sampling the last report weights the availability by time, however irregular the reports are.
+    // Sampling the last report periodically weights availability by time, no matter how irregular
+    // the reports are.
     this.#add(
       name,
       { every: everyMs, failures: 1, recoveries: 1, check: async () => result },
@@ -184,12 +205,15 @@ export class ServiceTracker implements Services {
     return this.#warnings.list();
   }
 
-  /** After a crash of the plugin: stops all checks, and keeps the availability for a restart. Services can be added again. */
+  /**
+   * Stops all checks after a plugin crash, but keeps the availability history for its restart.
+   * Services can be added again.
+   */
   async clear(): Promise<void> {
     await Promise.all([this.#stopChecks(), this.#node.keepOnlyEmpty(this.#watcher)]);
   }
 
-  /** Removes the plugin's checks and declarations for good. */
+  /** Permanently removes the plugin's checks and declarations. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await Promise.all([this.#stopChecks(), this.#node.remove(this.#watcher)]);
@@ -213,7 +237,7 @@ export class ServiceTracker implements Services {
       const saved = this.#availability.services.get(name);
       const { states } = this.#watcher;
       const graceEndMs = this.#node.startupGraceEndMs;
-      // A restart of the agent gives no grace to a service that was down before.
+      // A service that was down before the agent restarted gets no grace period.
       if (assumed === 'starting' && graceEndMs !== undefined && !saved?.isDown)
         this.#watcher.expectStart(name, graceEndMs);
       if (assumed === 'up') states.set(name, { ...newService, wasBad: false });
@@ -228,7 +252,7 @@ export class ServiceTracker implements Services {
     this.#watcher.watch(this.#services);
   }
 
-  /** Removes the metrics of a service that is no longer tracked. */
+  /** Updates a service's availability gauges, or removes them if it is no longer tracked. */
   #measure(service: string): void {
     this.#measuredMs.set(service, performance.now());
     const summary = this.#availability.summary(service);
@@ -238,7 +262,7 @@ export class ServiceTracker implements Services {
 }
 
 /**
- * The options of `watch` with their defaults.
+ * Validates the arguments of `watch` and applies defaults.
  *
  * @throws {TypeError} For an invalid name or option.
  */
@@ -258,7 +282,7 @@ export function checkedWatch(name: string, options: WatchOptions): typeof defaul
 }
 
 /**
- * Copies declarations, without any other properties.
+ * Validates and copies declarations, dropping unknown properties.
  *
  * @throws {TypeError} For an invalid declaration.
  */

@@ -4,7 +4,7 @@ import { reasonOf } from '../system/reason-of.js';
 import { serviceLimit, type Warning } from './protocol.js';
 import type { WatcherHost } from './watcher.js';
 
-/** A check warns under the name of its service, which the plugin may also use for a warning of its own. */
+/** A check's warning uses its service's name, which the plugin may also use for its own warning. */
 type Source = 'check' | 'plugin';
 
 interface Entry {
@@ -13,13 +13,19 @@ interface Entry {
   readonly sinceMs: number;
 }
 
-/** After a change of the tag, no name leaves it for this long. This limits what a flapping warning sends to all members. */
+/**
+ * After the tag changes, no name is removed from it for this long. This limits the gossip that a
+ * flapping warning causes.
+ */
 const tagPauseMs = 10_000;
 
-/** A node's tags have 512 bytes, which `down` and `drain` need more. Names beyond this length are only in `warningsQuery`. */
+/**
+ * A node's tags are limited to 512 bytes, and `down` and `drain` take priority. Names that don't
+ * fit appear only in `warningsQuery`.
+ */
 const tagLimitCharacters = 100;
 
-/** The warnings of one plugin. They are in the log, the metrics and the tag `warn`. */
+/** One plugin's warnings, which are published in the log, the metrics and the `warn` tag. */
 export class Warnings {
   readonly #host: WatcherHost;
   /** By source and name. */
@@ -42,7 +48,7 @@ export class Warnings {
       this.#entries.delete(key);
       this.#host.log.info(`the warning about ${name} is resolved`);
     } else {
-      // Those of checks are bounded by the number of services.
+      // Check warnings are already bounded by the number of services.
       if (source === 'plugin' && before === undefined && this.#entries.size >= serviceLimit)
         throw new RangeError(`a plugin can have at most ${serviceLimit} warnings`);
       this.#entries.set(key, { name, message, sinceMs: before?.sinceMs ?? performance.now() });
@@ -60,7 +66,7 @@ export class Warnings {
     }));
   }
 
-  /** Drops all warnings, without calling them resolved. */
+  /** Drops all warnings without logging them as resolved. */
   clear(): void {
     for (const name of this.#names()) this.#host.gauge('warning', undefined, { name });
     this.#entries.clear();
@@ -73,7 +79,7 @@ export class Warnings {
     return [...new Set([...this.#entries.values()].map(({ name }) => name))];
   }
 
-  /** Warnings that are set together share one change of the tag. */
+  /** Batches warnings that are set in the same tick into one tag update. */
   #queueUpdate(): void {
     if (this.#isUpdateQueued) return;
     this.#isUpdateQueued = true;
@@ -85,7 +91,7 @@ export class Warnings {
 
   #updateTag(): void {
     const current = this.#names();
-    // Names keep their place in the tag, or they would look resolved.
+    // Names already in the tag take priority, because evicting one would make it look resolved.
     const names = this.#tagged.filter(
       (name) => this.#pause !== undefined || current.includes(name),
     );

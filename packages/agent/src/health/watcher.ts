@@ -8,7 +8,7 @@ import { afterChange, afterCheck, newService, type ServiceState } from './servic
 
 /** A service to be watched. */
 export interface Service extends Pick<Check, 'every' | 'failures' | 'recoveries'> {
-  /** Checks once. Undefined if the state of the service cannot be told now. */
+  /** Runs the check once. Resolves to undefined if it is inconclusive. */
   check(signal: AbortSignal): Promise<CheckResult | undefined>;
 }
 
@@ -20,7 +20,7 @@ export interface WatcherHost {
     labels: Readonly<Record<string, string>>,
   ): void;
   setTag(name: string, value: string | undefined): Promise<void>;
-  /** Whether the scheduled checks of a service are skipped at present. */
+  /** Whether a service's scheduled checks are currently paused. */
   isPaused?(name: string): boolean;
   /** Called when the set of services has changed, or one is no longer starting. */
   changed?(): void;
@@ -33,27 +33,33 @@ interface Watched {
   first?: Promise<void>;
   /** The most recent check, which may still be running. */
   latest?: Promise<CheckResult | undefined>;
-  /** The check that starts after it. All who ask meanwhile share it. */
+  /** The check queued after `latest`. Concurrent callers share it. */
   next?: Promise<CheckResult | undefined> | undefined;
 }
 
-/** The first checks are spread over this time at most. */
+/** Maximum window over which the first checks are spread. */
 const firstCheckMs = 5_000;
 
 /** A service that is starting is checked at least this often. */
 const startingCheckMs = 2_000;
 
-/** Checks are due at multiples of this time, or of a fifth of a short interval. Several in a row need half the CPU time of as many for which the agent wakes up. */
+/**
+ * Checks are aligned to multiples of this, or of a fifth of a short interval. Running several per
+ * wakeup halves their CPU cost.
+ */
 const slotMs = 1_000;
 
-/** Checks services for as long as they are configured. Those that are down are in the tag `down` of this node, and all are in its metrics. */
+/**
+ * Checks services periodically. It lists those that are down in this node's `down` tag, and
+ * publishes metrics for all of them.
+ */
 export class Watcher {
-  /** By name. It may be filled before `watch` with what was known before a restart. */
+  /** States by service name. May be seeded with persisted state before calling `watch`. */
   readonly states = new Map<string, ServiceState>();
   readonly #host: WatcherHost;
   readonly #onResult: (name: string, result: CheckResult, everyMs: number) => void;
   readonly #watched = new Map<string, Watched>();
-  /** The services that are starting, and when their grace period ends by `performance.now()`. */
+  /** Starting services, with the `performance.now()` time at which their grace period expires. */
   readonly #starting = new Map<string, number>();
   #tag = '';
 
@@ -66,7 +72,7 @@ export class Watcher {
     this.#onResult = onResult;
   }
 
-  /** Watches these services from now on, and no others. */
+  /** Replaces the set of watched services. */
   watch(services: ReadonlyMap<string, Service>): void {
     for (const [name, { ending }] of this.#watched) {
       if (services.get(name)?.every === this.#watched.get(name)?.service.every) continue;
@@ -100,7 +106,7 @@ export class Watcher {
     return this.#starting.has(name);
   }
 
-  /** Resolves when the services that are starting have been checked once. */
+  /** Resolves once every starting service has been checked once. */
   async firstChecks(): Promise<void> {
     await Promise.all([...this.#watched.values()].map(({ first }) => first));
   }
@@ -124,7 +130,10 @@ export class Watcher {
     if (state !== undefined) this.states.set(name, afterChange(state));
   }
 
-  /** Checks a service as soon as its check in progress has finished, and records nothing. Never rejects. */
+  /**
+   * Checks a service as soon as any check in progress has finished, without recording the result.
+   * Never rejects.
+   */
   async checkNow(name: string): Promise<CheckResult | undefined> {
     const watched = this.#watched.get(name);
     if (watched === undefined) return undefined;
@@ -164,7 +173,7 @@ export class Watcher {
       if (signal.aborted) return;
       if (result && !this.#host.isPaused?.(name)) this.record(name, result, every);
       dueMs += every;
-      // Checks that were missed are not made up for. The others keep their place between those of other services.
+      // Skip missed checks, but keep the phase so that services stay staggered.
       const lateMs = performance.now() - dueMs;
       if (lateMs > every) dueMs += every * Math.floor(lateMs / every);
     }
@@ -174,7 +183,7 @@ export class Watcher {
     if (ending.signal.aborted || this.#host.isPaused?.(name)) return;
     const result = await this.checkNow(name);
     if (ending.signal.aborted || this.#host.isPaused?.(name)) return;
-    // A check that cannot tell must not keep the service out of its pool.
+    // An inconclusive check must not keep the service out of its pool.
     if (result === undefined) this.#endStart(name);
     else this.record(name, result, Math.min(service.every, startingCheckMs));
   }
@@ -183,7 +192,7 @@ export class Watcher {
     if (this.#starting.delete(name)) this.#host.changed?.();
   }
 
-  /** Records a result of a watched service, which stands for the next `forMs`. */
+  /** Records a watched service's result, which is taken to apply for the next `forMs`. */
   record(name: string, result: CheckResult, forMs: number): void {
     const service = this.#watched.get(name)?.service;
     if (service === undefined) return;
@@ -203,10 +212,13 @@ export class Watcher {
     if (state.isDown && !before.isDown) log.warn(`${name} is down: ${state.reason}`);
     if (!state.isDown && before.isDown) log.info(`${name} is up again`);
     if (state.isFlapping && !before.isFlapping)
-      log.warn(`${name} is flapping: checks fail and succeed in turn (${state.reason})`);
+      log.warn(
+        `${name} is flapping: checks alternate between passing and failing (${state.reason})`,
+      );
     this.#onResult(name, result, forMs);
     if (state.isDown !== before.isDown) this.#updateTag();
-    // After the `down` tag, so that a service that never came up is in one of the two tags at all times.
+    // Do this after updating the `down` tag, so that a service that never came up is always either
+    // drained or down.
     this.#endStart(name);
   }
 
@@ -218,14 +230,16 @@ export class Watcher {
     void this.#setTag(down);
   }
 
-  /** The tags of a node have little room. If not all names fit, the first ones are better than none. */
+  /**
+   * Tag space is limited. If not all names fit, listing the first ones is better than listing none.
+   */
   async #setTag(down: readonly string[]): Promise<void> {
     const { log, setTag } = this.#host;
     const tag = this.#tag;
     try {
       await setTag(downTag, down.join(',') || undefined);
     } catch (error) {
-      log.error(`cannot name ${down.length} services in the tag ${downTag}: ${reasonOf(error)}`);
+      log.error(`cannot list ${down.length} services in the ${downTag} tag: ${reasonOf(error)}`);
       if (down.length > 1 && tag === this.#tag) await this.#setTag(down.slice(0, down.length / 2));
     }
   }

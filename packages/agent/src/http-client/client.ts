@@ -6,14 +6,19 @@ import type { HttpRequestOptions, HttpResponse } from './types.js';
 import type { Endpoint } from './urls.js';
 
 /**
- * Sends an HTTP request with the defaults that `curl` has on this machine: its trust store, its proxy variables and its way to connect.
- * See docs/guides/proxies.md. A login in the URL becomes Basic authentication. The client is loaded by the first call.
+ * Sends an HTTP request with the same defaults as `curl` on this machine: its trust store, proxy
+ * variables and connection behavior. See docs/guides/proxies.md. Credentials in the URL are sent as
+ * Basic authentication. The client is loaded on first use.
  *
- * @returns The response as soon as its headers have arrived, whatever its status. Iterate over its `body`, or `close` it.
- * @throws {HttpError} If there is no response. After an abort, the signal's reason is thrown instead.
+ * @returns The response, regardless of its status, as soon as the headers have arrived. Either
+ *   iterate over its `body` or `close` it.
+ * @throws {HttpError} If there is no response. After an abort, the signal's reason is thrown
+ *   instead.
  * @example
+ * ```ts
  * const response = await httpRequest('https://example.com/app.tgz', { signal });
  * await pipeline(response.body, createWriteStream('app.tgz'));
+ * ```
  */
 export async function httpRequest(
   url: string | URL,

@@ -1,4 +1,4 @@
-/** One request on a connection of its own, in any version of HTTP. */
+/** A single request on a dedicated connection, in any HTTP version. */
 export interface WireRequest {
   readonly method: string;
   /** The path and query, or the whole URL for a proxy. */

@@ -14,7 +14,10 @@ export type HttpErrorCode =
   /** The server redirected too many times. */
   | 'TOO_MANY_REDIRECTS';
 
-/** A request that failed. The message is the reason in a few words, such as `connection refused`, without the URL or any credentials. */
+/**
+ * A failed request. The message is a short reason such as `connection refused`, and never includes
+ * the URL or credentials.
+ */
 export class HttpError extends Error {
   override readonly name = 'HttpError';
   readonly code: HttpErrorCode;
@@ -25,11 +28,14 @@ export class HttpError extends Error {
   }
 }
 
-/** Describes an error of a socket, of OpenSSL or of the HTTP parser. `code` applies unless the error implies another one. */
+/**
+ * Converts a socket, OpenSSL or HTTP parser error. `code` is used unless the error implies a
+ * different one.
+ */
 export function toHttpError(error: unknown, code: HttpErrorCode = 'CONNECTION'): HttpError {
   if (error instanceof HttpError) return error;
   const original = errorCode(error) ?? '';
-  // The parser's errors carry the bytes of the response, so they are no `cause`.
+  // Parser errors contain raw response bytes, so don't attach them as `cause`.
   if (original.startsWith('HPE_'))
     return new HttpError('INVALID_RESPONSE', 'the response is not valid HTTP');
   if (original === 'ERR_SSL_WRONG_VERSION_NUMBER' || original === 'ERR_SSL_PACKET_LENGTH_TOO_LONG')
@@ -40,7 +46,8 @@ export function toHttpError(error: unknown, code: HttpErrorCode = 'CONNECTION'):
   }
   if (errorText(error) === 'socket hang up')
     return new HttpError(code, 'connection closed without a response');
-  // Newer versions of Node.js suggest a flag for the system's trust store, which is in use already.
+  // Newer Node.js versions suggest a flag that enables the system trust store, which is already in
+  // use.
   const reason = systemErrorText(error).replace(/; if the root CA .*/, '');
   return new HttpError(code, printable(reason));
 }

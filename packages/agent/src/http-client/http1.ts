@@ -3,7 +3,10 @@ import type { Socket } from 'node:net';
 import { headerLimitBytes, type WireRequest, type WireResponse } from './exchange.js';
 import { withRepairedHead } from './repair-head.js';
 
-/** Strict parsing protects against request smuggling, which needs a connection that is reused. These never are. */
+/**
+ * Lenient parsing is safe here because request smuggling requires connection reuse, and these
+ * connections are never reused.
+ */
 export const parserOptions = { insecureHTTPParser: true, maxHeaderSize: headerLimitBytes };
 
 export function sendHttp1(socket: Socket, wire: WireRequest): Promise<WireResponse> {

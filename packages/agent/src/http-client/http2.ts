@@ -4,7 +4,7 @@ import type { Readable } from 'node:stream';
 import { headerLimitBytes, type WireRequest, type WireResponse } from './exchange.js';
 import { incompleteResponse } from './http-error.js';
 
-/** HTTP/2 forbids them (RFC 9113 §8.2.2). `host` becomes `:authority`. */
+/** HTTP/2 forbids these headers (RFC 9113 §8.2.2). `host` becomes `:authority`. */
 const connectionHeaders = new Set([
   'host',
   'connection',

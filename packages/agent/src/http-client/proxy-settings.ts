@@ -18,7 +18,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
  * @throws {HttpError} With the code `PROXY` if the variable that applies is invalid.
  */
 export function proxyFor(url: URL, environment: Environment): ProxyServer | undefined {
-  // `HTTP_PROXY` is ignored, because CGI sets it from a header of the request.
+  // `HTTP_PROXY` is ignored because CGI sets it from a request header (httpoxy).
   const own = url.protocol === 'https:' ? ['https_proxy', 'HTTPS_PROXY'] : ['http_proxy'];
   const variable = [...own, 'all_proxy', 'ALL_PROXY'].find((name) => environment[name]);
   if (variable === undefined) return undefined;
@@ -31,7 +31,7 @@ function parseProxy(variable: string, value: string): ProxyServer {
   const [, given = 'http', rest] = /^(?:([a-z][a-z\d+.-]*):\/\/)?(.*)$/is.exec(value.trim()) ?? [];
   const name = given.toLowerCase();
   const scheme = schemes.find((each) => each === (name === 'socks' ? 'socks4' : name));
-  // With a scheme that `URL` does not know, it keeps a port that would be the default.
+  // Use a made-up scheme so that `URL` doesn't drop a default port.
   const text = `proxy://${rest}`;
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (scheme === undefined || url === undefined || url.hostname === '') {
@@ -42,7 +42,10 @@ function parseProxy(variable: string, value: string): ProxyServer {
   return { scheme, host: hostOf(url), port, login: loginOf(url) };
 }
 
-/** A name matches itself and its subdomains. An address matches addresses and networks. Names are never resolved. */
+/**
+ * A host name entry matches that name and its subdomains. An IP address is matched against
+ * addresses and networks. Names are never resolved.
+ */
 function isExempt(host: string, noProxy: string): boolean {
   if (noProxy.trim() === '*') return true;
   const entries = noProxy.toLowerCase().split(/[\s,]+/);

@@ -8,7 +8,7 @@ import type { ProxyServer } from './proxy-settings.js';
 import { connectTcp } from './tcp.js';
 import { basicAuthorization, type Endpoint } from './urls.js';
 
-/** Whether the proxy takes HTTP requests. It forwards those for `http://` without a tunnel. */
+/** Whether this is an HTTP proxy, which forwards `http://` requests without a tunnel. */
 export function speaksHttp({ scheme }: ProxyServer): boolean {
   return scheme === 'http' || scheme === 'https';
 }
@@ -71,7 +71,7 @@ async function requestConnect(
     },
   });
   const [{ statusCode = 0 }] = (await once(connect.end(), 'connect')) as [IncomingMessage];
-  if (statusCode === 407) throw new Error('status 407 (the login is missing or wrong)');
+  if (statusCode === 407) throw new Error('status 407 (proxy credentials are missing or invalid)');
   if (statusCode < 200 || statusCode > 299) throw new Error(`status ${statusCode}`);
 }
 

@@ -1,11 +1,11 @@
 import type { HttpRequestOptions, HttpResponse } from './types.js';
 import { basicAuthorization, loginOf, queryOf } from './urls.js';
 
-/** One request of a chain of redirects. */
+/** One request in a redirect chain. */
 export interface Hop {
-  /** Where to connect. It has no login. */
+  /** The URL to connect to, without credentials. */
   readonly url: URL;
-  /** With its `?`, or empty. It is sent instead of the query of `url`. */
+  /** The query string including its `?`, or empty. It is sent instead of the one in `url`. */
   readonly query: string;
   readonly method: string;
   /** By lowercase name. */
@@ -15,7 +15,7 @@ export interface Hop {
 
 const redirectStatuses = new Set([301, 302, 303, 307, 308]);
 
-/** Moves the login of a URL into the header `authorization`, unless there is one already. */
+/** Moves a URL's credentials into the `authorization` header, unless that is already set. */
 export function withLoginAsHeader(hop: Hop): Hop {
   const login = loginOf(hop.url);
   if (login === undefined) return hop;
@@ -25,7 +25,7 @@ export function withLoginAsHeader(hop: Hop): Hop {
   return { ...hop, url, headers: { authorization: basicAuthorization(login), ...hop.headers } };
 }
 
-/** The URL as the server sees it, which differs from `url` if there is a header `host`. */
+/** Returns the URL as the server sees it, which differs from `url` if a `host` header is set. */
 export function siteOf({ url, headers: { host } }: Hop): URL {
   const text = `${url.protocol}//${host}${url.pathname}${url.search}`;
   return host !== undefined && URL.canParse(text) ? new URL(text) : url;
@@ -54,7 +54,8 @@ export function nextHop(
   }
   if (!isSameSite) delete headers['host'];
   else if (headers['host'] !== undefined) {
-    // The caller chose a server for this site. The site's name may lead to another one, such as a load balancer.
+    // Stay on the server that the caller chose. The site's name may resolve to a different one,
+    // such as a load balancer.
     headers['host'] = url.host;
     url.hostname = hop.url.hostname;
     if (isSameOrigin) url.port = hop.url.port;

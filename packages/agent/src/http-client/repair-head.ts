@@ -7,8 +7,9 @@ const statusLine = /^HTTP\/(1\.[01]|[23]) +(\d{3})(.*)$/is;
 const headerLine = /^([\w!#$%&'*+.^`|~-]+)[ \t]*:(.*)$/s;
 
 /**
- * Wraps a socket, and repairs the mistakes in the head of a response that curl and browsers tolerate, but the parser of Node.js rejects
- * even when it is lenient: invalid header names, a repeated `Content-Length`, and irregular status lines. The body passes unchanged.
+ * Wraps a socket to repair malformed response heads that curl and browsers tolerate but even
+ * Node.js's lenient parser rejects: invalid header names, a repeated `Content-Length` and irregular
+ * status lines. The body passes through unchanged.
  */
 export function withRepairedHead(socket: Socket): Duplex {
   const repairer = new HeadRepairer();
@@ -32,7 +33,7 @@ export function withRepairedHead(socket: Socket): Duplex {
     stream.push(repairer.finish());
     stream.push(null);
   });
-  // After the end, the stream still holds bytes for a slow reader.
+  // After `end`, the stream may still be buffering bytes for a slow reader.
   socket.on('close', () => socket.readableEnded || stream.destroy());
   return stream;
 }
@@ -41,7 +42,7 @@ class HeadRepairer {
   #state: 'status' | 'headers' | 'body' = 'status';
   /** The incomplete last line, as Latin-1. */
   #pending = '';
-  /** Counts the interim responses, too, so that they cannot go on forever. */
+  /** Includes interim responses, so that a server cannot send them indefinitely. */
   #headBytes = 0;
   #isInterim = false;
   #keptLastHeader = false;
@@ -57,7 +58,7 @@ class HeadRepairer {
       this.#headBytes += end - offset;
       offset = end;
       if (this.#headBytes > headerLimitBytes)
-        throw new HttpError('INVALID_RESPONSE', 'the headers of the response are too large');
+        throw new HttpError('INVALID_RESPONSE', 'the response headers are too large');
       if (!this.#pending.endsWith('\n')) break;
       repaired += this.#repairLine(this.#pending.replace(/\r?\n$/, '').replaceAll('\r', ' '));
       this.#pending = '';
@@ -89,7 +90,7 @@ class HeadRepairer {
     if (name === undefined) return '';
     if (name.toLowerCase() !== 'content-length') return `${name}:${value}\r\n`;
     const length = value.split(',', 1)[0]?.trim();
-    // The parser gets, and rejects, lengths that contradict each other.
+    // Drop duplicates, but pass conflicting lengths on for the parser to reject.
     if (length === this.#contentLength) return '';
     this.#contentLength = length;
     return `${name}: ${length}\r\n`;

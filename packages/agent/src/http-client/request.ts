@@ -14,7 +14,7 @@ import { endpointOf, hostOf, queryOf } from './urls.js';
 
 const redirectLimit = 20;
 
-/** Firewalls for web applications reject requests without one. */
+/** Web application firewalls reject requests without a user agent. */
 const userAgent = 'tserf';
 
 /** Implements `httpRequest`. */
@@ -58,7 +58,9 @@ function firstHop(text: string, { method = 'GET', headers = {}, body }: HttpRequ
   });
 }
 
-/** Headers may come from another member, which could hide a second request behind a line break. */
+/**
+ * Headers may come from another member, which could use a line break to inject a second request.
+ */
 function checkedHeader([name, text]: [string, string]): [string, string] {
   // Node.js writes headers as Latin-1. This makes it send the text as UTF-8.
   const value = Buffer.from(text).toString('latin1');
@@ -74,7 +76,10 @@ function checkedHeader([name, text]: [string, string]): [string, string] {
   return [name.toLowerCase(), value];
 }
 
-/** Each request has its own connection. An idle one can go stale, or keep working when the server accepts no new ones. */
+/**
+ * Each request uses a new connection, because an idle one can go stale, or keep working after the
+ * server stops accepting new ones.
+ */
 async function send(hop: Hop, options: HttpRequestOptions): Promise<HttpResponse> {
   const { signal } = options;
   const startTls = hop.url.protocol === 'https:' ? await prepareTls(hop, options) : undefined;
@@ -112,7 +117,7 @@ async function send(hop: Hop, options: HttpRequestOptions): Promise<HttpResponse
   }
 }
 
-/** Opens the connection for a request, and returns the request as that connection needs it. */
+/** Opens a connection and returns it with the request adapted to it. */
 async function connect(
   hop: Hop,
   options: HttpRequestOptions,
@@ -167,7 +172,7 @@ async function* readBody(
 ): AsyncGenerator<Uint8Array> {
   try {
     yield* body;
-    // A body without a length ends with its connection, so an abort looks like its end.
+    // A body without a length ends when the connection closes, so an abort looks like a normal end.
     signal?.throwIfAborted();
   } catch (error) {
     signal?.throwIfAborted();

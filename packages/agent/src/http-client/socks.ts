@@ -30,7 +30,7 @@ export async function requestSocks(
       destination,
     });
   } catch (error) {
-    // The library's error holds its options, including the password.
+    // The library's error includes its options, which contain the password.
     throw new Error(errorText(error));
   }
 }

@@ -3,13 +3,16 @@ import { abortable, after, Resolver, type Timer } from '@tserf/core/internal';
 import { HttpError, toHttpError } from './http-error.js';
 import { type Endpoint, isLocalhostName } from './urls.js';
 
-/** Why an IP address must not be contacted; undefined if it may. */
+/** Returns why an IP address must not be contacted, or undefined if it is allowed. */
 export type AddressRefusal = (address: string) => string | undefined;
 
 export interface TcpOptions {
-  /** Aborts the attempt. It has no effect on the socket once that is returned. */
+  /** Aborts the connection attempt. It has no effect once the socket has been returned. */
   readonly signal?: AbortSignal | undefined;
-  /** Applies to all addresses of a name. The connection uses the addresses that were checked. */
+  /**
+   * Applied to every address that the name resolves to. Only those checked addresses are used to
+   * connect.
+   */
   readonly refusal?: AddressRefusal | undefined;
 }
 
@@ -23,7 +26,7 @@ const keepAliveMs = 60_000;
 const resolver = new Resolver(undefined, { deadlineMs: 30_000 });
 
 /**
- * Connects to the first address of a host that accepts.
+ * Connects to the first of a host's addresses that accepts the connection.
  *
  * @throws {HttpError} With the code `CONNECTION`.
  */
@@ -84,7 +87,8 @@ function raceConnections(addresses: string[], port: number, signal?: AbortSignal
       if (host === undefined) {
         if (attempts.size > 0) return;
         stop();
-        // A refusal comes from the host itself, so it says more than a family without a route.
+        // "Connection refused" comes from the host itself, so it is more informative than an
+        // unroutable IP family.
         reject(errors.find(({ code }) => code === 'ECONNREFUSED') ?? errors[0]);
         return;
       }
@@ -96,7 +100,8 @@ function raceConnections(addresses: string[], port: number, signal?: AbortSignal
         keepAliveInitialDelay: keepAliveMs,
       });
       attempts.add(socket);
-      // This listener stays, so an error between two users of the socket is never uncaught.
+      // Keep this listener attached so that errors are never unhandled while the socket changes
+      // owners.
       socket.on('error', (error) => {
         if (!attempts.delete(socket)) return;
         errors.push(error);

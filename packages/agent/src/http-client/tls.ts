@@ -41,7 +41,7 @@ export async function startTls(
   signal?: AbortSignal,
 ): Promise<TLSSocket> {
   const secure = connect({ ...options, socket });
-  // The next user of the socket reports its errors. Until then, they must not be uncaught.
+  // The socket's next owner reports its errors. Until then, they must not go unhandled.
   secure.on('error', () => socket.destroy());
   try {
     await once(secure, 'secureConnect', signal && { signal });

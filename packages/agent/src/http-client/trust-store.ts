@@ -4,7 +4,7 @@ import tls, { type SecureContext } from 'node:tls';
 import { systemErrorText } from '@tserf/core/internal';
 import { HttpError } from './http-error.js';
 
-/** Where systems keep their CA bundle. The first that exists counts. */
+/** Locations of system CA bundles. The first one that exists is used. */
 const systemBundles = [
   '/etc/ssl/certs/ca-certificates.crt', // Debian, Ubuntu, Alpine, Arch
   '/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem', // Fedora, RHEL, Amazon Linux
@@ -26,9 +26,11 @@ const cacheLimit = 100;
 const cache = new Map<string, { version: string; context: Promise<SecureContext> }>();
 
 /**
- * The certificates that this machine trusts, or only those in `caFile`. They are read again when their files change.
+ * Returns a context with the machine's trusted certificates, or only those in `caFile`. They are
+ * reloaded when their files change.
  *
- * @throws {HttpError} With the code `TLS` if `caFile`, or the bundle that the environment names, is unusable.
+ * @throws {HttpError} With the code `TLS` if `caFile`, or the bundle set in the environment, is
+ *   unusable.
  */
 export async function trustedContext(caFile?: string): Promise<SecureContext> {
   const store = caFile === undefined ? machineStore() : fileStore(caFile);
@@ -48,7 +50,7 @@ export async function trustedContext(caFile?: string): Promise<SecureContext> {
 }
 
 interface Store {
-  /** The files and directories whose change makes `read` return something else. */
+  /** The files and directories that the result of `read` depends on. */
   readonly paths: readonly string[];
   read(): Promise<string[]>;
 }
@@ -84,7 +86,7 @@ async function systemCertificates(): Promise<string[]> {
   return [...found, ...tls.rootCertificates];
 }
 
-/** The stores of macOS and Windows are not files. Node.js reads them since version 22.15. */
+/** The macOS and Windows stores are not files. Node.js 22.15 and later can read them. */
 function keychainCertificates(): string[] {
   if (process.platform !== 'darwin' && process.platform !== 'win32') return [];
   const { getCACertificates } = tls as { getCACertificates?(type: 'system'): string[] };
@@ -105,7 +107,7 @@ async function requiredCertificates(file: string): Promise<string[]> {
     throw new HttpError('TLS', `cannot read the CA file ${file}: ${systemErrorText(error)}`);
   });
   const found = text.match(pemCertificate);
-  if (found === null) throw new HttpError('TLS', `the CA file ${file} has no PEM certificate`);
+  if (found === null) throw new HttpError('TLS', `the CA file ${file} contains no PEM certificate`);
   return [...found];
 }
 

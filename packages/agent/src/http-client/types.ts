@@ -4,19 +4,23 @@ import type { TrustOptions } from './tls.js';
 export interface HttpRequestOptions extends TrustOptions {
   /** `GET` by default. */
   readonly method?: string | undefined;
-  /** They replace the defaults. With `Host`, the certificate must be valid for that name. */
+  /**
+   * These override the default headers. If `Host` is set, the certificate must be valid for that
+   * name.
+   */
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly body?: string | Uint8Array | undefined;
-  /** Aborts the request, including the reading of the body. There is no other timeout. */
+  /** Aborts the request, including reading the body. There is no built-in timeout. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Which redirects to follow: all (the default), those to the same host name on any port, or none. A redirect that is not followed is
-   * the response. Another origin never gets the login, `Authorization` or `Cookie`.
+   * Which redirects to follow: all (the default), only those to the same host name on any port, or
+   * none. A redirect that is not followed is returned as the response. URL credentials,
+   * `Authorization` and `Cookie` are never sent to another origin.
    */
   readonly redirects?: 'follow' | 'same-host' | 'none' | undefined;
   /** Called before a redirect is followed, with its URL. If it throws, the request fails with that error. */
   readonly onRedirect?: ((url: string) => void) | undefined;
-  /** Statuses for which it returns true are never followed. */
+  /** Redirects whose status this returns true for are not followed. */
   readonly stopsAt?: ((status: number) => boolean) | undefined;
   /** Ignores the proxy variables. */
   readonly direct?: boolean | undefined;
@@ -30,13 +34,18 @@ export interface HttpResponse {
   readonly statusText: string;
   /** By lowercase name. Repeated headers are joined with commas. */
   readonly headers: Readonly<Record<string, string | undefined>>;
-  /** The URL after redirects, without a login. Use `redactUrl` to show it. */
+  /** The final URL after redirects, without credentials. Use `redactUrl` to display it. */
   readonly url: string;
-  /** The bytes as they were sent, never decompressed. Iterating throws an `HttpError` if they are incomplete. */
+  /** The raw body, never decompressed. Iteration throws an `HttpError` if it is truncated. */
   readonly body: AsyncIterable<Uint8Array>;
-  /** The time until the headers had arrived, including lookups and redirects, but not the loading of the client. */
+  /**
+   * Time until the headers arrived, including DNS lookups and redirects but not loading the client.
+   */
   readonly responseMs: number;
-  /** When the first of the servers' certificates expires, in milliseconds since 1970. Undefined without TLS. */
+  /**
+   * The earliest expiry among the servers' certificates, in milliseconds since the epoch. Undefined
+   * without TLS.
+   */
   readonly certificateExpiresAtMs: number | undefined;
   /** Closes the connection. Call it if you do not iterate over `body`. */
   close(): void;

@@ -1,14 +1,17 @@
 /**
- * A URL that is safe to show: without its login, the values of its query, and its fragment. The path stays.
+ * Makes a URL safe to display by removing its credentials, query values and fragment. The path is
+ * kept.
  *
  * @example
+ * ```ts
  * redactUrl('https://ada:secret@example.com/app.tgz?token=abc'); // https://example.com/app.tgz?token=…
+ * ```
  */
 export function redactUrl(url: string | URL): string {
   const text = String(url);
   if (!URL.canParse(text)) return '(invalid URL)';
   const { protocol, host, pathname, search } = new URL(text);
-  // Without `//`, a login would be parsed as the scheme and the path.
+  // Without `//`, credentials would be parsed as the scheme and path.
   if (host === '') return '(invalid URL)';
   // A parameter without a name may be a token.
   const parameters = search
@@ -17,7 +20,9 @@ export function redactUrl(url: string | URL): string {
   return `${protocol}//${host}${pathname}${search === '' ? '' : parameters.join('&')}`;
 }
 
-/** Percent-decoded. They are bytes, because a password need not be UTF-8. */
+/**
+ * Percent-decoded credentials. They are kept as bytes because a password may not be valid UTF-8.
+ */
 export interface Login {
   readonly user: Buffer;
   readonly password: Buffer;
@@ -28,7 +33,7 @@ export function loginOf({ username, password }: URL): Login | undefined {
   return { user: percentDecode(username), password: percentDecode(password) };
 }
 
-/** A `%` that starts no escape stands for itself. */
+/** A `%` that doesn't start a valid escape is kept as is. */
 function percentDecode(ascii: string): Buffer {
   const byteOf = (_: string, hex: string) => String.fromCharCode(Number.parseInt(hex, 16));
   return Buffer.from(ascii.replace(/%([\da-f]{2})/gi, byteOf), 'latin1');
@@ -38,7 +43,10 @@ export function basicAuthorization({ user, password }: Login): string {
   return `Basic ${Buffer.concat([user, Buffer.from(':'), password]).toString('base64')}`;
 }
 
-/** The query as it was written, if it can be sent that way. `URL` encodes quotes, which invalidates the signature of a signed URL. */
+/**
+ * Returns the query string verbatim if it is safe to send. `URL` encodes quotes, which would
+ * invalidate a signed URL.
+ */
 export function queryOf(text: string, { search }: URL): string {
   return /^[^?#]*(\?[!"$-~]*)(?:#|$)/.exec(text)?.[1] ?? search;
 }
@@ -57,7 +65,7 @@ export function endpointOf(url: URL): Endpoint {
   return { host: hostOf(url), port: Number(url.port || (url.protocol === 'https:' ? 443 : 80)) };
 }
 
-/** `localhost` and the names below it always mean this machine (RFC 6761 §6.3). */
+/** `localhost` and its subdomains always refer to this machine (RFC 6761 §6.3). */
 export function isLocalhostName(host: string): boolean {
   return /(^|\.)localhost\.?$/i.test(host);
 }

@@ -2,7 +2,10 @@ import type { Server } from 'node:net';
 import type { Log } from '../system/log/log-record.js';
 import { RareLog } from '../system/log/rare-log.js';
 
-/** A listener can fail to accept a connection, for example without free file descriptors. That must not crash the agent. */
+/**
+ * Accepting a connection can fail, for example when file descriptors run out. That must not crash
+ * the agent.
+ */
 export function logAcceptErrors(agent: { readonly log: Log }, server: Server): void {
   const log = new RareLog((level, text) => agent.log(level, text));
   server.on('error', ({ message }) =>

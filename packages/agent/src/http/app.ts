@@ -6,8 +6,9 @@ import type { ClusterStatus } from '../status/protocol.js';
 import type { Log } from '../system/log/log-record.js';
 
 /**
- * Creates the app of an agent. The agent calls it once, when its HTTP listener is open and before it joins a cluster. An agent
- * without `http_addr` never calls it. If it rejects, the agent does not start.
+ * Creates an agent's HTTP app. The agent calls it once, after opening its HTTP listener and before
+ * joining a cluster. It is never called without `http_addr`. If it rejects, the agent fails to
+ * start.
  */
 export type StartHttpApp = (host: HttpHost) => HttpApp | Promise<HttpApp>;
 
@@ -26,7 +27,7 @@ export interface HttpApp {
   servePublic?(exchange: HttpExchange): Promise<boolean>;
   /** Serves a request from an authenticated client. Resolves when the response is complete. */
   serve(exchange: HttpExchange, client: HttpClient): Promise<void>;
-  /** Called when the agent shuts down, after all connections were closed. */
+  /** Called when the agent shuts down, after all connections have been closed. */
   stop?(): Promise<void>;
 }
 
@@ -39,12 +40,12 @@ export interface HttpExchange {
 
 /** The sender of a request. Its permissions are live: they shrink when its token expires or the configuration is reloaded. */
 export interface HttpClient {
-  /** Names the client in messages, for example `token 'ci'`. */
+  /** Identifies the client in messages, such as `token 'ci'`. */
   readonly name: string;
   hasPermission(permission: Action): boolean;
   /** Whether the client has a permission such as `event` for at least one name. */
   hasPermissionForAnyName(permission: Action): boolean;
-  /** The message for a client that lacks the permission. */
+  /** Returns the error message for a client that lacks the permission. */
   denial(permission: Action): string;
   /** @throws {HttpError} With status 403 if the client lacks the permission. */
   requirePermission(permission: Action): void;
@@ -54,9 +55,9 @@ export interface HttpClient {
   withinBudget<Result>(work: () => Promise<Result>): Promise<Result>;
 }
 
-/** What an app can use of its agent. None of these functions checks permissions. */
+/** The parts of the agent that an app can use. None of these functions checks permissions. */
 export interface HttpHost {
-  /** This node's directory below `data_dir`. It may not exist yet. */
+  /** This node's directory under `data_dir`. It may not exist yet. */
   readonly dataDir: string;
   /** This node, as the other members see it now. */
   readonly local: SerfMember;
@@ -68,7 +69,10 @@ export interface HttpHost {
   recentLog(): string[];
   /** All members of any status, this node included. */
   members(): readonly SerfMember[];
-  /** The state of all services and nodes, as `tserf status` shows it. It causes no traffic. Grace periods end without an event, so poll it. */
+  /**
+   * Returns the state of all services and nodes, as shown by `tserf status`, without any network
+   * traffic. Poll it, because no event fires when a grace period expires.
+   */
   status(): Promise<ClusterStatus>;
   /** A member's network coordinate, if it is known. Rejects if coordinates are disabled. */
   coordinate(node: string): Promise<Coordinate | undefined>;

@@ -6,7 +6,10 @@ import type { HttpSettings } from './settings.js';
 const usualPort = 7_380;
 const usualHealthPort = 7_381;
 
-/** Everybody who reaches the port can read what runs in the cluster. */
+/**
+ * Requires a token unless the address is loopback, because anyone who can reach the port could see
+ * what the cluster runs.
+ */
 export function* httpProblems({
   http_addr: address,
   tokens,

@@ -8,7 +8,7 @@ const lineLimit = 256;
 
 /** Limits the number of open connections, and what each one sends. */
 export class Connections {
-  /** The oldest comes first. Until a request shows who it is from, the holder is empty. */
+  /** Oldest first. The holder is empty until a request identifies the client. */
   readonly #holders = new Map<Socket, string>();
 
   add(socket: Socket): void {
@@ -24,13 +24,16 @@ export class Connections {
   }
 }
 
-/** Node.js accepts any number of tiny chunks, and of requests behind an unanswered one. Each costs time and memory, and takes two lines. */
+/**
+ * Node.js accepts any number of tiny chunks and pipelined requests, each of which costs time and
+ * memory. Each takes at least two lines, so limiting lines bounds both.
+ */
 function limitLines(socket: Socket): void {
   let lines = 0;
   socket.prependListener('data', (bytes: Buffer) => {
     for (let at = bytes.indexOf('\n'); at >= 0; at = bytes.indexOf('\n', at + 1)) {
       if (++lines <= lineLimit) continue;
-      // The parser gets these bytes in any case. It gives up at the first zero.
+      // The parser will still receive these bytes, so zero them to make it stop immediately.
       bytes.fill(0);
       socket.destroy();
     }

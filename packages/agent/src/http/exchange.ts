@@ -17,7 +17,7 @@ export function statusOf(error: unknown): number {
   return isHttpError ? (error as HttpError).status : 503;
 }
 
-/** Sends `value` as the whole response. */
+/** Sends `value` as a JSON body and ends the response. */
 export function sendJson(response: ServerResponse, value: unknown, status = 200): void {
   response.writeHead(status, { 'content-type': 'application/json' });
   response.end(`${JSON.stringify(value)}\n`);

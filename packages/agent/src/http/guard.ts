@@ -18,31 +18,37 @@ export const securityHeaders = {
   'cache-control': 'no-store',
 };
 
-/** Browsers say which website causes a request. Other clients send neither header. */
+/**
+ * Rejects cross-site requests, based on headers that browsers send. Other clients send neither
+ * header.
+ */
 export function refuseOtherSites({ origin, host, ...headers }: IncomingHttpHeaders): void {
   const site = headers['sec-fetch-site'] ?? 'none';
   const isOwn = [undefined, `http://${host}`, `https://${host}`].includes(origin);
   if (!isOwn || (site !== 'none' && site !== 'same-origin'))
-    throw new HttpError(403, 'other websites may not use this agent');
+    throw new HttpError(403, 'cross-site requests are not allowed');
 }
 
-/** A website can give its own name the address of this machine (DNS rebinding), but the browser then sends that name. */
+/**
+ * Guards against DNS rebinding. A website can point its own name at this machine, but the browser
+ * then sends that name as `Host`.
+ */
 export function hasLocalHost({ host = '' }: IncomingHttpHeaders): boolean {
   const name = URL.canParse(`http://${host}`) ? new URL(`http://${host}`).hostname : '';
   return isLoopback(name) || name.endsWith('.localhost');
 }
 
-/** The permissions of a request's token. Only a local request may come without one. */
-export function rightsOf(
+/** Returns the permissions of a request's token. Only local requests may omit the token. */
+export function permissionsOf(
   access: Access,
   headers: IncomingHttpHeaders,
   isLocal: boolean,
 ): Permissions {
   const [, token] = /^Bearer +(.+)$/i.exec(headers.authorization ?? '') ?? [];
   const isDirect = isLocal && (headers.forwarded ?? headers['x-forwarded-for']) === undefined;
-  const permissions = token ? access.rightsOf(token) : isDirect ? access.anonymous : undefined;
+  const permissions = token ? access.permissionsOf(token) : isDirect ? access.anonymous : undefined;
   if (permissions !== undefined && permissions.list.length > 0) return permissions;
-  const problem = token ? 'the token is wrong or has expired' : 'a token is needed';
+  const problem = token ? 'the token is invalid or has expired' : 'a token is needed';
   throw new HttpError(
     401,
     `${problem}: run "tserf dashboard", or send "Authorization: Bearer TOKEN"`,

@@ -10,7 +10,10 @@ import { Connections } from './connections.js';
 import { type ProbeTarget, sendText, serveProbe } from './probes.js';
 import type { HttpConfig } from './settings.js';
 
-/** Opens the listener of `health_addr`. It serves nothing but the probes, so it needs no tokens on any address. */
+/**
+ * Opens the `health_addr` listener. It serves only the probes, so it requires no token on any
+ * address.
+ */
 export async function startHealth(agent: Agent<HttpConfig>, probes: ProbeTarget): Promise<Service> {
   const { healthAddr } = agent.config;
   const server = createServer({ requestTimeout: 10_000, connectionsCheckingInterval: 10_000 });

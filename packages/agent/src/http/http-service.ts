@@ -21,10 +21,16 @@ import type { ProbeTarget } from './probes.js';
 import type { HttpConfig } from './settings.js';
 import type { Site } from './site.js';
 
-/** Browsers try both addresses for `localhost` and its subdomains, so another user must not get the second one. */
+/**
+ * Browsers try both loopback addresses for `localhost` and its subdomains, so bind both to keep
+ * another user from taking the second.
+ */
 const otherLoopback: Readonly<Record<string, string>> = { '127.0.0.1': '::1', '::1': '127.0.0.1' };
 
-/** Opens the HTTP listener and mounts the app. The code that answers is loaded by the first request. */
+/**
+ * Opens the HTTP listener and mounts the app. The request-handling code is loaded on the first
+ * request.
+ */
 export async function startHttp(
   agent: Agent<HttpConfig>,
   probes: ProbeTarget,
@@ -67,7 +73,7 @@ export async function startHttp(
   };
   let site: Promise<Site> | undefined;
   server.on('request', (request, response) => {
-    // Each connection has one request. The responses to pipelined ones would never be sent.
+    // Each connection serves one request. Responses to pipelined requests would never be sent.
     if (response.socket === null) return;
     site ??= loadSite();
     site.then(

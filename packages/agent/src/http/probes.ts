@@ -7,8 +7,8 @@ export interface ProbeTarget {
 }
 
 /**
- * Answers `/healthz` and `/readyz`, and resolves to false for any other path. Probes need no token, so the responses reveal no name or
- * address.
+ * Serves `/healthz` and `/readyz`, and resolves to false for any other path. Probes are
+ * unauthenticated, so the responses reveal no names or addresses.
  */
 export async function serveProbe(
   target: ProbeTarget,

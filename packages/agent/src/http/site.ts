@@ -7,7 +7,7 @@ import type { Agent } from '../node/agent.js';
 import type { HttpApp, HttpClient } from './app.js';
 import type { Connections } from './connections.js';
 import { closeSignal, HttpError, sendJson, statusOf } from './exchange.js';
-import { demand, hasLocalHost, refuseOtherSites, rightsOf, securityHeaders } from './guard.js';
+import { demand, hasLocalHost, permissionsOf, refuseOtherSites, securityHeaders } from './guard.js';
 import { type ProbeTarget, serveProbe } from './probes.js';
 
 /** A client that stops reading a response is disconnected after this time. */
@@ -30,7 +30,7 @@ export class Site {
     this.#parts = parts;
   }
 
-  /** Never rejects. */
+  /** Handles a request. Never rejects. */
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     for (const [name, value] of Object.entries({ ...securityHeaders, connection: 'close' }))
       response.setHeader(name, value);
@@ -60,7 +60,7 @@ export class Site {
     if (!isMetrics && isGet && (await app?.servePublic?.(exchange))) return;
 
     refuseOtherSites(headers);
-    const permissions = rightsOf(agent.access, headers, isLocal);
+    const permissions = permissionsOf(agent.access, headers, isLocal);
     connections.assign(request.socket, permissions.holder);
     // Most requests cause work on other members.
     const isRateLimited =

@@ -10,7 +10,10 @@ type LeaseQueries = (typeof leaseProtocol)['queries'];
 export interface LeaseAsker {
   /** A monotonic clock, in milliseconds. */
   nowMs(): number;
-  /** Asks the lease table of a member's agent. Without a `reply`, the `failure` `silent` means that asking again may help. */
+  /**
+   * Sends a query to the lease table of a member's agent. If there is no `reply` and `failure` is
+   * `silent`, a retry may succeed.
+   */
   askAgent<Name extends keyof LeaseQueries>(
     member: string,
     name: Name,
@@ -42,7 +45,7 @@ export type LeaseResult =
 /** The holder's side of the lease on one node. */
 export class NodeLease {
   readonly node: string;
-  /** The fencing token. Before the lease is granted, it is the node's offer. */
+  /** The fencing token. Until the lease is granted, this holds the node's offer. */
   token: string | undefined;
   /** When the last successful request was sent, by the monotonic clock. */
   confirmedMs = Number.NEGATIVE_INFINITY;
@@ -62,17 +65,23 @@ export class NodeLease {
     this.#holder = holder;
   }
 
-  /** Whether the node answered the last request, and the lease lasts long enough to start a step under it. */
+  /**
+   * Whether the node responded to the last request, and the lease has enough time left to start a
+   * step.
+   */
   get isFresh(): boolean {
     return this.#isAnswering && this.#host.nowMs() - this.confirmedMs < leaseTtlMs / 2;
   }
 
-  /** As of the last reply. Undefined if the node does not run the service. */
+  /**
+   * Returns a service's availability as of the last reply, or undefined if the node does not run
+   * it.
+   */
   availability(service: string): ServiceAvailability | undefined {
     return this.#services.find(({ name }) => name === service)?.availability;
   }
 
-  /** Continues a lease that was granted before this agent restarted. */
+  /** Resumes a lease that was granted before this agent restarted. */
   resume(token: string, seq: number): void {
     this.token = token;
     this.#seq = seq;
@@ -99,7 +108,7 @@ export class NodeLease {
     const others = peers.filter((name) => name !== this.node);
     const input = { token, peers: others.slice(0, leaseLimits.peersPerService) };
     const { failure } = await this.#host.askAgent(this.node, 'release', input);
-    // Otherwise the next rollout waits until the lease has expired.
+    // Retry once, because otherwise the next rollout has to wait for the lease to expire.
     if (failure === 'silent') void this.#host.askAgent(this.node, 'release', input).catch(() => {});
   }
 
@@ -111,7 +120,7 @@ export class NodeLease {
     return result ?? { status: 'silent' };
   }
 
-  /** Undefined if there is no lease to renew. */
+  /** Resolves to undefined if there is no lease to renew. */
   async #renew(): Promise<LeaseResult | undefined> {
     const { token } = this;
     if (!this.#isGranted || token === undefined) return undefined;
@@ -127,7 +136,7 @@ export class NodeLease {
     return undefined;
   }
 
-  /** Undefined if the offer has expired. */
+  /** Resolves to undefined if the offer has expired. */
   async #acquire(): Promise<LeaseResult | undefined> {
     const { node } = this;
     this.token ??= (await this.#host.askAgent(node, 'survey', this.#scope)).reply?.offer;

@@ -13,7 +13,7 @@ export const leaseTtlMs = 30_000;
 const offerTtlMs = 60_000;
 const waiterTtlMs = 15_000;
 
-/** Beyond this, the oldest offer is dropped. */
+/** Maximum number of outstanding offers. Beyond it, the oldest is dropped. */
 const offerLimit = 4_096;
 
 /** The leases on this node, as its plugins see them. See docs/internals/protocol/rollouts.md, "Leases". */
@@ -22,29 +22,38 @@ export interface LocalLeases {
   holderOfToken(token: string, key: string): LeaseHolder | undefined;
   /** A holder of any of the keys, preferably one that is not preemptible. */
   holderOf(keys: readonly string[]): LeaseHolder | undefined;
-  /** Ends the lease that covers `key`, if this holder has it. Returns whether it did. */
+  /** Revokes the lease that covers `key` if this holder has it. Returns whether it did. */
   revoke(holderId: string, key: string): boolean;
-  /** What is known about a service, without running its checks. Undefined if this node doesn't run it. */
+  /**
+   * Returns a service's cached availability without running its checks, or undefined if this node
+   * doesn't run it.
+   */
   availability(service: string): ServiceReport | undefined;
-  /** The other members that were said to run a service, live or not. Undefined if there may be more than this node can remember. */
+  /**
+   * Returns the other members reported to run a service, whether live or not. Returns undefined if
+   * the list may be truncated.
+   */
   peersOf(service: string): readonly string[] | undefined;
   /** The maintenance or retirement that is in effect for a node, which may be this one. */
   recordOf(node: string): NodeRecord | undefined;
-  /** Orders the changes of different plugins to a service that has never run here. */
+  /**
+   * Sequences the changes that different plugins make to a service before its first start on this
+   * node.
+   */
   readonly prerequisites: Prerequisites;
 }
 
 /** What a `LeaseTable` needs from an agent or a simulation. */
 export interface LeaseHost {
-  /** A clock that never jumps. */
+  /** A monotonic clock, in milliseconds. */
   nowMs(): number;
   /** An unguessable string of up to 64 characters. */
   newToken(): string;
-  /** The availability from what is known. Undefined if this node doesn't run the service. */
+  /** Returns the cached availability, or undefined if this node doesn't run the service. */
   known(service: string): ServiceReport | undefined;
-  /** The availability from a fresh check. Never rejects. */
+  /** Resolves to the availability based on a fresh check. Never rejects. */
   probe(service: string): Promise<ServiceReport | undefined>;
-  /** Missing where there is no maintenance. */
+  /** Omitted by hosts that don't support maintenance. */
   recordOf?(node: string): NodeRecord | undefined;
   /** The text that was last passed to `savePeers`, before a restart. */
   readonly savedPeers?: string | undefined;
@@ -55,12 +64,12 @@ type Queries = typeof leaseProtocol.queries;
 type Input<Name extends keyof Queries> = InputOf<Queries[Name]>;
 type Output<Name extends keyof Queries> = OutputOf<Queries[Name]>;
 
-/** A lease, or a place in the queue. */
+/** A lease, or a waiter's position in the queue. */
 interface Claim {
   readonly holder: LeaseHolder;
   readonly keys: readonly string[];
   expiresMs: number;
-  /** The highest `seq` so far. A replayed message extends nothing. */
+  /** The highest `seq` seen, so that a replayed message cannot extend the claim. */
   seq: number;
 }
 
@@ -70,7 +79,10 @@ interface Lease extends Claim {
 
 /** The leases and waiters of one node, in memory. It has no I/O, clock or timer of its own. See docs/internals/protocol/rollouts.md, "Leases". */
 export class LeaseTable implements LocalLeases {
-  /** The answers to `leaseProtocol`, for validated inputs. `acquire` and `wait` fail with the `CallError` `BUSY` when the table is full. */
+  /**
+   * Implements `leaseProtocol` for validated inputs. `acquire` and `wait` fail with a `BUSY`
+   * `CallError` if the table is full.
+   */
   readonly queries = {
     survey: (input: Input<'survey'>) => this.#survey(input),
     acquire: (input: Input<'acquire'>) => this.#acquire(input),
@@ -201,7 +213,10 @@ export class LeaseTable implements LocalLeases {
     return { status: 'remembered', availability: report.availability, peers: before };
   }
 
-  /** Checks the services of a lease. Undefined if there is no such lease, or it ended during the checks. */
+  /**
+   * Checks a lease's services. Resolves to undefined if the lease doesn't exist or is lost during
+   * the checks.
+   */
   async #probe(token: string): Promise<ServiceReport[] | undefined> {
     const services = this.#leases.get(token)?.services ?? [];
     const reports = await Promise.all(services.map((service) => this.#host.probe(service)));
@@ -246,8 +261,8 @@ export class LeaseTable implements LocalLeases {
 
 /** The claims on any of the keys, with their tokens. */
 function covering(claims: ReadonlyMap<string, Claim>, keys: readonly string[]): [string, Claim][] {
-  const wanted = new Set(keys);
-  return [...claims].filter(([, claim]) => claim.keys.some((key) => wanted.has(key)));
+  const keySet = new Set(keys);
+  return [...claims].filter(([, claim]) => claim.keys.some((key) => keySet.has(key)));
 }
 
 function byArrival(a: LeaseHolder, b: LeaseHolder): number {

@@ -1,10 +1,15 @@
-/** Size limits of the lease messages. They are apart from the schemas, because an agent without plugins doesn't load Zod. */
+/**
+ * Size limits of lease messages. They are kept separate from the schemas because an agent without
+ * plugins doesn't load zod.
+ */
 export const leaseLimits = {
-  /** Leases on one node, and waiters. Further ones are refused with `BUSY`. */
+  /**
+   * Maximum number of leases, and of waiters, per node. Additional ones are rejected with `BUSY`.
+   */
   claims: 256,
   keys: 32,
   services: 16,
-  /** In one `release` or `introduce`, and remembered for one service. */
+  /** Maximum number of peers per `release` or `introduce` message, and stored per service. */
   peersPerService: 8,
   peersPerSurvey: 16,
   memberNameLength: 512,

@@ -10,7 +10,7 @@ import { type LeaseHost, LeaseTable } from './lease-table.js';
 
 type PeerStore = Pick<LeaseHost, 'savedPeers' | 'savePeers'>;
 
-/** The lease table of a node that runs in real time. */
+/** Creates the lease table for a real, non-simulated node. */
 export function nodeLeases(
   services: NodeServices,
   stored: PeerStore & Pick<LeaseHost, 'recordOf'>,
@@ -24,7 +24,7 @@ export function nodeLeases(
   });
 }
 
-/** Keeps the peers of services in a file. They are only hints, so nothing waits for a write. */
+/** Persists service peers in a file. They are only hints, so writes happen in the background. */
 export function openPeerFile(file: string, log: Log): PeerStore {
   let unsaved: string | undefined;
   let isSaving = false;
@@ -37,7 +37,7 @@ export function openPeerFile(file: string, log: Log): PeerStore {
         await mkdir(dirname(file), { recursive: true, mode: 0o700 });
         await replaceFile(file, text, 0o600);
       } catch (error) {
-        log('WARN', `agent: Cannot save the peers of services in ${file}: ${reasonOf(error)}`);
+        log('WARN', `agent: Cannot save service peers to ${file}: ${reasonOf(error)}`);
       }
     }
     isSaving = false;

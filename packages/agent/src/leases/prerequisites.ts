@@ -1,11 +1,14 @@
-/** Resolves to what a service is still waiting for, such as `waiting for /etc/shop.conf`, or to undefined. Must not reject. */
+/**
+ * Resolves to a description of what a service is still waiting for, such as `waiting for
+ * /etc/shop.conf`, or to undefined. Must not reject.
+ */
 export type Prerequisite = (service: string) => Promise<string | undefined>;
 
 /** What plugins must provide on this node before another plugin starts a service for the first time. See docs/internals/protocol/rollouts.md, "First releases". */
 export class Prerequisites {
   readonly #all = new Set<Prerequisite>();
 
-  /** The prerequisite counts until `signal` is aborted. */
+  /** Registers a prerequisite until `signal` is aborted. */
   add(prerequisite: Prerequisite, signal: AbortSignal): void {
     if (signal.aborted) return;
     this.#all.add(prerequisite);

@@ -22,13 +22,13 @@ export const leaseHolderSchema = z.object({
   id: z.string().min(1).max(64),
   /** The member that acts for the holder. */
   coordinator: memberName,
-  /** For people: `deploy shop 1.2 by ada`. */
+  /** A human-readable description, such as `deploy shop 1.2 by ada`. */
   description: z.string().max(300),
   /** Equal for holders that do the same thing. */
   fingerprint: z.string().max(64).optional(),
-  /** When the holder first asked, in milliseconds since the epoch. It orders the waiters. */
+  /** When the holder first asked, in milliseconds since the epoch. Waiters are ordered by it. */
   sinceMs: z.number().nonnegative(),
-  /** Whether a holder that is not preemptible may take the lease away. */
+  /** Whether a non-preemptible holder may take over the lease. */
   isPreemptible: z.boolean(),
 });
 
@@ -57,20 +57,28 @@ const expired = z.object({ status: z.literal('expired') });
 export const leaseProtocol = defineProtocol({
   plugin: agentPlugin,
   queries: {
-    /** Reports what is known, without running checks. Its `offer` can become the token of one lease or waiter within 60 s. */
+    /**
+     * Reports cached state without running checks. The `offer` can be redeemed within 60 s as the
+     * token of one lease or waiter.
+     */
     survey: {
       permission: 'member',
       input: z.object({ protocol, keys, services }),
       output: z.object({
         offer: token,
         services: reports,
-        /** Other members that were said to run these services, in `release` or `introduce`. */
+        /**
+         * Other members that `release` or `introduce` messages reported as running these services.
+         */
         peers: z.array(memberName).max(leaseLimits.peersPerSurvey),
         holder: leaseHolderSchema.optional(),
         waiter: leaseHolderSchema.optional(),
       }),
     },
-    /** Leases all keys or none, and checks the services. Idempotent. It ignores waiters; a waiter's own token gives up its place. */
+    /**
+     * Leases all keys atomically and checks the services. Idempotent. It ignores the queue, and a
+     * waiter that uses its own token leaves the queue.
+     */
     acquire: {
       permission: 'member',
       input: z.object({ protocol, token, keys, services, holder: leaseHolderSchema }),
@@ -89,7 +97,7 @@ export const leaseProtocol = defineProtocol({
         expired,
       ]),
     },
-    /** Takes a place in the queue for 15 s, or extends it if `seq` is higher than before. */
+    /** Joins the queue for 15 s, or extends that time if `seq` is higher than before. */
     wait: {
       permission: 'member',
       input: z.object({ protocol, token, seq, keys, holder: leaseHolderSchema }),
@@ -99,13 +107,19 @@ export const leaseProtocol = defineProtocol({
         expired,
       ]),
     },
-    /** Gives up a lease, a place in the queue or an offer. `peers` names other members that run the lease's services. */
+    /**
+     * Releases a lease, a queue position or an offer. `peers` lists other members that run the
+     * lease's services.
+     */
     release: {
       permission: 'member',
       input: z.object({ protocol, token, peers }),
       output: z.null(),
     },
-    /** Names members that run a service, for the node to remember if it runs it, too. The reply has the peers that it knew before. */
+    /**
+     * Reports members that run a service. The node stores them if it also runs the service, and
+     * replies with the peers that it already knew.
+     */
     introduce: {
       permission: 'member',
       input: z.object({ protocol, service: serviceName, peers }),
@@ -121,7 +135,7 @@ export const leaseProtocol = defineProtocol({
   },
 });
 
-/** Asks agents who holds leases on them, which tells what is being rolled out by any plugin. */
+/** Asks agents who holds leases on them, which shows what any plugin is currently rolling out. */
 export const leasesQuery = defineProtocol({
   plugin: agentPlugin,
   queries: {

@@ -1,17 +1,20 @@
 import { leaseLimits } from './limits.js';
 
-/** Maximum number of services whose peers are remembered. The one that was leased longest ago is forgotten first. */
+/**
+ * Maximum number of services whose peers are stored. The least recently leased service is evicted
+ * first.
+ */
 const serviceLimit = 256;
 
 type Entry = [service: string, peers: string[]];
 
-/** For each service, the other members that were most recently said to run it, newest first. */
+/** For each service, the other members most recently reported to run it, newest first. */
 export class ServicePeers {
   readonly #peers: Map<string, string[]>;
   readonly #save: (text: string) => void;
   readonly #isRetired: (name: string) => boolean;
 
-  /** @param saved The text that was last passed to `save`. A damaged one is ignored. */
+  /** @param saved The text that was last passed to `save`. It is ignored if it is corrupt. */
   constructor(
     saved: string | undefined,
     save: (text: string) => void,
@@ -36,7 +39,9 @@ export class ServicePeers {
     if (text !== before) this.#save(text);
   }
 
-  /** Takes from the services in turn, so that each is represented when the list is cut. */
+  /**
+   * Interleaves the services' peers so that each service is represented when the list is truncated.
+   */
   of(services: readonly string[]): string[] {
     const ranks = Array.from({ length: leaseLimits.peersPerService }, (_, rank) =>
       services.flatMap((service) => this.#peers.get(service)?.[rank] ?? []),

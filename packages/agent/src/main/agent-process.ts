@@ -27,24 +27,24 @@ import type { Agent } from './services.js';
 import { type AgentSignal, type SignalQueue, signalWords } from './signals.js';
 import { startAgent } from './start-agent.js';
 
-/** How long a leave after a signal may take, as in Serf (protocol/agent §10). */
+/** Time limit for leaving after a signal, as in Serf (protocol/agent §10). */
 const leaveLimitMs = 3_000;
 
-/** How long an engine that does not respond may delay the end of the process. */
+/** How long an unresponsive engine may delay process exit. */
 const shutdownLimitMs = 3_000;
 
-/** `EX_CONFIG` of sysexits.h. The systemd unit does not restart the agent after it. */
+/** `EX_CONFIG` from sysexits.h. The systemd unit does not restart the agent on this exit code. */
 const retiredExitCode = 78;
 
-const runtimeWarning = `Warning: the agent is made for Node.js. On ${otherRuntime}, some plugins may not work.`;
+const runtimeWarning = `Warning: the agent is designed for Node.js. On ${otherRuntime}, some plugins may not work.`;
 
-/** The remedy when no address of `start_join` answered, for whatever reason. */
-const noneAnswered =
+/** Default advice for when no `start_join` address responded. */
+const joinFailedRemedy =
   'No agent could be joined: correct the address of -join, start an agent there, or use -retry-join to keep trying';
 
-/** The kernel hands orphans to PID 1, and Node.js can wait only for its own children. */
+/** The kernel reparents orphans to PID 1, but Node.js can only reap its own children. */
 const pidOneWarning =
-  'agent: Running as PID 1, so background processes of handlers stay behind as zombies (start the container with "docker run --init", or the agent with tini)';
+  'agent: Running as PID 1, so background processes started by handlers become zombies (start the container with "docker run --init", or the agent with tini)';
 
 export interface AgentProcessParts {
   readonly flags: AgentFlags;
@@ -52,20 +52,23 @@ export interface AgentProcessParts {
   readonly stderr: TextSink;
   readonly signals: SignalQueue;
   readonly httpApp?: StartHttpApp | undefined;
-  /** The RPC port, if it is open already. */
+  /** The RPC listener, if it is already open. */
   readonly rpcListener: RpcListener | undefined;
-  /** Whether plugins may be kept from ending the process. */
+  /** Whether the agent owns the process, and may therefore stop plugins from exiting it. */
   readonly ownsProcess: boolean;
 }
 
-/** An agent that is a whole process: its start, output, signals and exit code are those of `serf agent`. */
+/**
+ * Runs an agent as a process, with the same startup, output, signal handling and exit codes as
+ * `serf agent`.
+ */
 export class AgentProcess {
   readonly #flags: AgentFlags;
   readonly #console: Console;
   readonly #signals: SignalQueue;
   readonly #httpApp: StartHttpApp | undefined;
   readonly #stopRetrying = new AbortController();
-  /** Aborted when a signal ends the start. Nothing more is written about the start then. */
+  /** Aborted if a signal interrupts startup, which suppresses any remaining startup output. */
   readonly #abandoned = new AbortController();
   #rpcListener: RpcListener | undefined;
   #syslog: Syslog | undefined;
@@ -96,7 +99,7 @@ export class AgentProcess {
     };
   }
 
-  /** Resolves to the exit code when the agent ends. */
+  /** Resolves to the exit code when the agent stops. */
   async run(): Promise<number> {
     const start = await this.#orSignal(this.#start());
     if ('signal' in start) return this.#abandon(start.signal);
@@ -120,13 +123,16 @@ export class AgentProcess {
     this.#endGuard?.();
   }
 
-  /** Resolves to undefined when the start failed or was abandoned. The reason was written by then. */
+  /**
+   * Resolves to undefined if startup failed or was interrupted. The reason has already been printed
+   * in that case.
+   */
   async #start(): Promise<Agent | undefined> {
     const { signal } = this.#abandoned;
     try {
       const layers = await this.#readLayers();
       const settings = mergeLayers(layers);
-      // Before the plugins are loaded, which may take seconds.
+      // Open the port before loading plugins, which may take seconds.
       const rpcListener = await this.#openRpc(settings.rpc_addr || defaultConfig.rpcAddr);
       const config = await resolveLayers(layers, (line) => this.#console.output(line));
       signal.throwIfAborted();
@@ -149,7 +155,8 @@ export class AgentProcess {
       const agent = await this.#starting;
       signal.throwIfAborted();
       this.#reloader = this.#makeReloader(agent, { config, settings });
-      // Only now: an agent that cannot start must not replace the file of one that runs.
+      // Write it only now, so that an agent that fails to start doesn't overwrite a running agent's
+      // file.
       if (config.pidFile !== undefined) await writePidFile(config.pidFile);
       // A script may join this agent as soon as it sees the banner, so the agent must be online first.
       await agent.online;
@@ -169,14 +176,14 @@ export class AgentProcess {
       this.#isRetired = error instanceof AgentStartError && error.code === 'RETIRED';
       this.#console.fail(error.message);
       if (error instanceof JoinError) {
-        const [first = '', ...rest] = remedyOf(error) ?? noneAnswered;
+        const [first = '', ...rest] = remedyOf(error) ?? joinFailedRemedy;
         this.#console.output(`${first.toUpperCase()}${rest.join('')}`);
       }
       return undefined;
     }
   }
 
-  /** The port is open already, unless a configuration file gives its address. */
+  /** The port is already open unless its address comes from a configuration file. */
   async #openRpc(address: string): Promise<RpcListener> {
     if (this.#rpcListener?.configured !== address) {
       await this.#rpcListener?.close();
@@ -197,20 +204,23 @@ export class AgentProcess {
   }
 
   async #reloadForClient(): Promise<ReloadReport> {
-    // RPC is served a moment before the start is complete.
+    // The RPC server accepts requests shortly before startup is complete.
     await this.#startedAgent();
     if (this.#reloader === undefined) throw new Error('the agent is shutting down');
     return this.#reloader.reload();
   }
 
-  /** Prepares the process before the first plugin is loaded, because its module may already do harm. */
+  /**
+   * Also guards the process before the first plugin is loaded, because merely importing a plugin
+   * can do harm.
+   */
   async #readLayers(): Promise<SettingsLayer[]> {
-    const layers = await readLayers(this.#flags, { runsThem: true });
+    const layers = await readLayers(this.#flags, { runsScripts: true });
     const hasPlugins = handlersOf(layers).some(({ runs }) => isPlugin(runs));
     if (!this.#ownsProcess || !hasPlugins || this.#endGuard !== undefined) return layers;
     this.#endGuard = guardProcess((text) => void this.#logPluginError(text));
-    // Loading plugins and passing files on would make V8 keep up to 40 MB for short-lived objects. This stops the growth, and costs a
-    // sixth more CPU time in a flood of events.
+    // Loading plugins and relaying files would grow V8's young generation to as much as 40 MB. This
+    // stops that growth, at the cost of about a sixth more CPU time during an event flood.
     (await import('node:v8')).setFlagsFromString('--semi-space-growth-factor=1');
     return layers;
   }
@@ -229,7 +239,10 @@ export class AgentProcess {
     });
   }
 
-  /** Console and syslog have the same log level. Only the console holds records back until the banner is complete. */
+  /**
+   * The console and syslog share a log level, but only the console buffers records until the banner
+   * is complete.
+   */
   #log(record: LogRecord): void {
     this.#console.log(record);
     if (isAtLeast(record.level, this.#console.minimum)) this.#syslog?.write(record);
@@ -241,7 +254,7 @@ export class AgentProcess {
     for (const line of bannerLines(agent.config, agent)) this.#console.info(line);
   }
 
-  /** Tries all addresses once. The agent ends when none answers. */
+  /** Tries each address once. The agent exits if none responds. */
   async #startJoin(agent: Agent): Promise<void> {
     const { startJoin, replayOnJoin: replay } = agent.config;
     if (startJoin.length === 0) return;
@@ -252,14 +265,15 @@ export class AgentProcess {
       if (signal.aborted) return;
       this.#console.info(`Join completed. Synced with ${count} initial agents`);
     } catch (error) {
-      // An RPC client may have ended the agent meanwhile. `closed` then gives the exit code.
+      // An RPC client may have shut the agent down in the meantime, in which case `closed` provides
+      // the exit code.
       if (!hasEnded(error)) throw error;
     }
   }
 
   async #dumpMetrics(stderr: TextSink): Promise<void> {
     const agent = await this.#startedAgent();
-    // An agent that ends has no metrics any more.
+    // Metrics are unavailable while the agent shuts down.
     const text = await agent?.telemetry.dump().catch(() => undefined);
     if (text !== undefined) stderr.write(text);
   }
@@ -274,7 +288,10 @@ export class AgentProcess {
     return new Promise(() => {});
   }
 
-  /** Resolves when an RPC client or this program ended the agent, or the engine failed. */
+  /**
+   * Resolves when the agent has been shut down by an RPC client or by this process, or the engine
+   * has failed.
+   */
   async #closed(agent: Agent): Promise<number> {
     const end = await agent.closed;
     if (end.type === 'shutdown') return 0;
@@ -294,7 +311,7 @@ export class AgentProcess {
       () => ({ code: 0 }),
       (error: Error) => ({ code: 1, error }),
     );
-    // A second signal of any kind ends the agent at once, without a message.
+    // A second signal of any kind makes the agent exit immediately, without a message.
     const secondSignal = this.#signals.arrived().then(() => ({ code: 1 }));
     const end: { code: number; error?: Error } = await within(
       leaveLimitMs,
@@ -306,14 +323,14 @@ export class AgentProcess {
   }
 
   /**
-   * Ends the agent after a signal during its start. Serf just dies, and its peers see a failure. Here, a node that has
-   * met others leaves the cluster. The exit code is 1 in any case.
+   * Stops the agent after a signal during startup. Serf simply dies, and its peers see a failure.
+   * Here, a node that has already met other members leaves the cluster. The exit code is always 1.
    */
   async #abandon(signal: AgentSignal): Promise<number> {
     this.#abandoned.abort();
     const agent = await within(shutdownLimitMs, this.#startedAgent(), undefined);
     const hasMet = agent?.members().some(({ name }) => name !== agent.config.node) === true;
-    this.#console.fail('The agent was stopped before its start was complete');
+    this.#console.fail('The agent was stopped before startup completed');
     if (agent !== undefined && hasMet) await this.#endBySignal(agent, signal);
     return 1;
   }
@@ -322,7 +339,10 @@ export class AgentProcess {
     return this.#starting?.catch(() => undefined);
   }
 
-  /** Waits for `work`, or for a signal that ends the agent. SIGHUP reloads the configuration meanwhile. */
+  /**
+   * Waits for `work`, or for a signal that stops the agent. In the meantime, SIGHUP reloads the
+   * configuration.
+   */
   async #orSignal<T>(work: Promise<T>): Promise<{ value: T } | { signal: AgentSignal }> {
     const done = work.then((value) => ({ value }));
     for (;;) {
@@ -338,7 +358,9 @@ export class AgentProcess {
   }
 }
 
-/** Whether the message of an error says everything. Other errors are faults of this program. */
+/**
+ * Whether an error is an expected failure whose message is sufficient. Any other error is a bug.
+ */
 function isExpected(error: unknown): error is Error {
   return (
     error instanceof ConfigError || error instanceof AgentStartError || error instanceof JoinError

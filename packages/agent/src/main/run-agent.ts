@@ -7,24 +7,32 @@ import { SignalQueue, type SignalSource } from './signals.js';
 
 export interface RunOptions {
   readonly flags: AgentFlags;
-  /** Everything for the operator, errors included, as in Serf. */
+  /** Receives all output for the operator, including errors, as in Serf. */
   readonly stdout: TextSink;
-  /** The metrics that SIGUSR1 asks for. */
+  /** Receives the metrics dump on SIGUSR1. */
   readonly stderr: TextSink;
   /** Serves the HTTP paths other than `/metrics`, `/healthz` and `/readyz`, for example `startDashboard` of `@tserf/dashboard`. */
   readonly httpApp?: StartHttpApp | undefined;
   /**
-   * Default: the signals of this process. The process then belongs to the agent: it is called `tserf`, and its signals
-   * stay handled until it exits, so that a late one cannot change the exit code.
+   * Default: this process's signals. The agent then owns the process: it sets the title to `tserf`,
+   * and keeps handling signals until exit so that a late one cannot change the exit code.
    */
   readonly signals?: SignalSource | undefined;
 }
 
 /**
- * Runs an agent as a command does, until it ends, with Serf's output, signals and exit codes (protocol/agent §7, §10).
- * Resolves to the exit code; by then everything is closed.
+ * Runs an agent as `tserf agent` does, with Serf's output, signal handling and exit codes
+ * (protocol/agent §7, §10).
  *
- * This file imports little on purpose: signals and RPC clients may arrive a few milliseconds after the process started.
+ * This module deliberately imports very little, because signals and RPC clients may arrive
+ * milliseconds after the process starts.
+ *
+ * @returns The exit code, once the agent has stopped and everything is closed.
+ * @example
+ * ```ts
+ * const { stdout, stderr } = process;
+ * process.exitCode = await runAgent({ flags: { node: 'web-1' }, stdout, stderr });
+ * ```
  */
 export async function runAgent(options: RunOptions): Promise<number> {
   const { signals: source, ...parts } = options;
@@ -48,7 +56,7 @@ export async function runAgent(options: RunOptions): Promise<number> {
   }
 }
 
-/** Opens the RPC port at once, unless its address may stand in a configuration file. */
+/** Opens the RPC port immediately, unless a configuration file might set its address. */
 function openEarly({ 'rpc-addr': address, configPaths = [] }: AgentFlags): RpcListener | undefined {
   if (address === undefined && configPaths.length > 0) return undefined;
   return new RpcListener(address ?? rpcSettings.rpc_addr.default);

@@ -21,17 +21,19 @@ interface ServiceParts {
 
 interface ServiceEntry {
   readonly isEnabled: (config: AgentConfig) => boolean;
-  /** Loads the code of the service and returns the function that starts it. */
+  /** Imports the service and returns its start function. */
   readonly load: (parts: ServiceParts) => Promise<(agent: Agent) => Service | Promise<Service>>;
 }
 
 /**
- * Everything that an agent runs beside its cluster node, in the order of start. To add a service, write a file with its
- * start function and add an entry here. A start function that throws an AgentStartError ends the agent.
+ * The services that an agent runs alongside its cluster node, in startup order. To add one, write a
+ * module with its start function and add an entry here. If a start function throws an
+ * AgentStartError, the agent exits.
  */
 export const services: readonly ServiceEntry[] = [
   {
-    // First, so that it misses no event. A reload may add handlers to an agent that had none.
+    // Starts first so that it misses no events. It is always enabled because a reload may add
+    // handlers.
     isEnabled: () => true,
     async load({ records }) {
       const { startHandlers } = await import('../handlers/handler-service.js');
@@ -61,7 +63,7 @@ export const services: readonly ServiceEntry[] = [
     },
   },
   {
-    // Last, so that an agent is healthy only when everything else has started.
+    // Starts last so that the agent reports healthy only after everything else has started.
     isEnabled: ({ healthAddr }) => healthAddr !== '',
     async load() {
       const { startHealth } = await import('../http/health-service.js');

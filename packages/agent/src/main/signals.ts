@@ -8,7 +8,10 @@ export const signalWords: Readonly<Record<AgentSignal, string>> = {
   SIGHUP: 'hangup',
 };
 
-/** By default, these signals end a process. Serf ignores them, so a script that sends one must not end an agent. */
+/**
+ * These signals terminate a process by default. Serf ignores them, so a script that sends one must
+ * not kill the agent.
+ */
 const ignoredSignals: readonly NodeJS.Signals[] = [
   'SIGUSR2',
   'SIGALRM',
@@ -19,18 +22,18 @@ const ignoredSignals: readonly NodeJS.Signals[] = [
   'SIGXCPU',
 ];
 
-/** Where signals come from: `process`, or an event emitter in tests and embedding programs. */
+/** A source of signals: `process`, or an event emitter in tests and embedding applications. */
 export interface SignalSource {
   on(signal: NodeJS.Signals, listener: () => void): unknown;
   off(signal: NodeJS.Signals, listener: () => void): unknown;
 }
 
-/** As many as Serf queues. */
+/** Matches Serf's queue size. */
 const queueLimit = 4;
 
-/** Keeps signals in their order, so that none is lost while the agent works on another. */
+/** Queues signals in order so that none is lost while the agent is handling another. */
 export class SignalQueue {
-  /** Called for SIGUSR1, which asks Serf for its metrics. */
+  /** Called on SIGUSR1, which requests a metrics dump, as in Serf. */
   onMetricsRequest = (): void => {};
   readonly #source: SignalSource;
   readonly #listeners = new Map<NodeJS.Signals, () => void>();
@@ -47,7 +50,7 @@ export class SignalQueue {
     if (process.platform === 'win32')
       for (const name of ['SIGHUP', 'SIGBREAK'] as const)
         this.#listeners.set(name, () => this.#push('SIGINT'));
-    // Without a listener, Node opens its debugger to every user of the machine.
+    // Without a listener, Node.js would open its inspector to every user on the machine.
     this.#listeners.set('SIGUSR1', () => this.onMetricsRequest());
     for (const name of ignoredSignals) this.#listeners.set(name, () => {});
     for (const [name, listener] of this.#listeners) source.on(name, listener);

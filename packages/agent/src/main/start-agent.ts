@@ -28,22 +28,26 @@ export interface StartOptions {
   readonly onLog?: ((record: LogRecord) => void) | undefined;
   /** Serves the HTTP paths other than `/metrics`, `/healthz` and `/readyz`, for example `startDashboard` of `@tserf/dashboard`. */
   readonly httpApp?: StartHttpApp | undefined;
-  /** The RPC port, if it is open already. */
+  /** The RPC listener, if it is already open. */
   readonly rpcListener?: RpcListener | undefined;
-  /** Called for `tserf reload`, to read the configuration again and apply it. Without it, that command fails. */
+  /**
+   * Called on `tserf reload` to reread and apply the configuration. Without it, that command fails.
+   */
   readonly reload?: (() => Promise<ReloadReport>) | undefined;
 }
 
 /**
- * Starts an agent: a node of the cluster and the services beside it, such as the RPC server. It joins no other node by
- * itself. Several agents may run in one process. An agent with plugins stays offline until their `setup` has run: see `agent.online`.
+ * Starts an agent, which is a cluster node plus services such as the RPC server. It does not join
+ * other nodes automatically. Several agents can run in one process. An agent with plugins stays
+ * offline until their `setup` has run; see `agent.online`.
  *
+ * @throws {AgentStartError} If an address, file or service cannot be used. Nothing is left open in
+ *   that case.
+ * @example
  * ```ts
  * const agent = await startAgent({ node: 'web-1', bind: { host: '127.0.0.1', port: 7946 } });
  * await agent.join(['10.0.0.5']);
  * ```
- *
- * @throws {AgentStartError} when an address, a file or a service cannot be used; then nothing stays open
  */
 export async function startAgent(
   options: AgentOptions,
@@ -71,9 +75,11 @@ export async function startAgent(
     const records = await openRecords(config.node, dataDirOf(config), tags, log);
     await logKeyring(config, log);
     log('INFO', 'agent: Serf agent starting');
-    // Plugins may set tags in `setup`, such as `drain`, without which no peer must see this node.
+    // Plugins may set tags such as `drain` in `setup`, and peers must not see this node without
+    // them.
     const startOffline = config.handlers.some(({ runs }) => isPlugin(runs));
-    // The file says since when this machine has its name. An agent that keeps nothing else on disk does without it.
+    // The record file notes when this machine first used its name. An agent with no other state on
+    // disk doesn't write it.
     const keepsState = startOffline || Boolean(config.operators || config.dataDir);
     const [, cluster, ...starts] = await Promise.all([
       keepsState && records.save(),
@@ -81,7 +87,7 @@ export async function startAgent(
         { ...config, tags: tags.current },
         { onEvent: (event) => events.take(event), logger: engineLogger(log), startOffline },
       ),
-      // The code of the services is loaded while the engine's thread starts.
+      // Load the services while the engine's thread is starting.
       ...services
         .filter(({ isEnabled }) => isEnabled(config))
         .map(({ load }) => load({ httpApp, rpcListener, reload, records })),
@@ -100,7 +106,7 @@ export async function startAgent(
     if (startOffline) agent.goOnlineAfterSetup();
     return agent;
   } catch (error) {
-    // The log lines of the shutdown would hide the reason.
+    // Suppress the shutdown log lines, which would bury the cause.
     hasFailed = true;
     await (agent?.shutdown() ?? rpcListener.close());
     throw error;
@@ -127,7 +133,10 @@ async function openTags(config: AgentConfig, log: Log): Promise<LocalTags> {
   }
 }
 
-/** Logs the number of keys in the keyring file. The cluster node reads the file itself and reports what is wrong with it. */
+/**
+ * Logs the number of keys in the keyring file. The cluster node reads the file separately and
+ * reports any errors.
+ */
 async function logKeyring({ keyringFile, encryptionKey }: AgentConfig, log: Log): Promise<void> {
   if (keyringFile === undefined || encryptionKey !== undefined) return;
   try {

@@ -5,9 +5,9 @@ import { AgentStartError } from '../system/start-error.js';
 import type { AgentConfig } from './config/agent-config.js';
 
 /**
- * Starts the cluster node with the settings of an agent.
+ * Starts the cluster node with an agent's settings.
  *
- * @throws {AgentStartError} with Serf's text
+ * @throws {AgentStartError} With Serf's wording.
  */
 export async function startCluster(
   config: AgentConfig,
@@ -28,7 +28,7 @@ export async function startCluster(
       }),
       ...(config.encryptionKey && { encryptionKey: config.encryptionKey }),
       ...(config.keyringFile && { keyringFile: config.keyringFile }),
-      // A service of the agent looks the others up again.
+      // Provider addresses are polled by the agent's search service instead.
       seeds: [...config.startJoin, ...config.retryJoin].filter((text) => !isProviderAddress(text)),
       ...(config.snapshotPath && { snapshotFile: config.snapshotPath }),
       rejoinAfterLeave: config.rejoinAfterLeave,
@@ -37,7 +37,7 @@ export async function startCluster(
         replaySeeds: config.replayOnJoin,
         broadcastTimeoutMs: config.broadcastTimeoutMs,
         reconnectIntervalMs: config.reconnectIntervalMs,
-        // A short interval, as in tests, makes everything quick that brings back or removes failed members.
+        // A short reconnect interval, as used in tests, also speeds up healing and reaping.
         ...(config.reconnectIntervalMs > 0 && {
           healIntervalMs: Math.min(30_000, config.reconnectIntervalMs),
           reapIntervalMs: Math.min(15_000, config.reconnectIntervalMs),

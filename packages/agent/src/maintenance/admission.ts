@@ -4,13 +4,15 @@ import type { MaintenanceHost } from './host.js';
 import { auditEntry, judge, recordOf } from './verifier.js';
 
 export const unreadableCommand =
-  'the command cannot be read (is another version of tserf running?)';
+  'cannot parse the command (is a different version of tserf running?)';
 
 /**
- * Verifies a command from any member, audits it, and puts it into the store, without saving. Idempotent.
+ * Verifies and audits a command from any member, and adds it to the store without saving.
+ * Idempotent.
  *
- * @param isReplaced For a retirement: the sender says that a new machine has the name. That needs no proof, because it only makes the node count again.
- * @returns The reason to refuse it, if there is one.
+ * @param isReplaced For a retirement, whether the sender claims that a new machine now has the
+ *   name. This needs no proof, because it only makes the node count again.
+ * @returns The reason for rejecting the command, if any.
  */
 export async function admit(
   host: MaintenanceHost,
@@ -27,7 +29,7 @@ export async function admit(
   return undefined;
 }
 
-/** One packet from a stranger must not stop an agent for good. */
+/** A single unauthenticated packet must not be able to stop an agent permanently. */
 function retirementRefusal(host: MaintenanceHost, { verb, node }: NodeCommand): string | undefined {
   if (verb !== 'retire' || node !== host.self) return undefined;
   if (!host.isOpenToNetwork || host.operators() !== undefined) return undefined;
@@ -37,7 +39,7 @@ function retirementRefusal(host: MaintenanceHost, { verb, node }: NodeCommand): 
 /** Such as `Maintenance of web-2 until 2030-01-01T12:00:00Z: kernel upgrade`. */
 export function titleOf(command: NodeCommand): string {
   if (command.verb === 'retire') return `Retired ${command.node}`;
-  if (command.verb === 'end') return `Ended the maintenance of ${command.node}`;
+  if (command.verb === 'end') return `Ended maintenance of ${command.node}`;
   const reason = command.reason === undefined ? '' : `: ${command.reason}`;
   return `Maintenance of ${command.node} until ${shortTime(command.untilMs)}${reason}`;
 }
@@ -47,7 +49,7 @@ async function putIfNew(host: MaintenanceHost, command: NodeCommand): Promise<st
   if (!isNew()) return undefined;
   const operators = host.operators();
   const judgment = await judge(operators, command);
-  // The same command, or a newer one, may have arrived meanwhile.
+  // The same command, or a newer one, may have arrived in the meantime.
   if (!isNew()) return undefined;
   if (judgment.result !== 'refused') {
     const record = recordOf(command, judgment);

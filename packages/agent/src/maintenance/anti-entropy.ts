@@ -8,13 +8,16 @@ import type { StoredRecord } from './record-table.js';
 
 const { compare, fetch } = maintenanceProtocol.queries;
 
-/** A member that has never answered, such as a Serf agent, is not asked again within this time, unless it joins anew. */
+/** How long to skip a member that has never responded, such as a Serf agent, unless it rejoins. */
 const muteMs = 600_000;
 
-/** Maximum number of comparisons at the same time. Further ones are left to later rounds. */
+/** Maximum number of concurrent comparisons. Additional ones are left to later rounds. */
 const parallelLimit = 8;
 
-/** Compares this node's records with those of other members, and fetches what it lacks. A node without records never starts that. */
+/**
+ * Compares this node's records with other members' and fetches the missing ones. A node without
+ * records never initiates a comparison.
+ */
 export class AntiEntropy {
   readonly #host: MaintenanceHost;
   readonly #onChange: () => Promise<unknown>;
@@ -22,7 +25,7 @@ export class AntiEntropy {
   readonly #hasAnswered = new Set<string>();
   readonly #mutedUntilMs = new Map<string, number>();
 
-  /** @param onChange Called after records were fetched. */
+  /** @param onChange Called after records have been fetched. */
   constructor(host: MaintenanceHost, onChange: () => Promise<unknown>) {
     this.#host = host;
     this.#onChange = onChange;
@@ -86,7 +89,7 @@ export class AntiEntropy {
   }
 }
 
-/** Differs whenever two members must exchange the record. */
+/** Returns a key that differs between two members whenever they need to sync the record. */
 function keyOf({ command, isReplaced }: StoredRecord): string {
   return isReplaced ? `${command.id}+` : command.id;
 }

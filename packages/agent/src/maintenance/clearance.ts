@@ -9,18 +9,22 @@ import { askEach, askOne, liveNames, type MaintenanceHost } from './host.js';
 import { lastServingObstacle, type ServiceNodes } from './last-serving.js';
 import type { Obstacle } from './protocol.js';
 
-/** How many other nodes of each service are leased. One is enough, but a fresh check may show that it no longer serves. */
+/**
+ * Number of other nodes to lease per service. One would be enough, but a fresh check may show that
+ * it has stopped serving.
+ */
 const witnessLimit = 3;
 
-/** Up to 16 services of the node, which one lease covers, and the nodes that run them. */
+/** Up to 16 of the node's services, which one lease can cover, and the nodes that run them. */
 interface Group {
   readonly scope: LeaseScope;
   readonly services: readonly ServiceNodes[];
 }
 
 /**
- * Decides whether a live node may be taken out of its services. It leases the node and a few others of each service, as a rollout does, so
- * neither a rollout nor another such command can take those out meanwhile.
+ * Decides whether a live node can be taken out of service. Like a rollout, it leases the node and a
+ * few others for each service, so that no rollout or other maintenance command can take those out
+ * at the same time.
  */
 export class Clearance {
   readonly #host: MaintenanceHost;
@@ -42,7 +46,7 @@ export class Clearance {
     this.#allowDowntime = allowDowntime;
   }
 
-  /** Asks all members what they know, without leases or checks. */
+  /** Collects cached state from all members, without taking leases or running checks. */
   async survey(): Promise<Obstacle | undefined> {
     const remaining = [...this.#services];
     while (remaining.length > 0) {
@@ -50,17 +54,20 @@ export class Clearance {
       if (obstacle !== undefined) return obstacle;
     }
     const obstacle = this.#obstacleAmong(this.#groups.flatMap(({ services }) => services));
-    // The fresh checks of `acquire` may settle it.
+    // The fresh checks in `acquire` may resolve an unsettled result.
     return obstacle?.status === 'unsettled' ? undefined : obstacle;
   }
 
-  /** After `survey`: takes the leases, which last 30 seconds, and decides by fresh checks. Call `release` in any case. */
+  /**
+   * Acquires the 30-second leases and decides based on fresh checks. Call `survey` first, and
+   * always call `release` afterward.
+   */
   async acquire(holder: LeaseHolder): Promise<Obstacle | undefined> {
     const checked: ServiceNodes[] = [];
     for (const { scope, services } of this.#groups) {
       const names = new Set([this.#node, ...services.flatMap(witnessesOf)]);
       const leases = new Map<string, NodeLease>();
-      // In a fixed order, so that one of two commands that race gets all its leases.
+      // Acquire in a fixed order so that one of two racing commands gets all of its leases.
       for (const name of [...names].sort(byCodePoint)) {
         const lease = new NodeLease(leaseAsker(this.#host), name, scope, holder);
         this.#leases.push(lease);
@@ -73,7 +80,8 @@ export class Clearance {
       checked.push(...this.#nodesOf(scope.services, [...names], reportOf));
     }
     const stale = this.#leases.find(({ isFresh }) => !isFresh);
-    if (stale !== undefined) return { status: 'unsettled', reason: 'the checks take too long' };
+    if (stale !== undefined)
+      return { status: 'unsettled', reason: 'the checks are taking too long' };
     return this.#obstacleAmong(checked);
   }
 
@@ -96,7 +104,8 @@ export class Clearance {
       ),
     );
     if (!surveys.has(this.#node)) return silent(this.#node);
-    // Like a rollout, it preempts a reconciliation. A node that is in the middle of one reports `changing`.
+    // Like a rollout, maintenance preempts reconciliation. A node that is in the middle of
+    // reconciling reports `changing`.
     for (const { holder } of surveys.values())
       if (holder?.isPreemptible === false) return waitingFor(holder);
     const reportOf = (name: string, service: string) =>
@@ -130,7 +139,7 @@ export class Clearance {
 }
 
 export function silent(node: string): Obstacle {
-  const reason = `${node} is listed as alive, but does not answer (does it run Serf, or an embedded member?)`;
+  const reason = `${node} is listed as alive but is not responding (is it a Serf agent or an embedded member?)`;
   return { status: 'unsettled', reason };
 }
 

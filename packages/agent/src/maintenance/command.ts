@@ -1,29 +1,36 @@
-// The signed commands `maintenance` and `retire`. Every agent loads this file, so it does without Zod.
+// The signed `maintenance` and `retire` commands. Every agent loads this file, so it avoids zod.
 
 import { createHash } from 'node:crypto';
 import { joinSignedText, parseCommand, splitSignedText } from '@tserf/signing';
 
-/** The tag in which a node says until when it is in maintenance. It is for people and templates: tserf itself relies on the records. */
+/**
+ * The tag in which a node publishes when its maintenance ends. It is informational, for people and
+ * templates; tserf itself relies on the records.
+ */
 export const maintenanceTag = 'maintenance';
 
 export const maintenanceLimits = {
-  /** The longest maintenance. A command that is older than this has no effect anymore. */
+  /**
+   * Maximum duration of a maintenance window. Commands older than this no longer have any effect.
+   */
   durationMs: 30 * 24 * 3_600_000,
   reasonLength: 200,
   nameLength: 512,
-  /** Of a command with its signature. An RSA certificate needs half of it. */
+  /**
+   * Maximum size of a command including its signature. An RSA certificate takes about half of it.
+   */
   textBytes: 8_000,
-  /** The number of nodes with a record, separately for maintenance and retirement. */
+  /** Maximum number of nodes with a record, counted separately for maintenance and retirement. */
   records: 1_000,
 };
 
-/** What an operator asks for. */
+/** The change that an operator requests. */
 type NodeChange =
   | { readonly verb: 'start'; readonly untilMs: number; readonly reason?: string | undefined }
   | { readonly verb: 'end' }
   | { readonly verb: 'retire' };
 
-/** A parsed command. That says nothing about its signature. */
+/** A parsed command whose signature has not necessarily been verified. */
 export type NodeCommand = NodeChange & {
   /** A hash of what was signed. */
   readonly id: string;
@@ -31,7 +38,7 @@ export type NodeCommand = NodeChange & {
   readonly node: string;
   readonly atMs: number;
   readonly allowDowntime: boolean;
-  /** Who claims to have issued it. */
+  /** The claimed issuer, which is unverified. */
   readonly claimedBy: string;
 };
 
@@ -40,7 +47,7 @@ export function actionOf({ verb }: Pick<NodeChange, 'verb'>): 'maintenance' | 'r
   return verb === 'retire' ? 'retire' : 'maintenance';
 }
 
-/** Undefined if the text, which may be anything, is not such a command. */
+/** Parses untrusted text. Returns undefined if it is not a maintenance or retire command. */
 export function parseNodeCommand(given: string): NodeCommand | undefined {
   if (Buffer.byteLength(given) > maintenanceLimits.textBytes) return undefined;
   const { json, signature } = splitSignedText(given);
@@ -60,7 +67,7 @@ export function parseNodeCommand(given: string): NodeCommand | undefined {
   };
 }
 
-/** Such as `2030-01-01T12:00:00Z`. */
+/** Formats a time without milliseconds, such as `2030-01-01T12:00:00Z`. */
 export function shortTime(atMs: number): string {
   return new Date(atMs).toISOString().replace(/\.\d+/, '');
 }

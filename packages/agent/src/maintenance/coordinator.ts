@@ -16,34 +16,37 @@ import { auditEntry, type Judgment, judge, recordOf } from './verifier.js';
 
 const { describe, store } = maintenanceProtocol.queries;
 
-/** How long the node itself has to store a command and send its new tags. */
+/** Time limit for the target node to store a command and broadcast its new tags. */
 const applyLimitMs = 10_000;
 
 type Intent = Pick<NodeCommand, 'node' | 'verb' | 'allowDowntime'>;
 
-/** Nothing stands in the way of a command so far. */
+/** A command for which no obstacle has been found so far. */
 interface Plan {
   readonly status: 'ready';
   readonly afterMs: number;
   readonly isLive: boolean;
-  /** Missing if the command takes nothing out of service. */
+  /** Omitted if the command takes nothing out of service. */
   readonly clearance?: Clearance;
 }
 
-/** The request `check`. */
+/** Handles the `check` request. */
 export async function checkCommand(host: MaintenanceHost, intent: Intent): Promise<CheckReply> {
   const plan = await planFor(host, intent);
   return plan.status === 'ready' ? { status: 'ready', afterMs: plan.afterMs } : plan;
 }
 
-/** The request `submit`. No other member sees the command until the node may be taken out. */
+/**
+ * Handles the `submit` request. No other member sees the command until the node has been cleared to
+ * go out of service.
+ */
 export async function submitCommand(host: MaintenanceHost, text: string): Promise<SubmitReply> {
   const command = parseNodeCommand(text);
   if (command === undefined) return refused(unreadableCommand);
   const judgment = await judge(host.operators(), command);
   const { by } = recordOf(command, judgment);
   const refusal = judgment.result === 'refused' ? judgment.reason : stalenessOf(command, judgment);
-  const reply = refusal === undefined ? await carryOut(host, command, by) : refused(refusal);
+  const reply = refusal === undefined ? await execute(host, command, by) : refused(refusal);
   const entry = auditEntry(command, judgment);
   if (reply.status === 'refused')
     await host.operators()?.record({ ...entry, result: 'refused', reason: reply.reason });
@@ -54,7 +57,10 @@ export async function submitCommand(host: MaintenanceHost, text: string): Promis
   return reply;
 }
 
-/** Anti-entropy brings commands of any age, but one that is submitted must be new, and get all that it asks for. */
+/**
+ * Anti-entropy accepts commands of any age, but a submitted command must be recent and valid for
+ * its whole requested duration.
+ */
 function stalenessOf(command: NodeCommand, { result, verdict }: Judgment): string | undefined {
   if (Date.now() - command.atMs > commandLifetimeMs)
     return 'the command is over five minutes old (is the clock of this node or of the signer wrong?)';
@@ -62,9 +68,9 @@ function stalenessOf(command: NodeCommand, { result, verdict }: Judgment): strin
   if (expiry !== undefined && Date.now() >= expiry.atMs) return expiry.message;
   if (command.verb !== 'start') return undefined;
   if (command.untilMs <= Date.now())
-    return 'by the clock of this node, the maintenance is already over';
+    return 'according to the clock on this node, the maintenance window has already ended';
   if (expiry === undefined || command.untilMs <= expiry.atMs) return undefined;
-  return `a maintenance cannot outlast the key of ${verdict.signer}, which expires at ${new Date(expiry.atMs).toISOString()}: use a shorter -for, or another key`;
+  return `maintenance cannot outlast the key of ${verdict.signer}, which expires at ${new Date(expiry.atMs).toISOString()}: use a shorter -for, or another key`;
 }
 
 async function planFor(host: MaintenanceHost, intent: Intent): Promise<Plan | Obstacle> {
@@ -79,9 +85,11 @@ async function planFor(host: MaintenanceHost, intent: Intent): Promise<Plan | Ob
 
   const described = await askOne(host, node, describe, {});
   if (described === undefined) return silent(node);
-  // The node would take an earlier retirement for that of a predecessor.
+  // The node would assume that a retirement dated before its first start was meant for a
+  // predecessor.
   const afterMs = Math.max(earlierMs, verb === 'retire' ? described.firstStartMs : 0);
-  // An extension takes nothing out, and must not run out while it waits for a rollout.
+  // An extension takes nothing out of service, and the maintenance must not expire while it waits
+  // for a rollout.
   const isExtension = verb === 'start' && described.remainingMs > leaseTtlMs;
   if (verb === 'end' || isExtension) return { status: 'ready', afterMs, isLive: true };
   const clearance = new Clearance(host, node, described.services, intent.allowDowntime);
@@ -102,7 +110,7 @@ async function intentRefusal(
   return `the cluster has no node "${node}"${similar === undefined ? '' : ` (did you mean "${similar}"?)`}`;
 }
 
-async function carryOut(
+async function execute(
   host: MaintenanceHost,
   command: NodeCommand,
   by: string,
@@ -112,7 +120,7 @@ async function carryOut(
   if (command.atMs <= plan.afterMs)
     return refused(`a newer command for ${command.node} is in effect`);
 
-  // The first member decides: if it refuses, no other gets the command.
+  // The first member decides. If it rejects the command, no other member receives it.
   const first = plan.isLive ? command.node : host.self;
   let reply: StoreReply | undefined;
   try {
@@ -137,7 +145,7 @@ async function carryOut(
   return { status: 'done', isDrained, ...(await spread(host, command, first, reply)) };
 }
 
-/** Sends a command to the other live members, and sums up all replies. */
+/** Sends a command to the other live members and summarizes the replies. */
 async function spread(
   host: MaintenanceHost,
   command: NodeCommand,

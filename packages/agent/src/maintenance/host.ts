@@ -5,7 +5,10 @@ import type { TimelineNote } from '../node/timeline.js';
 import type { Log } from '../system/log/log-record.js';
 import type { RecordStore } from './record-store.js';
 
-/** What maintenance needs from an agent, so that clusters of it can run in virtual time. */
+/**
+ * The parts of an agent that maintenance needs, abstracted so that clusters can be simulated in
+ * virtual time.
+ */
 export interface MaintenanceHost {
   readonly self: string;
   readonly store: RecordStore;
@@ -16,15 +19,18 @@ export interface MaintenanceHost {
   members(): readonly Pick<SerfMember, 'name' | 'status'>[];
   /** The nodes in the status, which may no longer be in the member list. */
   knownNodes(): Promise<readonly string[]>;
-  /** Undefined only without the setting `operators`. Throws while the agent is not ready to verify. */
+  /**
+   * Returns undefined only if the `operators` setting is absent. Throws if the agent is not ready
+   * to verify yet.
+   */
   operators(): Operators | undefined;
   /** Whether other machines can send this node gossip without a key. */
   readonly isOpenToNetwork: boolean;
   /** The names of this node's services. */
   services(): readonly string[];
-  /** Brings this node's tags in line with its own record. Never rejects. */
+  /** Reconciles this node's tags with its own record. Never rejects. */
   applyOwnRecord(): Promise<{ readonly isDrained: boolean; readonly problem?: string | undefined }>;
-  /** Removes a member from the list of all members. */
+  /** Removes a member from every node's member list. */
   prune(node: string): Promise<void>;
   /** Leaves the cluster and stops the agent. */
   exit(): Promise<void>;
@@ -34,14 +40,17 @@ export interface MaintenanceHost {
 /** How long a member has to reply. Members that run Serf never do. */
 const replyLimitMs = 3_000;
 
-/** The names of its targets count toward the size of a query, and a thousand replies at once would get lost. */
+/**
+ * Queries are batched because target names count toward the query size, and a thousand simultaneous
+ * replies would be dropped.
+ */
 const batch = { members: 64, parallel: 4 };
 
 export function liveNames(host: MaintenanceHost): string[] {
   return host.members().flatMap(({ name, status }) => (status === 'alive' ? name : []));
 }
 
-/** Resolves to the replies that came in time, by member. */
+/** Resolves to the replies that arrived in time, by member. */
 export async function askEach<Query extends TwoWayQuery>(
   { ask, signal }: MaintenanceHost,
   members: readonly string[],
@@ -62,7 +71,9 @@ export async function askEach<Query extends TwoWayQuery>(
   return replies;
 }
 
-/** Resolves to the member's output, or to undefined if it is silent or replies with an error. */
+/**
+ * Resolves to the member's output, or to undefined if it doesn't respond or replies with an error.
+ */
 export async function askOne<Query extends TwoWayQuery>(
   host: MaintenanceHost,
   member: string,

@@ -1,15 +1,15 @@
 import type { ServiceAvailability } from '../health/service-report.js';
 import type { Obstacle } from './protocol.js';
 
-/** What the nodes of a service have reported. */
+/** The availability that a service's nodes have reported. */
 export interface ServiceNodes {
   readonly service: string;
-  /** On the node that is to be taken out. */
+  /** Availability on the node that is being taken out of service. */
   readonly own: ServiceAvailability | undefined;
   readonly others: readonly { readonly name: string; readonly availability: ServiceAvailability }[];
 }
 
-/** How many services, and how many nodes of each, a refusal names. */
+/** Maximum number of services, and of nodes per service, listed in a rejection. */
 const shownLimit = 3;
 
 const availabilityTexts: Partial<Record<ServiceAvailability, string>> = {
@@ -18,7 +18,10 @@ const availabilityTexts: Partial<Record<ServiceAvailability, string>> = {
   empty: 'has nothing to serve',
 };
 
-/** Why a node cannot be taken out without downtime. Unlike a rollout, this also protects a service that runs on one node. */
+/**
+ * Explains why a node cannot be taken out of service without downtime. Unlike a rollout, this also
+ * protects services that run on a single node.
+ */
 export function lastServingObstacle(
   node: string,
   services: readonly ServiceNodes[],

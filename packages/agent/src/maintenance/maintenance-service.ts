@@ -12,14 +12,17 @@ import type { MaintenanceHost } from './host.js';
 import type { Maintenance } from './maintenance.js';
 import { setOwnTags } from './own-record.js';
 
-/** A maintenance ends by the wall clock, which may jump, so no timer runs for longer than this. */
+/** Maintenance expires by the wall clock, which may jump, so recheck at least this often. */
 const recheckMs = 10_000;
 
 interface MaintenanceParts extends Pick<MaintenanceHost, 'store' | 'operators' | 'knownNodes'> {
   readonly services: NodeServices;
 }
 
-/** Connects maintenance to an agent. The rest of its code, which needs Zod, is loaded when there is a record or a question. */
+/**
+ * Connects maintenance to an agent. The rest of the code needs zod, so it is loaded only once there
+ * is a record or a query.
+ */
 export class MaintenanceService {
   readonly #agent: Agent;
   readonly #parts: MaintenanceParts;
@@ -30,7 +33,8 @@ export class MaintenanceService {
     this.#agent = agent;
     this.#parts = parts;
     agent.leaving.addEventListener('abort', () => this.#expiry?.cancel());
-    // Also for one that has expired by now: `openRecords` may have drained the node for it.
+    // This includes a record that has just expired, because `openRecords` may have drained the node
+    // for it.
     const hasRecord = parts.store.table.get('maintenance', agent.config.node) !== undefined;
     if (hasRecord) void this.#applyOwnRecord();
     if (parts.store.table.all.length > 0) this.#whenLoaded(() => {});
@@ -42,7 +46,7 @@ export class MaintenanceService {
     });
   }
 
-  /** Answers the queries of `maintenanceProtocol`. */
+  /** Returns the target for `maintenanceProtocol` queries. */
   async target(): Promise<QueryTarget> {
     return (await this.#load()).target;
   }

@@ -13,12 +13,18 @@ import { trustedUntilMs } from './verifier.js';
 /** The average interval between two rounds of anti-entropy and housekeeping. */
 const roundMs = 10_000;
 
-/** About this many members react at once when one joins or leaves. The rounds make up for it if none does. */
+/**
+ * Expected number of members that react immediately when one joins or leaves. The periodic rounds
+ * catch up if none does.
+ */
 const reactingMembers = 4;
 
 type Protocol = typeof maintenanceProtocol;
 
-/** One node's part in maintenance and retirement. An agent loads it when it has a record, or is asked about one. */
+/**
+ * One node's side of maintenance and retirement. An agent loads it once it has a record or is asked
+ * about one.
+ */
 export class Maintenance {
   readonly requests: CallFunctions<Protocol['requests']> = {
     list: () => this.#host.store.table.inEffect(Date.now()),
@@ -56,7 +62,9 @@ export class Maintenance {
     this.#startRounds();
   }
 
-  /** A member that joins gets the records at once, because one of them may be about itself. */
+  /**
+   * Syncs records with joining members immediately, because one of the records may be about them.
+   */
   membersJoined(names: readonly string[]): void {
     if (!this.#hasRounds) return;
     for (const name of names)
@@ -76,12 +84,15 @@ export class Maintenance {
     return { status: 'stored', isDrained, problem: problem?.slice(0, messageLimit) };
   }
 
-  /** Saves the records, and acts on this node's own. A full disk must not prevent that: it is a common reason for maintenance. */
+  /**
+   * Saves the records and applies this node's own. A full disk must not prevent the latter, since
+   * it is a common reason for maintenance.
+   */
   async #settle(): ReturnType<MaintenanceHost['applyOwnRecord']> {
     const host = this.#host;
     const [saveProblem, own] = await Promise.all([host.store.save(), host.applyOwnRecord()]);
     if (saveProblem !== undefined && saveProblem !== this.#saveProblem)
-      host.log('ERR', `agent: The maintenance records will be lost at a restart: ${saveProblem}`);
+      host.log('ERR', `agent: The maintenance records will be lost on restart: ${saveProblem}`);
     this.#saveProblem = saveProblem;
     this.#startRounds();
     if (host.store.own?.type === 'retired' && !this.#isRetiring) this.#inBackground(this.#retire());
@@ -93,10 +104,10 @@ export class Maintenance {
     this.#isRetiring = true;
     host.log(
       'WARN',
-      `agent: ${printable(host.store.own?.by ?? '')} has retired this node, so it leaves the cluster`,
+      `agent: ${printable(host.store.own?.by ?? '')} has retired this node, so it is leaving the cluster`,
     );
     await pause(propagationMs, host.signal);
-    // The command may have come through this agent.
+    // The command may have been submitted through this agent, so let that request finish.
     await Promise.allSettled(this.#submissions);
     if (!host.signal.aborted) await host.exit();
   }
@@ -126,7 +137,7 @@ export class Maintenance {
     await this.#antiEntropy.round();
   }
 
-  /** Revoking a key ends the maintenance that it has signed. Resolves to whether anything has changed. */
+  /** Revoking a key ends any maintenance that it signed. Resolves to whether anything changed. */
   async #verifyAgain(): Promise<boolean> {
     const { store } = this.#host;
     let hasChanged = false;

@@ -1,4 +1,4 @@
-// What a node does about its own record. Every agent loads this file.
+// Applies a node's own record. Every agent loads this file.
 
 import { join } from 'node:path';
 import { printable } from '@tserf/core/internal';
@@ -33,17 +33,20 @@ export async function openRecords(
   return store;
 }
 
-/** Sets or removes the tags that a record implies. Resolves to a problem if the node could not be drained. */
+/**
+ * Sets or removes the tags that a record implies. Resolves to an error message if the node could
+ * not be drained.
+ */
 export async function setOwnTags(
   own: NodeRecord | undefined,
   setTag: (name: string, value: string | undefined) => Promise<void>,
 ): Promise<string | undefined> {
   const until = own?.type === 'maintenance' ? shortTime(own.untilMs) : undefined;
-  // After any other error, the tag is set, and gossip goes on.
+  // After any error other than `TagsSizeError`, the tag is still set and spreads by gossip.
   const [drain] = await Promise.allSettled([
     setTag(drainTag, own && drainAll),
     setTag(maintenanceTag, until),
   ]);
   if (drain.status === 'fulfilled' || !(drain.reason instanceof TagsSizeError)) return undefined;
-  return `its tags have no room for ${drainTag}=${drainAll}, so it still gets requests (shorten its other tags)`;
+  return `its tags have no room for ${drainTag}=${drainAll}, so it still receives requests (shorten its other tags)`;
 }

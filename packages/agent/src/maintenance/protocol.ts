@@ -6,7 +6,7 @@ import type { NodeRecord } from '../node/node-record.js';
 import { serviceNamePattern } from '../node/tags/down-tag.js';
 import { maintenanceLimits } from './command.js';
 
-/** How many records are fetched at once. They fit into one reply. */
+/** Number of records per fetch, chosen so that they fit in one reply. */
 export const fetchLimit = 50;
 
 /** Maximum length of a reason in a reply. */
@@ -30,11 +30,11 @@ const nodeRecordSchema = z.discriminatedUnion('type', [
   z.object({ ...recordFields, type: z.literal('retired') }),
 ]) satisfies z.ZodType<NodeRecord>;
 
-/** Why a command cannot be carried out now. */
+/** Reasons why a command cannot be executed right now. */
 const obstacles = [
-  /** A rollout or another command has a lease. Ask again, for as long as it takes. */
+  /** A rollout or another command holds a lease. Retry indefinitely. */
   z.object({ status: z.literal('waiting'), reason: z.string() }),
-  /** A node is silent, or its check has no result yet. Ask again for a while. */
+  /** A node is not responding, or its check has no result yet. Retry for a limited time. */
   z.object({ status: z.literal('unsettled'), reason: z.string() }),
   z.object({ status: z.literal('refused'), reason: z.string() }),
 ] as const;
@@ -47,7 +47,7 @@ const storeReplySchema = z.discriminatedUnion('status', [
     status: z.literal('stored'),
     /** Whether the member now has `drain=true`. */
     isDrained: z.boolean(),
-    /** What did not work, such as writing the record to the disk. */
+    /** Describes a partial failure, such as being unable to write the record to disk. */
     problem: message.optional(),
   }),
   z.object({ status: z.literal('refused'), reason: message }),
@@ -67,9 +67,12 @@ export type StoreReply = z.output<typeof storeReplySchema>;
 export const maintenanceProtocol = defineProtocol({
   plugin: maintenancePlugin,
   requests: {
-    /** The records that are in effect. */
+    /** Lists the records that are in effect. */
     list: { permission: 'read', input: z.object({}), output: z.array(nodeRecordSchema) },
-    /** Whether a command would be carried out now. It changes nothing. The command must be dated after `afterMs`. */
+    /**
+     * Checks whether a command would be executed now, without changing anything. The command must
+     * be dated after `afterMs`.
+     */
     check: {
       permission: 'plugin',
       input: z.object({
@@ -82,19 +85,22 @@ export const maintenanceProtocol = defineProtocol({
         ...obstacles,
       ]),
     },
-    /** Carries out a signed command, and sends it to all live members. */
+    /** Executes a signed command and sends it to all live members. */
     submit: {
       permission: 'plugin',
       input: z.object({ text }),
       output: z.discriminatedUnion('status', [
         z.object({
           status: z.literal('done'),
-          /** Whether the node has `drain=true` now. Missing if it is off. */
+          /** Whether the node now has `drain=true`. Omitted if the node is offline. */
           isDrained: z.boolean().optional(),
           storedOn: z.int(),
-          /** The members that have refused the record or could not act on it. */
+          /** The members that rejected the record or could not apply it. */
           problems: z.array(z.object({ node: name, reason: message })),
-          /** The members that are down or did not answer. They get it by anti-entropy, unless they run Serf. */
+          /**
+           * The members that are down or did not respond. They receive the record through
+           * anti-entropy, unless they run Serf.
+           */
           unreached: z.array(name),
         }),
         ...obstacles,
@@ -108,12 +114,15 @@ export const maintenanceProtocol = defineProtocol({
       output: z.object({
         services: z.array(z.string().regex(serviceNamePattern)).max(serviceLimit),
         firstStartMs: time,
-        /** For how much longer the member is in maintenance. */
+        /** Time left in the member's maintenance window. */
         remainingMs: z.number().nonnegative(),
       }),
     },
     store: { permission: 'member', input: z.object({ text }), output: storeReplySchema },
-    /** Lists the member's records, unless it has the same digest. Then it compares with the sender, too, unless `isReply`. */
+    /**
+     * Lists the member's record keys if its digest differs. In that case it also starts a
+     * comparison with the sender, unless `isReply` is set.
+     */
     compare: {
       permission: 'member',
       input: z.object({ digest: key, isReply: z.boolean() }),

@@ -7,10 +7,10 @@ import { reasonOf } from '../system/reason-of.js';
 import { parseNodeCommand } from './command.js';
 import { RecordTable, type StoredRecord } from './record-table.js';
 
-/** Where a store keeps its text. */
+/** The file that backs a record store. */
 export interface RecordFile {
   readonly path: string;
-  /** Undefined if there is no file. */
+  /** Resolves to undefined if the file doesn't exist. */
   read(): Promise<string | undefined>;
   write(text: string): Promise<void>;
 }
@@ -35,17 +35,20 @@ export function recordFile(path: string): RecordFile {
   };
 }
 
-/** The records of this node, on disk. */
+/** This node's records, persisted on disk. */
 export class RecordStore {
   readonly table = new RecordTable();
   readonly #self: string;
   readonly #file: RecordFile;
   readonly #inTurn = oneAtATime();
-  /** When this machine first ran under its name. A retirement from before that was meant for an earlier one. */
+  /**
+   * When this machine first ran under its name. An earlier retirement was meant for a previous
+   * machine.
+   */
   #firstStartMs = Date.now();
   #savedText: string | undefined;
 
-  /** Never rejects: the other members have the records, too. */
+  /** Never rejects, because lost records can be recovered from other members. */
   static async open(self: string, file: RecordFile, log: Log): Promise<RecordStore> {
     const store = new RecordStore(self, file);
     try {
@@ -69,7 +72,7 @@ export class RecordStore {
     return this.#firstStartMs;
   }
 
-  /** What is in effect for this node. */
+  /** The record in effect for this node. */
   get own(): NodeRecord | undefined {
     return this.effectOn(this.#self);
   }
@@ -78,7 +81,10 @@ export class RecordStore {
     return this.table.effectOn(node, Date.now());
   }
 
-  /** Takes effect at once. Only this node knows whether it is the machine that a retirement means, so nobody else decides that. */
+  /**
+   * Stores a record with immediate effect. Only this node can tell whether its own retirement
+   * refers to this machine, so it ignores what others claim.
+   */
   put(record: StoredRecord): void {
     const { verb, node, atMs } = record.command;
     const isOwnRetirement = verb === 'retire' && node === this.#self;
@@ -107,7 +113,7 @@ export class RecordStore {
   #restore(text: string | undefined): void {
     if (text === undefined) return;
     const { firstStartMs, records }: SavedRecords = JSON.parse(text);
-    if (!Number.isInteger(firstStartMs)) throw new Error('the file is damaged');
+    if (!Number.isInteger(firstStartMs)) throw new Error('the file is corrupt');
     this.#firstStartMs = firstStartMs;
     for (const { text: signed, ...rest } of records) {
       const command = parseNodeCommand(signed);

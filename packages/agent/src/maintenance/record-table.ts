@@ -9,9 +9,12 @@ export interface StoredRecord {
   readonly command: NodeCommand;
   /** The verified signer, if there is one. */
   readonly by: string;
-  /** A maintenance ends when its signer loses the role: at the expiry of the key, or with 0 after a revocation. */
+  /**
+   * Maintenance ends early if its signer loses the role. This is the key's expiry time, or 0 after
+   * a revocation.
+   */
   readonly trustedUntilMs?: number | undefined;
-  /** For a retirement: a new machine has taken the name since. */
+  /** For a retirement, whether a new machine has since taken the name. */
   readonly isReplaced?: boolean | undefined;
 }
 
@@ -31,8 +34,9 @@ export class RecordTable {
   }
 
   /**
-   * `outdated`: a newer command has taken its place, or it is too old to matter. A full table also refuses what is older than all that it
-   * has, so a record that was evicted cannot be replayed.
+   * Classifies a command. It is `outdated` if a newer one has superseded it or it is too old to
+   * matter. A full table also rejects commands older than all of its records, so an evicted record
+   * cannot be replayed.
    */
   standingOf(command: NodeCommand, nowMs: number): 'new' | 'known' | 'outdated' {
     const slots = this.#slots[actionOf(command)];
@@ -44,7 +48,7 @@ export class RecordTable {
     return isOutranked || isObsolete(command, nowMs) ? 'outdated' : 'new';
   }
 
-  /** Replaces the node's record of the same action. Ask `standingOf` first. */
+  /** Replaces the node's record for the same action. Call `standingOf` first. */
   put(record: StoredRecord): void {
     const slots = this.#slots[actionOf(record.command)];
     slots.set(record.command.node, record);
@@ -52,21 +56,21 @@ export class RecordTable {
     if (evicted !== undefined) slots.delete(evicted.command.node);
   }
 
-  /** Returns whether there were any. */
+  /** Removes obsolete records and returns whether there were any. */
   dropObsolete(nowMs: number): boolean {
     const obsolete = this.all.filter(({ command }) => isObsolete(command, nowMs));
     for (const { command } of obsolete) this.#slots.maintenance.delete(command.node);
     return obsolete.length > 0;
   }
 
-  /** What is in effect for a node. */
+  /** Returns the record in effect for a node. */
   effectOn(node: string, nowMs: number): NodeRecord | undefined {
     const retirement = this.get('retire', node);
     const retiredMs = retirement?.command.atMs ?? 0;
     if (retirement !== undefined && !retirement.isReplaced)
       return { type: 'retired', node, by: retirement.by, atMs: retiredMs };
     const { command, by = '', trustedUntilMs = Infinity } = this.get('maintenance', node) ?? {};
-    // A maintenance from before the retirement was meant for the old machine.
+    // Maintenance that predates the retirement was meant for the old machine.
     if (command?.verb !== 'start' || command.atMs <= retiredMs) return undefined;
     const untilMs = Math.min(command.untilMs, trustedUntilMs);
     if (nowMs >= untilMs) return undefined;
@@ -80,7 +84,10 @@ export class RecordTable {
   }
 }
 
-/** By then, this command and all that it has replaced have expired. Until then, it keeps them from being replayed. */
+/**
+ * A command is obsolete once it and everything that it superseded have expired. Until then, it is
+ * kept to prevent replays.
+ */
 function isObsolete({ verb, atMs }: NodeCommand, nowMs: number): boolean {
   return verb !== 'retire' && nowMs > atMs + maintenanceLimits.durationMs;
 }

@@ -4,9 +4,9 @@ import { type AuditEntry, commandLifetimeMs, type Operators, type Verdict } from
 import { actionOf, type NodeCommand } from './command.js';
 import type { StoredRecord } from './record-table.js';
 
-/** What a node thinks of a command. */
+/** A node's decision on a command. */
 export interface Judgment {
-  /** `tolerated`: refused, but for `signatures: log`. */
+  /** `tolerated` means that the command would have been refused without `signatures: log`. */
   readonly result: 'accepted' | 'tolerated' | 'refused';
   readonly reason?: string | undefined;
   readonly verdict: Verdict;
@@ -17,7 +17,7 @@ export async function judge(
   operators: Operators | undefined,
   command: NodeCommand,
 ): Promise<Judgment> {
-  // Such a command would outrank all that are signed until its time.
+  // A future-dated command would outrank every command signed before that date.
   if (command.atMs - Date.now() > commandLifetimeMs) {
     const reason =
       'the command is over five minutes in the future (is the clock of this node or of the signer wrong?)';
@@ -26,7 +26,7 @@ export async function judge(
   if (operators === undefined) return { result: 'accepted', verdict: {} };
   const verdict = await operators.verify(command.text, subjectOf(command));
   const { refusal, signerExpiry } = verdict;
-  // The owner of an expired key can claim any earlier time, and a retirement cannot be taken back.
+  // The owner of an expired key can backdate a command, and a retirement cannot be undone.
   const isTooLate = command.verb === 'retire' && Date.now() >= (signerExpiry?.atMs ?? Infinity);
   const reason = refusal ?? (isTooLate ? signerExpiry?.message : undefined);
   if (reason === undefined) return { result: 'accepted', verdict };
@@ -40,7 +40,9 @@ export function recordOf(command: NodeCommand, { result, verdict }: Judgment): S
   return { command, by: signer ?? command.claimedBy, trustedUntilMs: signerExpiry?.atMs };
 }
 
-/** The `trustedUntilMs` of a stored maintenance by the present `operators` and `revoked_keys`. */
+/**
+ * Recomputes a stored record's `trustedUntilMs` against the current `operators` and `revoked_keys`.
+ */
 export async function trustedUntilMs(
   operators: Operators | undefined,
   record: StoredRecord,

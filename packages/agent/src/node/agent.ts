@@ -27,7 +27,7 @@ import type { NodeConfig } from './settings.js';
 import type { LocalTags, TagsListener } from './tags/local-tags.js';
 import { Timeline } from './timeline.js';
 
-/** Why an agent has ended: on request, or because its engine failed or lost its name to another member. */
+/** Why an agent stopped: either it was shut down, or its engine failed or lost a name conflict. */
 export type AgentEnd =
   | { readonly type: 'shutdown' }
   | { readonly type: 'failed'; readonly error: Error };
@@ -35,7 +35,7 @@ export type AgentEnd =
 /** The settings of the node itself, and of the features that it is built on. */
 type BaseConfig = NodeConfig & AccessConfig & TelemetryConfig & SystemConfig;
 
-/** The RPC port, which is opened before the agent exists and closed with it. */
+/** The RPC listener, which is opened before the agent is created and closed with it. */
 interface RpcPort {
   readonly address: { readonly host: string; readonly port: number };
   close(): Promise<void>;
@@ -54,17 +54,22 @@ export interface AgentParts<Config> {
 }
 
 /**
- * A running agent: one node of the cluster, with its settings, its tags and the services that run beside it. `startAgent` creates it.
+ * A running agent: one cluster node with its settings, tags and services. Create one with
+ * `startAgent`.
  *
- * `Config` is the further settings that its user reads: the RPC server takes an `Agent<RpcConfig>`.
+ * `Config` describes any additional settings that the consumer reads. For example, the RPC server
+ * takes an `Agent<RpcConfig>`.
  */
 export class Agent<Config = unknown> extends ClusterOperations {
   /** The latest log records, for monitors. */
   readonly logs: LogRing;
   readonly telemetry: Telemetry;
-  /** The permissions of clients. The methods of the agent do not check them: the service that takes a request does. */
+  /**
+   * Client permissions. The agent's methods don't check them; the service that receives a request
+   * does.
+   */
   readonly access: Access;
-  /** Resolves when the agent has ended, for whatever reason. */
+  /** Resolves when the agent has stopped for any reason. */
   readonly closed: Promise<AgentEnd>;
   /** The timeline entries that this node's plugins add. */
   readonly timeline = new Timeline();
@@ -99,45 +104,47 @@ export class Agent<Config = unknown> extends ClusterOperations {
     );
   }
 
-  /** The settings in use, including what a reload has changed. */
+  /** The active settings, including changes from reloads. */
   get config(): BaseConfig & Config {
     return this.#config;
   }
 
-  /** Where RPC listens. The port is the real one, also when 0 was configured. */
+  /** The RPC listen address. If port 0 was configured, this has the actual port. */
   get rpcAddress(): { readonly host: string; readonly port: number } {
     return this.#rpcListener.address;
   }
 
-  /** Where gossip listens. The port is the real one, also when 0 was configured. */
+  /** The gossip listen address. If port 0 was configured, this has the actual port. */
   get bindAddress(): { readonly host: string; readonly port: number } {
     return this.#cluster.bind;
   }
 
-  /** Aborted when this node begins to leave the cluster, or ends without a leave. */
+  /** Aborted when this node starts leaving the cluster, or shuts down without leaving. */
   get leaving(): AbortSignal {
     return this.#leaving.signal;
   }
 
-  /** Resolves when this node talks to others, or has ended. `join` waits for it. */
+  /** Resolves once this node is communicating with others, or has stopped. `join` waits for it. */
   get online(): Promise<void> {
     return this.#online;
   }
 
-  /** For a cluster node that was started offline. */
+  /** Brings a node that was started offline online, once the plugins' `setup` has finished. */
   goOnlineAfterSetup(): void {
     this.#online = (async () => {
       await Promise.all(this.#services.map((service) => service.prepared?.(setupLimitMs)));
       await this.flushTags();
-      // It fails only if the node has ended, which `closed` reports.
+      // This fails only if the node has stopped, which `closed` reports.
       await this.#cluster.goOnline().catch(() => undefined);
     })();
   }
 
   /**
-   * Leaves the cluster. Resolves when the others know, after about a second. The agent still answers until `shutdown`.
+   * Leaves the cluster. Resolves once the other members have been notified, which takes about a
+   * second. The agent keeps serving requests until `shutdown`.
    *
-   * @param options.isTemporary The node is expected back, as after a reboot. Otherwise, nobody misses it or its services.
+   * @param options.isTemporary Whether the node is expected back, as after a reboot. If not,
+   *   neither it nor its services are reported as missing.
    */
   async leave({ isTemporary = false } = {}): Promise<void> {
     this.log('INFO', 'agent: requesting graceful leave from Serf');
@@ -155,14 +162,17 @@ export class Agent<Config = unknown> extends ClusterOperations {
     await super.forceLeave(node, options);
   }
 
-  /** Changes this node's tags, first in the tags file. Resolves when the change was sent to the cluster. */
+  /**
+   * Changes this node's tags, writing the tags file first. Resolves once the change has been
+   * broadcast.
+   */
   updateTags(changes: TagChanges): Promise<void> {
     return this.#tags.update(changes, (changes) => this.#cluster.updateTags(changes));
   }
 
   /**
-   * Sets a tag for a plugin; without a value, removes what the plugin has set. A node that leaves keeps its tags: without `drain=true`, it
-   * would get traffic once more.
+   * Sets a tag on behalf of a plugin, or removes it if `value` is undefined. Tags are frozen while
+   * the node leaves, because losing `drain=true` would send traffic to it again.
    */
   async setPluginTag(plugin: object, name: string, value: string | undefined): Promise<void> {
     if (this.#leaving.signal.aborted) return;
@@ -171,7 +181,10 @@ export class Agent<Config = unknown> extends ClusterOperations {
     });
   }
 
-  /** Sends a change of the `down` tag that is waiting for its pause to end. Never rejects. */
+  /**
+   * Immediately broadcasts any `down` tag change that is being held back by rate limiting. Never
+   * rejects.
+   */
   async flushTags(): Promise<void> {
     if (this.#leaving.signal.aborted) return;
     const sending = this.#tags.flush((changes) => this.#cluster.updateTags(changes));
@@ -186,8 +199,8 @@ export class Agent<Config = unknown> extends ClusterOperations {
   }
 
   /**
-   * Applies those settings of a new configuration that can change while the agent runs. Tags that were set at run time
-   * stay. Rejects when the new tags cannot be set; all other settings are applied in this case, too.
+   * Applies the reloadable settings of a new configuration. Tags that were set at runtime are kept.
+   * Rejects if the new tags cannot be set, but still applies all other settings.
    */
   async reload(config: BaseConfig & Config): Promise<void> {
     const before = this.#config;
@@ -199,15 +212,16 @@ export class Agent<Config = unknown> extends ClusterOperations {
         this.#cluster.updateTags(changes),
       );
     } catch (error) {
-      // The next reload tries again.
+      // Restore the old tags so that the next reload retries.
       if (this.#config.tags === config.tags) this.#config = { ...this.#config, tags: before.tags };
       throw error;
     }
   }
 
   /**
-   * The sections that `serf info` shows (protocol/rpc §8.14). All values are text. Operating system and processor have Go's
-   * names, so that dashboards made for Serf work. `goroutines` counts what keeps the event loop alive.
+   * Returns the sections that `serf info` shows (protocol/rpc §8.14). All values are strings. The
+   * operating system and architecture use Go's names so that dashboards built for Serf work.
+   * `goroutines` is the number of resources that keep the event loop alive.
    */
   async stats(): Promise<Stats> {
     const counters = statsOf(this.telemetry.metrics.read());
@@ -228,9 +242,10 @@ export class Agent<Config = unknown> extends ClusterOperations {
   }
 
   /**
-   * Sends a declared request to a plugin of this agent, like `client.call`. It checks no permission: see `actionFor`.
+   * Sends a declared request to one of this agent's plugins, like `client.call`. It does not check
+   * permissions; see `actionFor`.
    *
-   * @throws {CallError} If the plugin is missing, or refuses or fails.
+   * @throws {CallError} If the plugin is missing, rejects the request or fails.
    */
   async call<Request extends DeclaredRequest>(
     request: Request,
@@ -243,7 +258,7 @@ export class Agent<Config = unknown> extends ClusterOperations {
     return requestOutput(request, reply, options);
   }
 
-  /** Hands a client's declared request to its plugin, and resolves to the encoded reply. */
+  /** Passes a client's declared request to its plugin, and resolves to the encoded reply. */
   async answerRequest(request: PluginRequest): Promise<Uint8Array | undefined> {
     return this.#services.find(({ answerRequest }) => answerRequest)?.answerRequest?.(request);
   }
@@ -258,7 +273,7 @@ export class Agent<Config = unknown> extends ClusterOperations {
     return this.#services.flatMap((service) => service.handlers?.() ?? []);
   }
 
-  /** The figures that plugins report at present. */
+  /** Returns the gauges that plugins currently report. */
   gauges(): readonly GaugeRecord[] {
     return this.#services.flatMap((service) => service.gauges?.() ?? []);
   }
@@ -273,7 +288,10 @@ export class Agent<Config = unknown> extends ClusterOperations {
     this.#services.push(service);
   }
 
-  /** Ends everything. Without a `leave` before, the others see a failure. Safe to call twice. */
+  /**
+   * Stops the agent and all of its services. Unless `leave` was called first, other members see a
+   * failure. Idempotent.
+   */
   shutdown(): Promise<void> {
     this.#shutdown ??= this.#end();
     return this.#shutdown;

@@ -19,20 +19,23 @@ import { askerOf, declaredQueryOptions } from './declared-queries.js';
 import type { Peers } from './peers.js';
 import { isProviderAddress, maskSecrets } from './provider-address.js';
 
-/** What RPC clients and services do with other members: joins, events, queries and keys. Each operation writes the log lines that Serf writes. */
+/**
+ * The cluster operations available to RPC clients and services: joins, events, queries and key
+ * management. Each one logs the same lines as Serf.
+ */
 export class ClusterOperations {
-  /** Writes a log record. `text` begins with its component: `agent: …`. */
+  /** Writes a log record. `text` starts with a component prefix, such as `agent: `. */
   readonly log: Log;
   /** Sends a declared query to the plugins of members, and yields their replies. */
   readonly ask: Asker['ask'] = askerOf((name, payload, options) =>
     this.query(name, payload, options),
   ).ask;
   readonly #cluster: Cluster;
-  /** Clients can cause these lines at will. */
+  /** Rate-limited, because clients can trigger these lines at will. */
   readonly #failureLog = limitedLog(
     (...line) => this.log(...line),
     60,
-    'agent: Too many requests fail; further ones are not logged for a minute',
+    'agent: Too many failed requests; suppressing these messages for a minute',
   );
   #hasJoined = false;
 
@@ -41,17 +44,17 @@ export class ClusterOperations {
     this.log = log;
   }
 
-  /** This node as the others see it. */
+  /** This node as other members see it. */
   get local(): SerfMember {
     return this.#cluster.local;
   }
 
-  /** Requests between members, and the owners of keys. */
+  /** The API for member-to-member requests and key ownership. */
   get peers(): Peers {
     return this.#cluster;
   }
 
-  /** Whether a call of `join` has ever reached an agent, which may have been this one. */
+  /** Whether a call to `join` has ever reached an agent, possibly this one. */
   get hasJoined(): boolean {
     return this.#hasJoined;
   }
@@ -61,9 +64,9 @@ export class ClusterOperations {
   }
 
   /**
-   * Contacts all addresses and resolves to the number of those that answered.
+   * Contacts all addresses and resolves to the number that responded.
    *
-   * @throws {JoinError} when none answered
+   * @throws {JoinError} If none responded.
    */
   async join(
     addresses: readonly string[],
@@ -80,14 +83,17 @@ export class ClusterOperations {
     return count;
   }
 
-  /** Changes a failed member to a member that left. `prune` removes it from the member list at once. */
+  /** Marks a failed member as left. `prune` also removes it from the member list immediately. */
   async forceLeave(node: string, options: { readonly prune: boolean }): Promise<void> {
     const how = options.prune ? ' (prune)' : '';
     this.log('INFO', `agent: Force leaving node${how}: ${printable(node)}`);
     await this.#logFailure('failed to remove node', this.#cluster.forceLeave(node, options));
   }
 
-  /** Sends a user event to every member, or to those that `to` selects. Resolves when it was sent. */
+  /**
+   * Sends a user event to every member, or to those that match `to`. Resolves once it has been
+   * sent.
+   */
   async event(
     name: string,
     payload: Uint8Array | undefined,
@@ -100,7 +106,7 @@ export class ClusterOperations {
     await this.#logFailure('failed to send user event', sending);
   }
 
-  /** Sends a query. Resolves when it was sent; the answers come over the returned query. */
+  /** Sends a query. Resolves once it has been sent, to a `Query` that yields the responses. */
   query(name: string, payload: Uint8Array | undefined, options: QueryOptions): Promise<Query> {
     // Declared queries are frequent and may carry secrets, so they stay out of the log.
     if (name.startsWith(declaredQueryPrefix))
@@ -110,7 +116,7 @@ export class ClusterOperations {
     const sending = this.#cluster.query(name, payload, options).catch((error) => {
       const isTooLarge = errorText(error).includes('query exceeds limit');
       if (!isTooLarge || unwrapPayload(payload) === undefined) throw error;
-      // With the signature of an RSA key, no query is small enough for gossip.
+      // A query with an RSA signature is always too large for gossip, so send it directly.
       const alive = this.members().flatMap((each) => (each.status === 'alive' ? each.name : []));
       const filterNodes = options.filterNodes?.length ? options.filterNodes : alive;
       return this.#cluster.query(name, payload, { ...options, filterNodes, isDirect: true });
@@ -138,12 +144,15 @@ export class ClusterOperations {
     return this.#cluster.listKeys();
   }
 
-  /** The network coordinate of a member; undefined when it is unknown. */
+  /** Resolves to a member's network coordinate, or undefined if it is unknown. */
   coordinate(node: string): Promise<Coordinate | undefined> {
     return this.#cluster.coordinate(node);
   }
 
-  /** Answers queries between agents, which are no events: their names begin with `_serf_tserf_`. */
+  /**
+   * Registers a responder for internal queries between agents. Their names start with
+   * `_serf_tserf_`, and they are not delivered as events.
+   */
   onQuery(name: string, responder: QueryResponder): void {
     this.#cluster.onQuery(name, responder);
   }
@@ -160,16 +169,16 @@ export class ClusterOperations {
 
 /** A provider can be any file, and RPC clients must not choose what code an agent runs. */
 const providerRefusal =
-  'an agent asks providers only for start_join and retry_join (use "tserf join", which asks them itself)';
+  'an agent accepts providers only in start_join and retry_join (use "tserf join", which resolves them locally)';
 
 /**
- * The log shows at most this much of a payload. It is written before the size is checked, each byte may take four
- * characters when it is quoted, and a log record has a size limit.
+ * Maximum number of payload bytes to log. The payload is logged before its size is checked, quoting
+ * can expand each byte to four characters, and log records have a size limit.
  */
 const shownBytes = 2_048;
 
 /** A payload for the log, quoted as in Go. */
 function shown(payload: Uint8Array = new Uint8Array()): string {
   const quoted = goQuote(payload.subarray(0, shownBytes));
-  return payload.length > shownBytes ? `${quoted}… (${payload.length} bytes in all)` : quoted;
+  return payload.length > shownBytes ? `${quoted}… (${payload.length} bytes total)` : quoted;
 }

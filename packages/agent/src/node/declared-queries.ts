@@ -3,10 +3,10 @@ import { askerOver } from '@tserf/client/protocol';
 import type { Query, QueryOptions } from '@tserf/core';
 import { onlyTserf } from '@tserf/core/internal';
 
-/** Addresses the queries that every agent answers itself. No plugin may have this name. */
+/** The plugin name for queries that the agent itself serves. It is reserved. */
 export const agentPlugin = 'tserf';
 
-/** Likewise, for the requests and queries about maintenance. */
+/** The reserved plugin name for maintenance requests and queries. */
 export const maintenancePlugin = 'tserf.maintenance';
 
 /** `ask` and `tell`, on top of a function that sends Serf queries. */
@@ -19,7 +19,9 @@ export function askerOf(
   });
 }
 
-/** A declared query skips members that run Serf, and goes directly to its targets if it names them. */
+/**
+ * Declared queries skip members that run Serf, and are sent directly if their targets are named.
+ */
 export function declaredQueryOptions(options: QueryOptions): QueryOptions {
   const { filterTags, filterNodes = [] } = options;
   return {

@@ -2,7 +2,7 @@ import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
 import { agentPlugin } from './declared-queries.js';
 
-/** Asks agents whether a change of their gossip keys would survive a restart. The reply contains no key. */
+/** Asks agents whether a gossip key change would survive a restart. The reply contains no keys. */
 export const keyringQuery = defineProtocol({
   plugin: agentPlugin,
   queries: {

@@ -1,4 +1,7 @@
-/** What an operator has decided about a node, while it is in effect. Times are milliseconds since the epoch. See docs/guides/maintenance.md. */
+/**
+ * A maintenance or retirement that is in effect for a node. Times are in milliseconds since the
+ * epoch. See docs/guides/maintenance.md.
+ */
 export type NodeRecord = {
   readonly node: string;
   /** The operator who signed it. */

@@ -1,28 +1,35 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { OperationError, type OperationErrorCode } from '@tserf/core/internal';
 
-/** Finds members to join, for addresses such as `provider=aws …`. It is the default export of its module. */
+/**
+ * Discovers members for join addresses such as `provider=aws …`. A provider must be its module's
+ * default export.
+ */
 export interface JoinProvider<Config = Readonly<Record<string, string>>> {
-  /** Checks the keys of the address, by Zod or a similar library. Without it, any keys are accepted. */
+  /**
+   * A schema for the address's keys, from Zod or any Standard Schema library. Without it, any keys
+   * are accepted.
+   */
   readonly options?: StandardSchemaV1<unknown, Config>;
   /**
-   * Resolves to the addresses of all members that can be found, with a port if it is known: `10.0.0.5`, `10.0.0.6:7000`. The
-   * agent leaves itself out, and asks again after an error.
+   * Resolves to the addresses of all discoverable members, with a port if it is known, such as
+   * `10.0.0.5` or `10.0.0.6:7000`. The agent filters out its own address, and retries after an
+   * error.
    */
   resolve(config: Config, signal: AbortSignal): Promise<readonly string[]>;
 }
 
 /** A join address that names a provider: `provider=aws tag_key=cluster tag_value=web`. */
 export interface ProviderAddress {
-  /** `aws`, `docker` or `dns`, or the package or file of another provider. */
+  /** `aws`, `docker`, `dns`, or the package name or file path of a third-party provider. */
   readonly provider: string;
   /** The other keys with their values. */
   readonly keys: Readonly<Record<string, string>>;
 }
 
-/** A join address whose provider is unknown, refuses the keys, or cannot find members. */
+/** A join address's provider is unknown, rejects its keys, or failed to find members. */
 export class ProviderError extends OperationError {
-  /** This machine does not have the provider. Another one may. */
+  /** Whether the provider is merely not installed on this machine. */
   readonly isNotInstalled: boolean;
 
   constructor(message: string, options: ProviderErrorOptions = {}) {
@@ -41,25 +48,26 @@ export function isProviderAddress(text: string): boolean {
   return text.includes('provider=');
 }
 
-/** Blanks, a key, `=` and a value, which may have quotes. Matches any text piece by piece. */
+/** Tokenizes any string into whitespace, a key, `=` and an optionally quoted value. */
 const pieces = /(\s*)([^\s="]*)(=?)("(?:[^"\\]|\\.?)*"?|\S*)/gs;
 
 /**
- * Splits `key=value` pairs at blanks. A value with blanks is in double quotes, in which `\` stands before `"` and `\`.
+ * Parses whitespace-separated `key=value` pairs. Values that contain whitespace must be
+ * double-quoted, with `"` and `\` escaped by a backslash.
  *
- * @throws {ProviderError} that names the wrong key, and contains no secret
+ * @throws {ProviderError} With a message that names the invalid key and contains no secrets.
  */
 export function parseProviderAddress(text: string): ProviderAddress {
   const keys = new Map<string, string>();
   let last = '';
-  for (const [piece, blanks, key = '', equals, value = ''] of text.matchAll(pieces)) {
+  for (const [piece, spaces, key = '', equals, value = ''] of text.matchAll(pieces)) {
     if (piece.trim() === '') continue;
-    if (blanks === '' && last !== '') {
-      throw new ProviderError(`a blank is missing after the value of '${last}'`);
+    if (spaces === '' && last !== '') {
+      throw new ProviderError(`missing space after the value of '${last}'`);
     }
     if (key === '' || equals === '') {
       const what = isSecretKey(last) ? `the text after '${last}'` : `'${piece.trim()}'`;
-      throw new ProviderError(`${what} is not KEY=VALUE (put values with blanks in quotes)`);
+      throw new ProviderError(`${what} is not KEY=VALUE (quote values that contain spaces)`);
     }
     if (keys.has(key)) throw new ProviderError(`'${key}' is given twice`);
     keys.set(key, unquoted(key, value));
@@ -79,7 +87,7 @@ function unquoted(key: string, value: string): string {
   return value.slice(1, -1).replace(/\\(.)/gs, '$1');
 }
 
-/** The text that `parseProviderAddress` reads as this address. */
+/** The inverse of `parseProviderAddress`. */
 export function formatProviderAddress({ provider, keys }: ProviderAddress): string {
   return Object.entries({ provider, ...keys })
     .map(([key, value]) => `${key}=${/[\s"\\]/.test(value) ? quoted(value) : value}`)
@@ -90,7 +98,10 @@ function quoted(value: string): string {
   return `"${value.replace(/["\\]/g, '\\$&')}"`;
 }
 
-/** Whether no message or output may contain the value of a key. Providers need not say which of their keys are secret. */
+/**
+ * Whether a key's value must be kept out of messages and output. This goes by name so that
+ * providers don't have to declare their secrets.
+ */
 export function isSecretKey(key: string): boolean {
   return /secret|token|password|access_key|api_key/i.test(key);
 }
@@ -101,14 +112,14 @@ export function secretKeysIn(text: string): string[] {
   return keys.filter(isSecretKey);
 }
 
-/** Replaces secrets in a join address, also in an invalid one. */
+/** Redacts secrets in a join address, even an invalid one. */
 export function maskSecrets(text: string): string {
   let isSecret = false;
-  return text.replace(pieces, (piece, blanks, key, equals, _value, offset) => {
-    // Without a key of its own, it may belong to the value before, whose quotes are missing.
-    const belongsToLast = equals === '' || (blanks === '' && offset > 0);
+  return text.replace(pieces, (piece, spaces, key, equals, _value, offset) => {
+    // A piece without a key may be the rest of the previous value, if that lacks quotes.
+    const belongsToLast = equals === '' || (spaces === '' && offset > 0);
     if (!belongsToLast) isSecret = isSecretKey(key);
     if (!isSecret) return piece;
-    return belongsToLast ? '' : `${blanks}${key}=***`;
+    return belongsToLast ? '' : `${spaces}${key}=***`;
   });
 }

@@ -1,4 +1,4 @@
-// Apart from timeline.ts, which every agent loads, because it needs zod.
+// This is separate from timeline.ts, which every agent loads, because it needs zod.
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
 import { agentPlugin } from './declared-queries.js';

@@ -1,15 +1,18 @@
 import { randomBytes } from 'node:crypto';
 import { printable } from '@tserf/core/internal';
 
-/** Texts are truncated to these lengths, and lists to these sizes. */
+/** Strings and lists are truncated to these lengths. */
 export const limits = { text: 200, nodes: 100, details: 10, detailText: 1_000 };
 
-/** The oldest entries are dropped beyond either bound. All of them fit into one reply. */
+/** The oldest entries are dropped beyond either limit, so that all entries fit in one reply. */
 export const kept = { entries: 200, bytes: 500_000 };
 
 export const levels = ['info', 'warning', 'error'] as const;
 
-/** Something that happened, for the dashboard's timeline. It must contain no secret: everyone who can open a dashboard sees it. */
+/**
+ * An entry for the dashboard's timeline. It must not contain secrets, because anyone who can open a
+ * dashboard sees it.
+ */
 export interface TimelineNote {
   /** One line of up to 200 characters, such as `Backed up db`. */
   readonly title: string;
@@ -19,13 +22,13 @@ export interface TimelineNote {
   readonly nodes?: readonly string[] | undefined;
   /** Who caused it, such as the `signer` of a call. */
   readonly by?: string | undefined;
-  /** Up to 10 texts of up to 1,000 characters, by their heading. */
+  /** Up to 10 strings of up to 1,000 characters each, keyed by heading. */
   readonly details?: Readonly<Record<string, string>> | undefined;
 }
 
 /** A `TimelineNote` as the agent has recorded it. */
 export interface TimelineEntry {
-  /** Random, and the same each time the entry is fetched. */
+  /** A random ID that is stable across fetches. */
   readonly id: string;
   /** Milliseconds since the epoch, by the clock of the node that recorded it. */
   readonly atMs: number;
@@ -39,7 +42,7 @@ export interface TimelineEntry {
 }
 
 /**
- * Completes and truncates what a plugin wants to add.
+ * Applies defaults and size limits to a plugin's note.
  *
  * @throws {TypeError} For a missing title or an unknown level.
  */
@@ -48,9 +51,7 @@ export function timelineEntry(note: TimelineNote, handler: string, self: string)
   if (typeof title !== 'string' || title === '')
     throw new TypeError('a timeline entry needs a title');
   if (!levels.includes(level))
-    throw new TypeError(
-      `invalid level "${level}" of a timeline entry (expected ${levels.join(', ')})`,
-    );
+    throw new TypeError(`invalid timeline entry level "${level}" (expected ${levels.join(', ')})`);
   const line = (value: unknown) => printable(String(value)).slice(0, limits.text);
   const shownDetails = Object.entries(details)
     .slice(0, limits.details)

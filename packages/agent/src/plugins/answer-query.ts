@@ -16,14 +16,14 @@ import {
   protocolShape,
 } from './calls.js';
 
-/** What answers declared queries: a running plugin, or the agent itself. */
+/** Serves declared queries. It is either a running plugin or the agent itself. */
 export interface QueryTarget {
   readonly protocol: ProtocolShape;
   /** Never rejects. */
   answer(call: IncomingCall, declared: CallShape): Promise<Outcome>;
 }
 
-/** Answers queries of the agent's own, none of which is signed. */
+/** Serves the agent's built-in queries, none of which is signed. */
 export function builtInTarget(protocol: Protocol, functions: Implementation): QueryTarget {
   const dispatch = dispatcher(protocol, functions);
   const hooks = {
@@ -34,16 +34,17 @@ export function builtInTarget(protocol: Protocol, functions: Implementation): Qu
     protocol: protocolShape(protocol),
     async answer(call) {
       if (isExpired(call))
-        return failure('BUSY', 'the query expired before the agent could answer');
+        return failure('BUSY', 'the query expired before the agent could respond');
       return dispatch(call, hooks).catch((error) => failure('FAILED', reasonOf(error)));
     },
   };
 }
 
 /**
- * Replies to a declared query, which may contain anything. Never rejects, and logs nothing: read-only clients can send invalid queries.
+ * Replies to a declared query, which is untrusted input. It never rejects, and logs nothing because
+ * read-only clients can send invalid queries.
  *
- * @param targetOf Finds what runs a plugin on this node, by the plugin's own name.
+ * @param targetOf Finds the target on this node by plugin name.
  */
 export async function answerQuery(
   query: QueryEvent,
@@ -58,12 +59,13 @@ export async function answerQuery(
   const declared = target && findCall(target.protocol, 'query', name);
   let outcome: Outcome;
   if (target === undefined)
-    outcome = failure('NO_PLUGIN', `the plugin '${plugin}' does not run there`);
-  // The sender's agent checked the client's token against the permission in the name, so no other name may reach the function.
+    outcome = failure('NO_PLUGIN', `the plugin '${plugin}' is not running on that node`);
+  // The sender's agent checked the client's token against the permission in the query name, so it
+  // must match the declared one.
   else if (declared?.permission !== permission)
     outcome = failure(
       'NO_PLUGIN',
-      `the plugin '${plugin}' has no query '${name}' with the permission '${permission}' there`,
+      `the plugin '${plugin}' has no query '${name}' with the permission '${permission}' on that node`,
     );
   else {
     const deadline = isOneWay ? undefined : query.deadline;
@@ -78,7 +80,7 @@ async function respond(query: QueryEvent, outcome: Outcome): Promise<void> {
   try {
     await query.respond(reply);
   } catch (error) {
-    // Serf calls every query a key query here.
+    // Serf's error message says "key query" for every kind of query.
     const reason = reasonOf(error).replace('failed to respond to key query: ', '');
     const notice = encodeFailure(failure('FAILED', `the reply was not sent: ${reason}`));
     // This reaches the sender if the reply was too large. If it was too late, nobody is listening.

@@ -10,29 +10,36 @@ import {
 } from '@tserf/client/protocol';
 import { freeBytes } from '@tserf/core/free-bytes';
 
-/** What the function for a declared request or query gets besides its validated input. */
+/**
+ * The context that a declared request or query function receives along with its validated input.
+ */
 export interface Call {
   /**
-   * The member that sent the query; for a request, this node. A member states its own name, but the reply goes only to the address of the
-   * member with that name. So use `from` to decide who may read something, and `signed` to decide who may change something.
+   * The member that sent the query, or this node for a request. The name is self-reported, but the
+   * reply goes only to that member's address. Use `from` to authorize reads, and `signed` to
+   * authorize changes.
    */
   readonly from: string;
   /** The operator who signed the call. Undefined if it is not declared as `signed`, or was tolerated by `signatures: log`. */
   readonly signer: string | undefined;
-  /** Aborted when the handler stops, and for a query also at the `timeout` of the handler's entry. */
+  /** Aborted when the handler stops or, for a query, when the entry's `timeout` expires. */
   readonly signal: AbortSignal;
   /** The binary data that the sender attached; empty if there is none. */
   readonly bytes: Uint8Array;
   /**
-   * Attaches binary data to the reply. The whole reply may have 1 MiB for a query, and 16 MiB for a request. With `transfer`, the memory is
-   * freed once the reply is built, which empties every view of its buffer.
+   * Attaches binary data to the reply. The whole reply is limited to 1 MiB for a query and 16 MiB
+   * for a request. With `transfer`, the buffer is detached once the reply is built, which empties
+   * every view of it.
    */
   attach(bytes: Uint8Array, options?: { readonly transfer?: boolean }): void;
 }
 
 type MaybePromise<T> = T | Promise<T>;
 
-/** One function for each declared call. An error that it throws becomes a reply with the code `FAILED`, unless it is a `CallError`. */
+/**
+ * One function per declared call. A thrown error becomes a reply with the code `FAILED`, unless it
+ * is a `CallError`.
+ */
 export type CallFunctions<Calls> = {
   readonly [Name in keyof Calls]: Calls[Name] extends CallSpec
     ? (input: Parsed<Calls[Name]['input']>, call: Call) => ResultOf<Calls[Name]>
@@ -62,12 +69,15 @@ export interface IncomingCall extends CallBody {
   readonly deadline?: number | undefined;
 }
 
-/** Whether the sender has given up. It may have acted on that, so the call must not start anymore. */
+/**
+ * Whether the sender has given up. It may already have acted on the timeout, so the call must not
+ * start.
+ */
 export function isExpired({ deadline = Infinity }: Pick<IncomingCall, 'deadline'>): boolean {
   return Date.now() >= deadline;
 }
 
-/** An encoded reply, or why there is none. */
+/** An encoded reply, or a failure. */
 export type Outcome = { readonly status: 'ok'; readonly reply: Uint8Array } | Failure;
 
 export const failure = (code: Failure['code'], message: string): Failure => ({
@@ -84,11 +94,11 @@ export type Authorization =
 /** What the agent provides for one call. */
 export interface CallHooks {
   readonly signal: AbortSignal;
-  /** Checks the signed command of the call, given the resource that the input names. */
+  /** Verifies the call's signed command against the resource named in the input. */
   authorize(resource: string): Promise<Authorization>;
 }
 
-/** Answers a call. Rejects if the plugin fails. */
+/** Handles a call. Rejects if the plugin fails. */
 export type Dispatch = (call: IncomingCall, hooks: CallHooks) => Promise<Outcome>;
 
 /** A protocol without its schemas and functions, which stay in the plugin's thread. */
@@ -135,7 +145,7 @@ export function findCall(
   return calls.find((call) => call.kind === kind && call.name === name);
 }
 
-/** Whether any member can make the plugin act through this query. */
+/** Whether this query lets any member make the plugin do more than read, without a signature. */
 export function isUnsignedWrite({ kind, permission, signedAction }: CallShape): boolean {
   return kind === 'query' && permission !== 'read' && signedAction === undefined;
 }

@@ -8,77 +8,96 @@ import type { Platforms } from './platforms.js';
 
 type MaybePromise<T> = T | Promise<T>;
 
-/** What a handler does. A stateless plugin has these functions beside its `name`; any other returns them from `setup`. */
+/**
+ * A handler's callbacks. A stateless plugin defines them next to its `name`, and a stateful one
+ * returns them from `setup`.
+ */
 export interface HandlerFunctions<Options = unknown> {
-  /** Members joined, left, failed, or changed their tags: see `event.type`. */
+  /** Called when members join, leave, fail or change their tags. See `event.type`. */
   onMembers?(event: MemberEvent, context: EventContext<Options>): MaybePromise<void>;
   onUser?(event: UserEvent, context: EventContext<Options>): MaybePromise<void>;
-  /** Answers an ordinary Serf query. Returns this node's response; `undefined` sends none. */
+  /** Handles an ordinary Serf query. Returns this node's response, or `undefined` to send none. */
   onQuery?(query: QueryEvent, context: EventContext<Options>): MaybePromise<Payload>;
-  /** A time of the entry's `every` or `cron` has come. Runs for a schedule never overlap on one node. */
+  /**
+   * Called on the entry's `every` or `cron` schedule. Scheduled runs never overlap on the same
+   * node.
+   */
   onSchedule?(event: ScheduleEvent, context: EventContext<Options>): MaybePromise<void>;
   /**
-   * A reload has changed the entry of this handler: `context` has the new options, `before` are the old ones. Without this function, the
-   * handler is stopped, and `setup` runs again.
+   * Called when a reload changes this handler's entry. `context` has the new options, and `before`
+   * the old ones. Without this function, the handler is stopped and `setup` runs again.
    */
   reconfigure?(context: HandlerContext<Options>, before: Options): MaybePromise<void>;
-  /** Runs once, after all other functions have finished: closes what `setup` opened. */
+  /**
+   * Called once, after all other callbacks have finished. Use it to close whatever `setup` opened.
+   */
   stop?(): MaybePromise<void>;
 }
 
 /**
- * A handler plugin: what an entry of `handlers:` runs when its `use:` names this module.
+ * A handler plugin, which runs when a `handlers:` entry names its module in `use:`.
  *
- * `on` is the default of the entry's `on:`. Without it, the handler gets every event for which it has a function.
+ * `on` is the default for the entry's `on:`. Without it, the handler receives every event that it
+ * has a callback for.
  */
 export interface HandlerDefinition<
   Schema extends StandardSchemaV1 = StandardSchemaV1,
   P extends Protocol = Protocol,
 > extends HandlerFunctions<OptionsOf<Schema>> {
-  /** Names the handler in logs, unless the configuration gives another name. */
+  /** The handler's name in logs, unless the configuration overrides it. */
   readonly name: string;
-  /** Checks the `with:` of the configuration: a schema of Zod, or of any library that supports Standard Schema. */
+  /** A schema for the entry's `with:` options, from Zod or any Standard Schema library. */
   readonly options?: Schema;
   /**
-   * Looks at valid options in the light of this machine, when the plugin is loaded. With `isElsewhere`, they are for another machine.
-   * It must be quick, and change nothing.
+   * Checks schema-valid options against this machine when the plugin is loaded. With `isElsewhere`,
+   * the options are for another machine. It must be fast and have no side effects.
    */
   review?(options: OptionsOf<Schema>, place: { readonly isElsewhere: boolean }): OptionsReview;
-  /** The requests and queries that it answers, from `defineProtocol`. `setup` returns their functions. */
+  /**
+   * The requests and queries that the plugin serves, from `defineProtocol`. `setup` returns their
+   * implementations.
+   */
   readonly protocol?: P;
-  /** Such as `['member-join', 'user:deploy']`. */
+  /** The default event filter, such as `['member-join', 'user:deploy']`. */
   readonly on?: readonly EventForm[];
   /**
-   * Where the plugin runs, as in the `os` field of package.json: `['linux', 'darwin']`, or `['!win32']`. Elsewhere, the agent and
-   * `tserf config check` refuse it. Default: everywhere.
+   * The supported platforms, as in the `os` field of package.json, such as `['linux', 'darwin']` or
+   * `['!win32']`. On any other platform, the agent and `tserf config check` reject the plugin.
+   * Default: all.
    */
   readonly platforms?: Platforms | undefined;
-  /** Set it if the plugin lets clients run code or change files. Where it is configured, TCP clients without a token may only read. */
+  /**
+   * Set this if the plugin lets clients run code or change files. On agents that configure it, TCP
+   * clients without a token are read-only by default.
+   */
   readonly privileged?: boolean | undefined;
   /**
-   * The plugin uses `context.operators`, so the agent refuses to start without the setting `operators`, or with `thread: true`. Calls
-   * declared as `signed` don't need this.
+   * Set this if the plugin uses `context.operators`. The agent then refuses to start without the
+   * `operators` setting, or with `thread: true`. Calls declared as `signed` don't need it.
    */
   readonly takesSignedCommands?:
     | {
-        /** `ACTION.*` for a role that names a resource, otherwise `ACTION`. The agent warns of near misses in the operators file. */
+        /**
+         * `ACTION.*` for a role that names a resource, otherwise `ACTION`. The agent warns about
+         * likely misspellings of these in the operators file.
+         */
         readonly roles: readonly string[];
         /** The name of a boolean option of the plugin that turns signatures off. */
         readonly unless?: string;
       }
     | undefined;
   /**
-   * Runs once for each entry of the configuration, before its first event. The functions that it returns share its variables: this is
-   * where a handler keeps its state.
+   * Runs once per configuration entry, before its first event. The returned functions close over
+   * its variables, so this is where a handler keeps its state.
    */
   setup?(context: HandlerContext<OptionsOf<Schema>>): SetupResult<OptionsOf<Schema>, NoInfer<P>>;
 }
 
-/** What a plugin has to say about its options. */
+/** The result of a plugin's `review`. */
 export interface OptionsReview {
-  /** They make the configuration invalid. `path` has the keys that lead to the value inside `with:`. */
+  /** Errors that make the configuration invalid. `path` locates the value inside `with:`. */
   readonly problems?: readonly { readonly path: readonly string[]; readonly message: string }[];
-  /** Consequences that the user should know. `tserf config check` prints them. */
+  /** Consequences that the user should know about. `tserf config check` prints them. */
   readonly notes?: readonly string[];
 }
 
@@ -94,9 +113,10 @@ type Group<P extends Protocol, Key extends 'requests' | 'queries'> = [keyof P[Ke
 type OptionsOf<Schema extends StandardSchemaV1> = StandardSchemaV1.InferOutput<Schema>;
 
 /**
- * Defines a handler plugin, which its module exports as the default. For a plugin that answers commands or its copies on other members, see
- * `defineProtocol`.
+ * Defines a handler plugin, which must be its module's default export. To serve CLI commands or
+ * instances of the plugin on other members, see `defineProtocol`.
  *
+ * @example
  * ```ts
  * export default defineHandler({
  *   name: 'counter',
@@ -114,6 +134,6 @@ type OptionsOf<Schema extends StandardSchemaV1> = StandardSchemaV1.InferOutput<S
 export function defineHandler<const Schema extends StandardSchemaV1, P extends Protocol = Protocol>(
   definition: HandlerDefinition<Schema, P>,
 ): HandlerDefinition<Schema> {
-  // The protocol's type has served its purpose, which is to check what `setup` returns.
+  // The protocol's type is only needed to check what `setup` returns, so erase it.
   return definition as unknown as HandlerDefinition<Schema>;
 }

@@ -6,7 +6,7 @@ import { reasonOf } from '../system/reason-of.js';
 import type { HandlerFunctions } from './define-handler.js';
 import type { EventContext } from './handler-context.js';
 
-/** Calls the function that a plugin has for this event, and answers a query with what it returns. */
+/** Calls the plugin's callback for an event, and responds to a query with the return value. */
 export async function handleEvent(
   functions: HandlerFunctions,
   event: HandlerEvent,
@@ -23,14 +23,17 @@ export async function handleEvent(
   } else await functions.onMembers?.(event, context);
 }
 
-/** Plugins in JavaScript may pass anything. Checked for agents and tests alike, so that a test finds the mistake. */
+/**
+ * JavaScript plugins can pass anything. The test kit runs the same check as the agent, so that
+ * tests catch the error.
+ */
 function checkedPayload(value: unknown, what: string): Payload {
   if (value === undefined || value === null) return undefined;
   if (typeof value === 'string' || value instanceof Uint8Array) return value;
   throw new TypeError(`${what} must be a string or bytes, got ${typeof value}`);
 }
 
-/** A payload that may also be a value to send as JSON. */
+/** Validates a payload, encoding objects and numbers as JSON. */
 export function jsonPayload(value: unknown, what = 'payload'): Payload {
   return checkedPayload(withJson(value as Payload), what);
 }
@@ -39,13 +42,15 @@ async function respond(query: QueryEvent, answer: Payload): Promise<void> {
   try {
     await query.respond(answer);
   } catch (error) {
-    // Serf calls every query a key query here.
+    // Serf's error message says "key query" for every kind of query.
     const reason = reasonOf(error).replace('failed to respond to key query: ', '');
-    throw new Error(`the answer was not sent: ${reason}`);
+    throw new Error(`the response was not sent: ${reason}`);
   }
 }
 
-/** `eventIdOf` in 22 characters: names of events may be long, and contain any character. */
+/**
+ * Hashes `eventIdOf` to 22 characters, because event names can be long and contain any character.
+ */
 export function eventKeyOf(event: HandlerEvent): string {
   return createHash('sha256').update(eventIdOf(event)).digest('base64').slice(0, 22);
 }
@@ -53,14 +58,15 @@ export function eventKeyOf(event: HandlerEvent): string {
 const memberEventIds = new WeakMap<MemberEvent, string>();
 
 /**
- * Identifies an event, also when it is handled again. Every member derives the same text for a user event, a query or a scheduled run;
- * changes of members have no number that members share.
+ * Returns an ID that is stable across redeliveries. Every member derives the same ID for a user
+ * event, query or scheduled run. Membership events have no cluster-wide ID.
  */
 export function eventIdOf(event: HandlerEvent): string {
   if (event.type === 'schedule') return `schedule:${event.scheduledAt}`;
   if (event.type === 'query') return `query:${event.name}:${event.ltime}:${event.id}`;
   if (event.type === 'user') {
-    // Events for some members have the Lamport times of queries, which may equal those of other events.
+    // Targeted events use the query Lamport clock, so their times may collide with those of other
+    // events.
     if (event.id !== undefined) return `user:${event.name}:${event.ltime}:${event.id}`;
     const digest = createHash('sha256')
       .update(event.payload ?? '')

@@ -19,7 +19,7 @@ import type { LocalLeases } from '../leases/lease-table.js';
 import type { TimelineNote } from '../node/timeline.js';
 import type { ClusterStatus } from '../status/protocol.js';
 
-/** Writes to the agent's log. Each line begins with the handler's name. */
+/** Writes to the agent's log. Each line is prefixed with the handler's name. */
 export interface HandlerLog {
   debug(text: string): void;
   info(text: string): void;
@@ -27,13 +27,15 @@ export interface HandlerLog {
   error(text: string): void;
 }
 
-/** Requests between members and the owners of keys, as on `Cluster`. See docs/guides/embedding.md. */
+/** Member-to-member requests and key ownership, as on `Cluster`. See docs/guides/embedding.md. */
 export interface PeerFunctions {
   /**
-   * Sends a request to one member, and resolves to its response. The responder may be a plugin, or a program that embeds `@tserf/core`.
+   * Sends a request to one member and resolves to its response. The responder may be a plugin or an
+   * application that embeds `@tserf/core`.
    *
    * @param payload Up to 59 kB. Objects and numbers are sent as JSON.
-   * @throws {RequestError} With `code` `UNKNOWN_MEMBER`, `UNREACHABLE`, `NO_RESPONDER`, `REFUSED`, `REMOTE_ERROR` or `TIMEOUT`.
+   * @throws {RequestError} With `code` `UNKNOWN_MEMBER`, `UNREACHABLE`, `NO_RESPONDER`, `REFUSED`,
+   *   `REMOTE_ERROR` or `TIMEOUT`.
    */
   request(
     member: string,
@@ -42,45 +44,62 @@ export interface PeerFunctions {
     options?: RequestOptions,
   ): Promise<QueryResponse>;
   /**
-   * Answers requests of one name with the return value of `responder`, until the handler stops. Call it in `setup`. Any member can send
-   * any payload, unless the entry has `from`; for validated or signed input, declare a query instead.
+   * Responds to requests with this name using the return value of `responder`, until the handler
+   * stops. Call it in `setup`. Any member can send any payload unless the entry has `from`; for
+   * validated or signed input, declare a query instead.
    *
-   * @throws If the name has a responder on this node already.
+   * @throws If the name already has a responder on this node.
    */
   onRequest(name: string, responder: RequestResponder): void;
   offRequest(name: string): void;
   /** The live member that owns a key, by rendezvous hashing; undefined if none has the `tags`. */
   ownerOf(key: string, options?: OwnerOptions): SerfMember | undefined;
-  /** The owner of a key, followed by the members that would take over from it in turn: `replicas` at most. */
+  /**
+   * Returns a key's owner followed by its successors in failover order, up to `replicas` members.
+   */
   ownersOf(key: string, options?: ReplicaOptions): SerfMember[];
   /** Calls `listener` whenever keys change owners, until the returned function is called or the handler stops. */
   watchOwners(options: OwnerOptions, listener: OwnersListener): () => void;
 }
 
-/** What a handler gets from its agent. It can be destructured or spread: its functions need no `this`, and `self` stays current. */
+/**
+ * A handler's interface to its agent. It can be destructured or spread, because its functions don't
+ * use `this` and `self` stays current.
+ */
 export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions {
-  /** The validated `with:` of the configuration, with defaults. It changes only for a plugin with `reconfigure`, which gets the new value. */
+  /**
+   * The entry's validated `with:` options, with defaults applied. They change only if the plugin
+   * implements `reconfigure`.
+   */
   readonly options: Options;
   readonly log: HandlerLog;
   /** A live view of this node: `self.tags` is always current. `{ ...self }` takes a snapshot. */
   readonly self: SerfMember;
   /** All members of any status, including this node. */
   members(): readonly SerfMember[];
-  /** Sends a user event to the whole cluster, or to the members that `to` selects. Resolves when it is on its way. */
+  /**
+   * Sends a user event to the whole cluster, or to the members that match `to`. Resolves once it
+   * has been sent.
+   */
   event(name: string, payload?: Payload | Json, options?: EventOptions): Promise<void>;
-  /** Sends an ordinary Serf query, which scripts can answer. Resolves when it is on its way. For queries between plugins, use `ask`. */
+  /**
+   * Sends an ordinary Serf query, which scripts can respond to. Resolves once it has been sent. For
+   * queries between plugins, use `ask`.
+   */
   query(name: string, payload?: Payload | Json, options?: QueryOptions): Promise<Query>;
   /**
-   * Sets a tag of this node; without a value, removes what this handler has set. Resolves when the change was sent to the cluster. If
-   * several handlers set a tag, it has the values of all, separated by commas. A tag that the operator has set takes precedence. The tag is
-   * removed when the handler stops, unless the agent stops, too. For the tags `down` and `drain`, use `services`.
+   * Sets a tag on this node, or removes this handler's value if `value` is undefined. Resolves once
+   * the change has been broadcast. If several handlers set the same tag, their values are joined
+   * with commas. A tag set by the operator takes precedence. The tag is removed when the handler
+   * stops, unless the agent is also stopping. For the `down` and `drain` tags, use `services`.
    */
   setTag(name: string, value: string | undefined): Promise<void>;
   /** Reports the health of services on this node. */
   readonly services: Services;
   /**
-   * The state of all services and nodes of the cluster, as `tserf status` shows it. It is computed from what this agent knows, without
-   * any traffic. Grace periods end without an event, so poll it. Don't modify the result.
+   * Returns the state of all services and nodes, as shown by `tserf status`. It is computed
+   * locally, without network traffic. Poll it, because no event fires when a grace period expires.
+   * Don't modify the result.
    */
   status(): Promise<ClusterStatus>;
   /** The leases that coordinators hold on this node through `leaseProtocol`. Undefined with `thread: true`. */
@@ -90,38 +109,50 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
    *
    * @throws {TypeError} For a missing title or an unknown level.
    * @example
+   * ```ts
    * context.timeline({ title: `Backed up ${volume}`, by: call.signer, details: { Size: '2 GB' } });
+   * ```
    */
   timeline(note: TimelineNote): void;
   /**
-   * In `setup`: aborted when the handler stops, because the agent stops or its configuration changes. In the functions for events: also
-   * aborted at the `timeout`. Pass it to `fetch` and the like.
+   * Aborted when the handler stops, because the agent shuts down or the configuration changes. In
+   * event callbacks, it is also aborted when the `timeout` expires. Pass it to `fetch` and similar
+   * APIs.
    */
   readonly signal: AbortSignal;
   /** The handler's own directory, `DATA_DIR/NODE/HANDLER`. It is created on first use and survives restarts. */
   readonly dir: string;
   /**
-   * Verifies signed commands, for plugins that need more than `signed` in their protocol. Such a plugin sets `takesSignedCommands`.
-   * Undefined without the setting `operators`, and with `thread: true`.
+   * Verifies signed commands, for plugins that need more than `signed` in their protocol. Such
+   * plugins must set `takesSignedCommands`. Undefined without the `operators` setting, or with
+   * `thread: true`.
    */
   readonly operators?: Operators | undefined;
-  /** Adds to one of up to 100 counters, which `tserf handlers`, the dashboard and the metrics show. */
+  /**
+   * Increments one of up to 100 counters, which appear in `tserf handlers`, the dashboard and the
+   * metrics. `by` defaults to 1 and must not be negative.
+   */
   count(counter: string, by?: number): void;
   /**
-   * Sets one of up to 1,000 gauges, such as a length or a temperature; without a value, removes it. `tserf handlers` and the dashboard show
-   * the first 100. In the metrics, `gauge('queue_length', 7, { queue: 'mail' })` becomes `tserf_queue_length{handler="…",queue="mail"} 7`.
+   * Sets one of up to 1,000 gauges, or removes it if `value` is undefined. `tserf handlers` and the
+   * dashboard show the first 100. In the metrics, `gauge('queue_length', 7, { queue: 'mail' })`
+   * becomes `tserf_queue_length{handler="…",queue="mail"} 7`.
    */
   gauge(name: string, value: number | undefined, labels?: Readonly<Record<string, string>>): void;
   /**
-   * Reports a lasting problem of the plugin itself, such as a missing executable; `undefined` clears it. The agent logs each change, and
-   * `tserf handlers` shows the current problem.
+   * Reports an ongoing problem with the plugin itself, such as a missing executable. Pass
+   * `undefined` to clear it. The agent logs each change, and `tserf handlers` shows the current
+   * problem.
    */
   problem(text: string | undefined): void;
 }
 
 /** The context of one event. */
 export interface EventContext<Options = unknown> extends HandlerContext<Options> {
-  /** Identifies the event, also when it is handled again. For user events, queries and scheduled runs, it is the same on all members. */
+  /**
+   * An ID that is stable across redeliveries. For user events, queries and scheduled runs, it is
+   * the same on all members.
+   */
   readonly eventId: string;
 }
 
@@ -137,7 +168,7 @@ export function eventContext(
   return Object.defineProperties({}, properties) as EventContext;
 }
 
-/** A member whose fields are always those of `current()`. */
+/** Returns a member whose fields always reflect `current()`. */
 export function liveMember(current: () => SerfMember): SerfMember {
   return {
     get name() {

@@ -18,31 +18,40 @@ import { forbidExit } from './process-guard.js';
 export interface PluginConfig {
   /** A package, a subpath of one, or a file: `@tserf/handlers/dns`, `./announce.js`. */
   readonly use: string;
-  /** Where `use` is looked up: the directory of the configuration file. */
+  /** The directory that `use` is resolved from, which is that of the configuration file. */
   readonly dir: string;
-  /** The `with:` of the entry, unchecked. */
+  /** The entry's `with:` options, not yet validated. */
   readonly with: unknown;
-  /** How many threads of its own the plugin has. 0: it runs in the thread of the agent. */
+  /** Number of worker threads. With 0, the plugin runs on the agent's main thread. */
   readonly threads: number;
-  /** It is only checked here, and will run on another machine, which may have another platform. */
+  /**
+   * The plugin is only being validated here and will run on another machine, possibly on a
+   * different platform.
+   */
   readonly isElsewhere?: boolean;
 }
 
-/** A module that never ends to load would block the start of the agent, and every reload. A busy machine may need long. */
+/**
+ * A module that never finishes loading would block startup and every reload. The limit is generous
+ * because busy machines are slow.
+ */
 const loadLimitMs = 60_000;
 
-/** `tserf dev` adds the time of a change to the name of a file, because Node.js reads a module once for each address. */
+/**
+ * `tserf dev` appends the modification time to the file name, because Node.js caches modules by
+ * URL.
+ */
 const versionSuffix = /\?[\d.]+$/;
 
 export interface PluginProblem {
   readonly message: string;
-  /** The keys that lead to the wrong value inside `with:`; undefined when the module is at fault. */
+  /** Path to the invalid value inside `with:`, or undefined if the problem is with the module. */
   readonly path?: readonly string[] | undefined;
-  /** This machine has no such file or package. Another one may. */
+  /** Whether the file or package is merely missing on this machine. */
   readonly isNotInstalled?: boolean;
 }
 
-/** A plugin that cannot be loaded, or that refuses its options. */
+/** A plugin cannot be loaded, or rejects its options. */
 export class PluginError extends Error {
   override readonly name = 'PluginError';
   readonly problems: readonly PluginProblem[];
@@ -59,21 +68,22 @@ export interface LoadedPlugin {
   /** The path of its module. */
   readonly file: string;
   readonly definition: HandlerDefinition;
-  /** For a plugin in a thread, whose `definition` is only a proxy: the shape of the real one. */
+  /** The real plugin's shape, if it runs in a thread and `definition` is only a proxy. */
   readonly shape?: PluginShape;
-  /** The checked options, with defaults. */
+  /** The validated options, with defaults applied. */
   readonly options: unknown;
   /** From the plugin's `review`. */
   readonly notes?: readonly string[] | undefined;
 }
 
 /**
- * Imports a plugin and checks its options. A module is read once: a changed file needs a restart of the agent.
+ * Imports a plugin and validates its options. Modules are cached, so changing the file requires an
+ * agent restart.
  *
- * @throws {PluginError} for the first problem of the module, or all problems of the options
+ * @throws {PluginError} For the first problem with the module, or all problems with the options.
  */
 export async function loadPlugin(config: PluginConfig): Promise<LoadedPlugin> {
-  // Outside of an agent, the process would end silently.
+  // Outside an agent, a `process.exit` in the module would otherwise exit silently.
   const allowExit = forbidExit();
   try {
     return await load(config);
@@ -87,13 +97,14 @@ const registered = new Map<string, HandlerDefinition>();
 let lastRegistered = 0;
 
 /**
- * Lets a configuration name a plugin that has been imported already, as in a test. It cannot run in a thread.
+ * Lets a configuration refer to an already imported plugin, for example in tests. Such a plugin
+ * cannot run in a thread.
  *
- * @throws {PluginError} for a mistake in the plugin
+ * @throws {PluginError} If the definition is invalid.
  */
 export function registerPlugin(definition: HandlerDefinition): { use: string; release(): void } {
   const problem = definitionProblem(definition);
-  if (problem !== undefined) throw new PluginError(`mistake in the plugin: ${problem}`);
+  if (problem !== undefined) throw new PluginError(`invalid plugin: ${problem}`);
   lastRegistered += 1;
   const use = `registered:${definition.name}-${lastRegistered}`;
   registered.set(use, definition);
@@ -105,7 +116,7 @@ async function load(config: PluginConfig): Promise<LoadedPlugin> {
   if (known !== undefined) return { file: '', ...(await withOptions(known, config)) };
   const url = moduleUrl(config.use, config.dir);
   const definition = await importPlugin(config.use.replace(versionSuffix, ''), url);
-  // Before the options, whose problems would only be symptoms.
+  // Check the platform first, because any option errors would only be symptoms.
   const platform = config.isElsewhere ? undefined : excludedPlatform(definition.platforms);
   if (platform !== undefined)
     throw new PluginError(
@@ -122,16 +133,16 @@ async function withOptions(definition: HandlerDefinition, config: PluginConfig) 
   return { definition, options, notes };
 }
 
-/** What checks its options by a schema: a plugin, or a provider of join addresses. */
+/** Anything that has an options schema: a plugin or a join provider. */
 interface Checked {
   readonly name: string;
   readonly options?: StandardSchemaV1 | undefined;
 }
 
 /**
- * Returns the options with their defaults.
+ * Validates options and applies their defaults.
  *
- * @throws {PluginError} for all problems of the options
+ * @throws {PluginError} With all problems in the options.
  */
 export async function checkOptions({ name, options }: Checked, given: unknown): Promise<unknown> {
   if (options === undefined) {
@@ -158,20 +169,20 @@ async function importPlugin(use: string, url: string): Promise<HandlerDefinition
     throw new PluginError(`'${use}' is not a handler plugin (expected ${expected})`);
   }
   const problem = definitionProblem(definition);
-  if (problem !== undefined) throw new PluginError(`mistake in the plugin '${use}': ${problem}`);
+  if (problem !== undefined) throw new PluginError(`invalid plugin '${use}': ${problem}`);
   return definition;
 }
 
 const typeScriptRemedies: Readonly<Record<string, string>> = {
-  ERR_UNKNOWN_FILE_EXTENSION: 'Node.js runs TypeScript from version 22.18 on',
+  ERR_UNKNOWN_FILE_EXTENSION: 'running TypeScript requires Node.js 22.18 or later',
   ERR_UNSUPPORTED_NODE_MODULES_TYPE_STRIPPING:
     'a package must contain JavaScript: compile it with tsc before you publish it',
 };
 
 /**
- * The default export of a module.
+ * Imports a module's default export.
  *
- * @throws {PluginError} if it cannot be loaded, with the line at fault
+ * @throws {PluginError} If it cannot be loaded, with the offending line number.
  */
 export async function importDefault(use: string, url: string): Promise<unknown> {
   let module: { readonly default?: unknown } | undefined;
@@ -186,7 +197,7 @@ export async function importDefault(use: string, url: string): Promise<unknown> 
     throw new PluginError(message, { cause });
   }
   if (module === undefined)
-    throw new PluginError(`cannot load '${use}': an await outside of its functions takes too long`);
+    throw new PluginError(`cannot load '${use}': a top-level await is taking too long`);
   return module.default;
 }
 
@@ -194,7 +205,9 @@ function isObject(value: unknown): value is HandlerDefinition {
   return typeof value === 'object' && value !== null;
 }
 
-/** The line at which a module failed. Node.js does not tell programs the line of a syntax error. */
+/**
+ * Describes the line at which a module failed. Node.js does not expose the line of a syntax error.
+ */
 function placeOf(error: unknown, url: string): string {
   if (!(error instanceof Error)) return '';
   const file = fileURLToPath(url);
@@ -204,10 +217,10 @@ function placeOf(error: unknown, url: string): string {
 }
 
 /**
- * Finds the module of a plugin. Packages are looked up beside the agent, where `npm install -g` puts them, and only then in and
- * above the directory of the configuration file.
+ * Resolves a plugin's module. Packages are looked up first next to the agent, where `npm install
+ * -g` puts them, and then in the configuration file's directory and its ancestors.
  *
- * @throws {PluginError} that says what to install
+ * @throws {PluginError} With installation instructions if it is missing.
  */
 export function moduleUrl(use: string, dir: string): string {
   if (isFilePath(use)) {
@@ -216,7 +229,7 @@ export function moduleUrl(use: string, dir: string): string {
     if (!existsSync(file)) throw notInstalled(`there is no file ${file}`);
     if (statSync(file).isDirectory()) {
       const example = `${use.replace(versionSuffix, '').replace(/[\\/]$/, '')}/index.js`;
-      throw new PluginError(`'${use}' is a directory (name the module in it, such as ${example})`);
+      throw new PluginError(`'${use}' is a directory (specify a module in it, such as ${example})`);
     }
     return pathToFileURL(file).href + version;
   }
@@ -229,11 +242,11 @@ export function moduleUrl(use: string, dir: string): string {
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ERR_PACKAGE_PATH_NOT_EXPORTED') continue;
     }
-    // Modules of Node.js have other addresses.
+    // Built-in Node.js modules don't resolve to `file:` URLs.
     if (url?.startsWith('file:') && existsSync(fileURLToPath(url))) return url;
     throw new PluginError(`the package ${name} has no plugin '${use}'`);
   }
-  // npm could install a package of a stranger.
+  // Don't suggest installing this name, which could belong to an untrusted package.
   if (/\.[cm]?[jt]s$/.test(use))
     throw new PluginError(`there is no package '${use}' (for a file, write ./${use})`);
   throw notInstalled(
@@ -269,7 +282,10 @@ function optionProblems(
   const missing = others
     .map(({ path }) => path)
     .filter((path) => valueAt(given, path) === undefined);
-  /** Below the top level, only the required keys are known, from the issues about them. */
+  /**
+   * For nested objects, only the required keys are known, from the issues that report them as
+   * missing.
+   */
   const absentIn = (parent: readonly string[]) =>
     parent.length === 0
       ? absent
@@ -287,7 +303,8 @@ function optionProblems(
       return { message: `unknown key${hint}`, path: [...path, key] };
     }),
   );
-  // A required option that is misspelled is also missing. Its wrong name says more.
+  // A misspelled required option is also reported as missing. Keep only the more helpful error
+  // about the spelling.
   const isMisspelled = (path: readonly string[]) =>
     misspelled.some((meant) => isDeepStrictEqual(path.slice(0, meant.length), meant));
   return [...unknown, ...others.filter(({ path }) => !isMisspelled(path))];
@@ -299,14 +316,14 @@ function valueAt(given: unknown, path: readonly string[]): unknown {
   return value;
 }
 
-/** Zod's own texts about types are for programmers. Other texts are kept. */
+/** Rewrites Zod's type errors, which are aimed at programmers. Other messages are kept. */
 function textOf(issue: StandardSchemaV1.Issue, given: unknown): string {
   const { issues: [aboutKey] = [] } = issue as Partial<z.core.$ZodIssueInvalidKey>;
   if (aboutKey !== undefined) return aboutKey.message;
   const { code, errors = [] } = issue as Partial<z.core.$ZodIssueInvalidUnion>;
   const isAboutType = ['invalid_type', 'invalid_union'].includes(code ?? '');
   if (!isAboutType || !/^(Invalid input|an? )/.test(issue.message)) return issue.message;
-  // A value with the type of one of the forms has another mistake.
+  // If the value has the type of one variant, report that variant's error.
   const [meant] = errors.find((form) => form.every((each) => each.code !== 'invalid_type')) ?? [];
   if (meant !== undefined) return meant.message;
   const value = valueAt(given, pathOf(issue));

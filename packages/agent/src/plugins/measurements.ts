@@ -3,7 +3,10 @@ import type { GaugeRecord } from '@tserf/client';
 /** Names and labels may come from other machines. Beyond these limits, new counters and gauges are ignored. */
 const limits = { counters: 100, counterName: 100, gauges: 1_000 };
 
-/** The records of all handlers must fit into the reply to a query, so they show fewer gauges and shorter labels than the metrics do. */
+/**
+ * All handler records must fit in one query reply, so they include fewer gauges and shorter labels
+ * than the metrics.
+ */
 const shown = { gauges: 100, labels: 10, characters: 100 };
 
 /** The counters of a plugin. */
@@ -13,7 +16,9 @@ export class Counters {
   readonly add = (name: string, by = 1): void => {
     // One bad value would make all metrics of the agent unreadable.
     if (!Number.isFinite(by) || by < 0)
-      throw new Error(`invalid change of the counter "${name}": ${by} (it can only rise)`);
+      throw new Error(
+        `invalid increment for counter "${name}": ${by} (counters can only increase)`,
+      );
     const key = String(name).slice(0, limits.counterName);
     if (this.#values.has(key) || this.#values.size < limits.counters)
       this.#values.set(key, (this.#values.get(key) ?? 0) + by);
@@ -50,7 +55,10 @@ export class Gauges {
     return [...this.#values.values()];
   }
 
-  /** For handler records. They travel as JSON, which has only finite numbers. */
+  /**
+   * Returns a truncated list for handler records. Non-finite values are dropped because JSON cannot
+   * represent them.
+   */
   summary(): GaugeRecord[] {
     const short = (text: string) => String(text).slice(0, shown.characters);
     const finite = this.all().filter(({ value }) => Number.isFinite(value));
@@ -65,11 +73,11 @@ export class Gauges {
   }
 }
 
-/** @throws {Error} If the metrics could not show this gauge. */
+/** @throws {Error} If the gauge cannot be exported as a metric. */
 export function checkGauge(name: string, value: unknown, labels: GaugeRecord['labels'] = {}): void {
   const invalid = [name, ...Object.keys(labels)].find((each) => !/^[a-z_][a-z\d_]*$/.test(each));
   if (invalid !== undefined)
-    throw new Error(`invalid name "${invalid}" of a gauge (example: queue_length)`);
+    throw new Error(`invalid gauge or label name "${invalid}" (example: queue_length)`);
   if (value !== undefined && typeof value !== 'number')
-    throw new Error(`invalid value of the gauge "${name}": ${value} (expected a number)`);
+    throw new Error(`invalid value for gauge "${name}": ${value} (expected a number)`);
 }

@@ -15,7 +15,7 @@ type Platform = keyof typeof platformNames;
 /** Values of `process.platform`, as in the `os` field of package.json. A leading `!` excludes a platform. */
 export type Platforms = readonly (Platform | `!${Platform}`)[];
 
-/** Checks a declaration that the compiler may not have seen. */
+/** Validates `platforms` at runtime, for plugins that weren't type-checked. */
 export function platformsProblem(platforms: unknown): string | undefined {
   const isKnown = (each: unknown) => Object.hasOwn(platformNames, String(each).replace(/^!/, ''));
   if (platforms === undefined || (Array.isArray(platforms) && platforms.every(isKnown)))

@@ -4,17 +4,23 @@ import { jsonPayload } from './handle-event.js';
 import type { PeerFunctions } from './handler-context.js';
 import { PluginResponders } from './plugin-responders.js';
 
-/** Gives a plugin the requests and the key ownership of `Cluster`, and undoes what it has registered when it stops. */
+/**
+ * Exposes `Cluster`'s requests and key ownership to a plugin, and removes the plugin's
+ * registrations when it stops.
+ */
 export class PluginPeers {
   readonly responders = new PluginResponders();
   /** For the plugin's context. */
   readonly functions: PeerFunctions;
-  /** The names whose requests the node passes to this plugin. */
+  /** The request names that the node routes to this plugin. */
   readonly #claimed = new Set<string>();
   readonly #watches = new Set<() => void>();
   #isClosed = false;
 
-  /** @param route Gets every request for the plugin. It applies the rules of the plugin's entry, and then calls `responders`. */
+  /**
+   * @param route Receives every request for the plugin, applies the rules of its entry, and then
+   *   calls `responders`.
+   */
   constructor(peers: Peers, route: RequestResponder) {
     this.functions = {
       request: async (member, name, payload, options) =>
@@ -43,7 +49,10 @@ export class PluginPeers {
     };
   }
 
-  /** `setup` has failed, or the plugin's threads have exited. The names stay claimed, so that a request runs `setup` again. */
+  /**
+   * Called when `setup` fails or the plugin's threads exit. Names stay claimed so that the next
+   * request reruns `setup`.
+   */
   reset(): void {
     this.responders.clear();
     for (const stop of this.#watches) stop();

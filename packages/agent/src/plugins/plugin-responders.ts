@@ -2,12 +2,13 @@ import { IncomingRequest, type Payload } from '@tserf/core';
 import { RequestRefusal, withSignal } from '@tserf/core/internal';
 import { jsonPayload } from './handle-event.js';
 
-/** A request of a member as plain data, which can be passed to a thread. */
+/** A member's request as plain data, which can be passed to a thread. */
 export type RequestData = Pick<IncomingRequest, 'name' | 'from' | 'payload' | 'deadline'>;
 
 /**
- * `limit` is aborted at the entry's `timeout` and when the plugin stops, but unlike `request.signal` not at the deadline, which the sender
- * chooses. Only the proxy of a plugin with threads uses it, to terminate them.
+ * `limit` is aborted at the entry's `timeout` and when the plugin stops. Unlike `request.signal`,
+ * it ignores the sender-controlled deadline. Only the proxy of a threaded plugin uses it, to
+ * terminate the threads.
  */
 export type PluginResponder = (request: IncomingRequest, limit: AbortSignal) => unknown;
 
@@ -18,7 +19,7 @@ export class PluginResponders {
   add(name: string, responder: PluginResponder): void {
     if (typeof name !== 'string' || typeof responder !== 'function')
       throw new TypeError('onRequest takes a name and a function');
-    if (this.#byName.has(name)) throw new Error(`the request '${name}' has a responder already`);
+    if (this.#byName.has(name)) throw new Error(`the request '${name}' already has a responder`);
     this.#byName.set(name, responder);
   }
 

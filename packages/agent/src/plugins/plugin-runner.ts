@@ -49,7 +49,7 @@ import type { RequestData } from './plugin-responders.js';
 import { allFunctions, namesOf, type PluginShape, setupProblem, shapeOf } from './plugin-shape.js';
 import { SignedCall } from './signed-call.js';
 
-/** What plugins need of their agent. */
+/** The parts of the agent that plugins need. */
 export interface PluginHost {
   self(): SerfMember;
   members(): readonly SerfMember[];
@@ -65,35 +65,38 @@ export interface PluginHost {
   operators?(): Operators | undefined;
   timeline?(entry: TimelineEntry): void;
   log(level: LogLevel, text: string): void;
-  /** The path of the directory for what this handler keeps. It may not exist yet. */
+  /** Returns the path of a handler's data directory, which may not exist yet. */
   dir(handler: string): string;
 }
 
-/** The proxy of a plugin with threads returns its own `Dispatch` from `setup`, under this key. */
+/** The key under which a threaded plugin's proxy returns its own `Dispatch` from `setup`. */
 export const forwardCalls = Symbol('forwardCalls');
 
-/** The log mentions a `setup` that takes longer, because the plugin handles no events until then. */
+/**
+ * A warning is logged if `setup` takes longer than this, because the plugin handles no events until
+ * it finishes.
+ */
 const slowSetupMs = 30_000;
 
-/** The log mentions a plugin that blocks the agent for longer. */
+/** A warning is logged if a plugin blocks the event loop for longer than this. */
 const blockedLimitMs = 1_000;
 
-/** How long functions in progress have after their signal was aborted, before `stop` runs. */
+/** Grace period for running callbacks between aborting their signal and calling `stop`. */
 const abortLimitMs = 1_000;
 
-/** Runs one plugin: its `setup`, its function for each event, and at the end its `stop`. */
+/** Manages one plugin's lifecycle: `setup`, the event callbacks, and finally `stop`. */
 export class PluginRunner {
   readonly services: ServiceTracker;
   /** The plugin's own gauges. */
   readonly gauges = new Gauges();
   readonly name: string;
-  /** Complete when `setup` has run. */
+  /** Incomplete until `setup` has run. */
   shape: PluginShape;
   #functions: HandlerFunctions;
   #dispatch: Dispatch = dispatcher(undefined, {});
   #plugin: LoadedPlugin;
   readonly #counters = new Counters();
-  /** They are bounded by the number of services and warnings. */
+  /** Already bounded by the number of services and warnings. */
   readonly #serviceGauges = new Gauges(Infinity);
   readonly #label: string;
   readonly #host: PluginHost;
@@ -103,12 +106,12 @@ export class PluginRunner {
   readonly #runs = new Set<Promise<unknown>>();
   /** The names of the tags that the plugin has set. */
   readonly #tags = new Set<string>();
-  /** What the plugin has reported, and why the availability of its services cannot be saved. */
+  /** The problem that the plugin reported, and any error from saving its services' availability. */
   readonly #problems: { own?: string | undefined; services?: string | undefined } = {};
   /** Why the latest `setup` failed. */
   #setupError: string | undefined;
   #isReady = false;
-  #hasThreadEnded = false;
+  #hasThreadExited = false;
   #setup: Promise<void> | undefined;
   #teardown: Promise<true> | undefined;
 
@@ -119,7 +122,7 @@ export class PluginRunner {
     this.name = name;
     this.#label = `plugin '${name}'`;
     this.#host = host;
-    // Every event listens. By default Node.js warns of a leak when there are more than ten.
+    // Every event adds a listener, and Node.js warns about a leak beyond ten.
     setMaxListeners(0, this.#ending.signal);
     const write = (level: LogLevel) => (text: string) =>
       host.log(level, `agent: ${name}: ${printable(String(text))}`);
@@ -133,7 +136,7 @@ export class PluginRunner {
     let created: string | undefined;
     const ownDir = () => {
       const dir = host.dir(name);
-      // Only once, because it blocks the agent until the disk answers.
+      // Create it only once, because the call is synchronous and blocks the agent.
       if (dir !== created) createDir(dir, 0o700);
       created = dir;
       return dir;
@@ -214,25 +217,26 @@ export class PluginRunner {
     return this.#setupError ?? this.#problems.own ?? this.#problems.services;
   }
 
-  /** What keeps the plugin from its work; undefined when all is well. */
+  /** The reason that the plugin is not fully working, or undefined if it is healthy. */
   get trouble(): 'starting' | 'setup failed' | 'thread exited' | 'problem' | undefined {
-    if (this.#setup === undefined) return this.#hasThreadEnded ? 'thread exited' : 'setup failed';
+    if (this.#setup === undefined) return this.#hasThreadExited ? 'thread exited' : 'setup failed';
     if (!this.#isReady) return 'starting';
     return this.problem === undefined ? undefined : 'problem';
   }
 
   /**
-   * Runs `setup` after `previous` has ended, unless that has been done. A failure is logged, and the next event tries again.
+   * Runs `setup` once `previous` has settled, unless it has already run. Failures are logged, and
+   * the next event retries.
    */
   async start(previous: Promise<unknown>): Promise<void> {
     if (this.#setup !== undefined) return;
-    const text = `agent: Events wait for the setup of ${this.#label}, which still runs`;
+    const text = `agent: Events are waiting for the setup of ${this.#label}, which is still running`;
     const timer = after(slowSetupMs, () => this.#host.log('WARN', text));
     this.#ending.signal.addEventListener('abort', () => timer.cancel());
     try {
       await this.ready(previous);
     } catch (error) {
-      // A setup that ends because its signal was aborted does as it should.
+      // Rejecting after the signal was aborted is expected.
       if (this.#ending.signal.aborted) return;
       this.#host.log('ERR', `agent: Error starting ${this.#label}: ${reasonOf(error)}`);
     } finally {
@@ -263,7 +267,7 @@ export class PluginRunner {
     });
   }
 
-  /** Answers a declared request or query. Never rejects. */
+  /** Handles a declared request or query. Never rejects. */
   async answer(call: IncomingCall, signal?: AbortSignal): Promise<Outcome> {
     const { kind, name } = call;
     const declared = findCall(this.shape.protocol, kind, name);
@@ -285,7 +289,8 @@ export class PluginRunner {
     const ending = this.#ending.signal;
     if (!ending.aborted) await this.ready();
     if (ending.aborted) return failure('NO_PLUGIN', `${this.#label} has been stopped`);
-    if (isExpired(call)) return failure('BUSY', `the query expired while ${this.#label} started`);
+    if (isExpired(call))
+      return failure('BUSY', `the query expired while ${this.#label} was starting`);
     signal?.throwIfAborted();
     return withSignal(signal ? [signal, ending] : [ending], Number.POSITIVE_INFINITY, (limited) =>
       this.#dispatch(call, {
@@ -300,7 +305,7 @@ export class PluginRunner {
     const ending = this.#ending.signal;
     if (!ending.aborted) await this.ready();
     if (isExpired(request))
-      throw new RequestRefusal('REFUSED', `it expired while ${this.#label} started`);
+      throw new RequestRefusal('REFUSED', `it expired while ${this.#label} was starting`);
     const run = withSignal(signal ? [signal, ending] : [ending], Infinity, (limit) =>
       this.#peers.responders.respond(request, limit),
     );
@@ -308,11 +313,11 @@ export class PluginRunner {
     return run.finally(() => this.#runs.delete(run));
   }
 
-  /** The threads of the plugin have ended by themselves. */
-  threadEnded(reason: string): void {
+  /** Called when the plugin's threads have exited unexpectedly. */
+  threadExited(reason: string): void {
     this.#setup = undefined;
     this.#isReady = false;
-    this.#hasThreadEnded = true;
+    this.#hasThreadExited = true;
     this.#peers.reset();
     void this.#removeTags();
     void this.services.clear();
@@ -320,14 +325,14 @@ export class PluginRunner {
     this.#host.log('ERR', `agent: The thread of ${this.#label} exited: ${reason}`);
   }
 
-  /** Takes new options without a restart. Returns false if the plugin cannot do that. */
+  /** Applies new options without a restart. Returns false if the plugin doesn't support that. */
   reconfigure(plugin: LoadedPlugin): boolean {
     const { definition, options } = this.#plugin;
     const { reconfigure } = this.#functions;
     if (!reconfigure || plugin.definition !== definition || !this.#isReady) return false;
     const before = this.#setup;
     this.#plugin = plugin;
-    // Events wait for it, as they do for `setup`.
+    // Events wait for `reconfigure`, as they do for `setup`.
     this.#setup = (async () => {
       await before;
       try {
@@ -342,7 +347,7 @@ export class PluginRunner {
     return true;
   }
 
-  /** Resolves when the plugin has ended, or after `limitMs`. Safe to call twice. */
+  /** Resolves once the plugin has stopped, or after `limitMs`. Idempotent. */
   async stop(limitMs: number): Promise<void> {
     this.#ending.abort();
     this.#peers.close();
@@ -367,8 +372,8 @@ export class PluginRunner {
     if (problem === before) return;
     this.#problems[source] = problem;
     if (problem !== undefined)
-      this.#host.log('WARN', `agent: Problem of ${this.#label}: ${problem}`);
-    else this.#host.log('INFO', `agent: Problem of ${this.#label} is over: ${before}`);
+      this.#host.log('WARN', `agent: Problem with ${this.#label}: ${problem}`);
+    else this.#host.log('INFO', `agent: Problem with ${this.#label} resolved: ${before}`);
   }
 
   async #tearDown(): Promise<true> {
@@ -414,7 +419,7 @@ export class PluginRunner {
         this.#peers.reset();
         void this.services.clear();
         this.#setup = undefined;
-        this.#hasThreadEnded = false;
+        this.#hasThreadExited = false;
         this.#setupError = reasonOf(placed);
         throw placed;
       }

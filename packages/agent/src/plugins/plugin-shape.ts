@@ -22,20 +22,23 @@ const definitionKeys = [
   ...functionNames,
 ];
 
-/** What the agent knows about a plugin: data only, because the plugin may be in another thread. */
+/** A plain-data description of a plugin, which may be running in another thread. */
 export interface PluginShape
   extends Pick<HandlerDefinition, 'name' | 'privileged' | 'takesSignedCommands'> {
   readonly on?: readonly string[] | undefined;
   readonly protocol: ProtocolShape;
-  /** The roles of all signed commands that it takes, in the form of `takesSignedCommands.roles`. */
+  /**
+   * The roles of all signed commands that the plugin accepts, in the format of
+   * `takesSignedCommands.roles`.
+   */
   readonly roles: readonly string[];
-  /** What the plugin has noted about the options with which it was loaded. */
+  /** The plugin's notes about the options that it was loaded with. */
   readonly notes?: readonly string[] | undefined;
-  /** Undefined until `setup` has run, because that may return functions. */
+  /** Undefined until `setup` has run, because `setup` may return more functions. */
   readonly functions: readonly (keyof HandlerFunctions)[] | undefined;
 }
 
-/** `functions` are those that the plugin has when its `setup` has run. */
+/** @param functions The plugin's functions after `setup` has run. */
 export function shapeOf(
   definition: HandlerDefinition,
   functions: HandlerFunctions | undefined = definition.setup ? undefined : definition,
@@ -56,7 +59,10 @@ export function namesOf(functions: HandlerFunctions): (keyof HandlerFunctions)[]
   return functionNames.filter((key) => functions[key]);
 }
 
-/** The functions beside the `name` of a plugin, and those that its `setup` returned. These may be the methods of an object. */
+/**
+ * Merges the functions from a plugin's definition and from its `setup` result. They are bound
+ * because they may be methods.
+ */
 export function allFunctions(...sources: readonly HandlerFunctions[]): HandlerFunctions {
   const functions = sources.flatMap((source) =>
     functionNames.flatMap((key) => (source[key] ? [[key, source[key].bind(source)]] : [])),
@@ -64,11 +70,11 @@ export function allFunctions(...sources: readonly HandlerFunctions[]): HandlerFu
   return Object.fromEntries(functions);
 }
 
-/** Checks what the compiler checks for plugins in TypeScript. Returns the first mistake. */
+/** Checks at runtime what the compiler checks for TypeScript plugins. Returns the first error. */
 export function definitionProblem(definition: HandlerDefinition): string | undefined {
   const { name, options, on } = definition;
-  const misspelt = misspeltKey(definition, definitionKeys);
-  if (misspelt !== undefined) return misspelt;
+  const misspelled = misspelledKey(definition, definitionKeys);
+  if (misspelled !== undefined) return misspelled;
   const starts = ['setup', ...eventFunctions] as const;
   if (starts.every((key) => typeof definition[key] !== 'function'))
     return `it has none of the functions ${starts.join(', ')}`;
@@ -109,11 +115,11 @@ function protocolProblem(definition: HandlerDefinition): string | undefined {
 export function setupProblem(returned: object, shape: PluginShape): string | undefined {
   if (typeof returned === 'function') return 'setup returned a function (return { stop() { … } })';
   return (
-    misspeltKey(returned, [...functionNames, 'requests', 'queries']) ?? unhandledProblem(shape)
+    misspelledKey(returned, [...functionNames, 'requests', 'queries']) ?? unhandledProblem(shape)
   );
 }
 
-function misspeltKey(given: object, known: readonly string[]): string | undefined {
+function misspelledKey(given: object, known: readonly string[]): string | undefined {
   for (const key of Object.keys(given)) {
     const meant = known.includes(key) ? undefined : nearestWord(key, known);
     if (meant !== undefined) return `unknown key '${key}', did you mean '${meant}'?`;
@@ -127,19 +133,22 @@ function unhandledProblem(shape: PluginShape): string | undefined {
   return `'on' has '${event}', but there is no ${missingFunction(shape, event)} function`;
 }
 
-/** The events that a plugin is for, unless the configuration says otherwise. */
+/** Returns the events that a plugin handles unless the configuration overrides them. */
 export function defaultEvents(shape: PluginShape): readonly string[] {
   const all = [...memberEventTypes, 'user', 'query'];
   return shape.on ?? all.filter((event) => missingFunction(shape, event) === undefined);
 }
 
-/** Whether an element of `on`, such as `user:deploy`, stands for the event. */
+/** Whether an `on` element such as `user:deploy` matches the event. */
 export function isOfPattern(event: ClusterEvent, element: string): boolean {
   const pattern = parseEventPattern(element);
   return pattern !== undefined && matchesEvent(pattern, event);
 }
 
-/** The function that a plugin lacks to handle the events of a pattern such as `user:deploy`; undefined if it has it. */
+/**
+ * Returns the name of the callback that a plugin lacks for a pattern such as `user:deploy`, or
+ * undefined if it has it.
+ */
 export function missingFunction({ functions }: PluginShape, pattern: string): string | undefined {
   const event = parseEventPattern(pattern)?.event;
   if (functions === undefined || event === undefined || event === '*') return undefined;

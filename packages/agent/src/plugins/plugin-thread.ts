@@ -58,7 +58,10 @@ function update(members: Snapshot): void {
   if (!stopping.signal.aborted) void ownership.membersChanged();
 }
 
-/** Checks the plugin and its options. A clone of a PluginError would lose its problems. */
+/**
+ * Validates the plugin and its options. Problems are returned as data because cloning a PluginError
+ * would lose them.
+ */
 export async function load(config: PluginConfig): Promise<Loaded> {
   try {
     const { definition, file, notes } = await loadPlugin(config);
@@ -96,7 +99,7 @@ export function run({ id, members, work }: Task): Promise<Result> {
   return resultOf(async () => {
     if (work.type === 'event') {
       const own = eventContext(context, { eventId: work.eventId, signal });
-      return handleEvent(functions, revived(work.event, id), own);
+      return handleEvent(functions, rehydrate(work.event, id), own);
     }
     if (work.type === 'request') return responders.respond(work.request, signal);
     const authorize = async (resource: string) =>
@@ -105,11 +108,14 @@ export function run({ id, members, work }: Task): Promise<Result> {
   }).finally(() => calls.delete(id));
 }
 
-/** An error as a result: if Piscina itself reports one, the thread has ended. Plugins may throw anything, also what cannot be cloned. */
+/**
+ * Returns errors as results, so that an error from Piscina itself always means that the thread
+ * died. Plugins can throw anything, including values that cannot be cloned.
+ */
 async function resultOf(work: () => Promise<unknown>): Promise<Result> {
   try {
     const value = await work();
-    // Log lines and counters travel on another way than the result. They should arrive first.
+    // Log lines and counters use a different channel than the result, and should arrive first.
     await agent.flush();
     return { value };
   } catch (thrown) {
@@ -119,8 +125,8 @@ async function resultOf(work: () => Promise<unknown>): Promise<Result> {
   }
 }
 
-/** Events are cloned on their way, which leaves their data only. */
-function revived(event: HandlerEvent, id: number): HandlerEvent {
+/** Restores an event's methods, which structured cloning strips. */
+function rehydrate(event: HandlerEvent, id: number): HandlerEvent {
   if (event.type === 'user') return new UserEvent(event);
   if (event.type !== 'query') return event;
   return new QueryEvent({ ...event, respond: (answer) => agent.respond(id, answer) });
@@ -160,23 +166,25 @@ const agent = createBirpc<AgentFunctions, ThreadFunctions>(
     timeout: -1,
   },
 );
-// Piscina passes it on to the agent.
+// Piscina forwards this message to the agent.
 parentPort?.postMessage(port2, [port2]);
 guardProcess((text) => log('error', text));
 
-// V8 limits only the other memory of a thread.
+// V8's resource limits don't cover array buffers.
 setInterval(() => {
   const bytes = process.memoryUsage().arrayBuffers;
   if (bytes > memoryLimitMb * 1_024 ** 2) void agent.outOfMemory.asEvent();
 }, 1_000).unref();
 
-/** Calls that the agent has not answered yet. A loop without end must not fill the agent's memory. */
+/**
+ * Maximum number of pending calls to the agent, so that a runaway loop cannot exhaust its memory.
+ */
 const openCallLimit = 1_000;
 let openCalls = 0;
 
 async function limited<T>(call: () => Promise<T>): Promise<T> {
   if (openCalls >= openCallLimit)
-    throw new Error(`more than ${openCallLimit} calls wait for the agent`);
+    throw new Error(`more than ${openCallLimit} calls are waiting for the agent`);
   openCalls += 1;
   try {
     return await call();
@@ -185,12 +193,12 @@ async function limited<T>(call: () => Promise<T>): Promise<T> {
   }
 }
 
-/** For changes of state, which must not be dropped silently. */
+/** Sends a state change and logs any failure, because it must not be dropped silently. */
 function send(call: () => Promise<unknown>): void {
   call().catch((error) => log('error', reasonOf(error)));
 }
 
-/** Lines above the limit are dropped. */
+/** Lines beyond `openCallLimit` are dropped. */
 function log(level: keyof HandlerContext['log'], text: string): void {
   limited(() => agent.log(level, String(text))).catch(() => undefined);
 }
@@ -229,7 +237,7 @@ const context: HandlerContext = {
   watchOwners: (options, listener) => ownership.watchOwners(options, listener),
   setTag: async (name, value) => update(await limited(() => agent.setTag(name, value))),
   ...askerOf((name, payload, options) => context.query(name, payload, options)),
-  // Arguments are checked here, too, so that the plugin gets the same errors as without a thread.
+  // Arguments are also validated here, so that the plugin gets the same errors as without a thread.
   services: {
     watch(name, check, options = {}) {
       checkedWatch(name, options);

@@ -2,17 +2,21 @@ import { loadPlugin, type PluginConfig } from './load-plugin.js';
 import { type PluginHost, PluginRunner } from './plugin-runner.js';
 import { type PluginShape, shapeOf } from './plugin-shape.js';
 
-/** A plugin that was loaded, and whose options are valid. */
+/** A loaded plugin with validated options. */
 export interface PreparedPlugin {
   readonly shape: PluginShape;
-  /** Returns `before`, the plugin whose entry was changed, if that takes the new options. */
+  /**
+   * Creates a runner, or returns the changed entry's previous runner `before` if it accepts the new
+   * options.
+   */
   create(name: string, host: PluginHost, before: PluginRunner | undefined): PluginRunner;
 }
 
 /**
- * Loads a plugin where it will run: a plugin with threads is never loaded into the agent's thread.
+ * Loads a plugin in the thread where it will run. A threaded plugin is never loaded on the main
+ * thread.
  *
- * @throws {PluginError} for the first problem
+ * @throws {PluginError} For the first problem.
  */
 export async function preparePlugin(config: PluginConfig): Promise<PreparedPlugin> {
   if (config.threads === 0) {
@@ -29,7 +33,7 @@ export async function preparePlugin(config: PluginConfig): Promise<PreparedPlugi
   return {
     shape,
     create(name, host, before) {
-      const ended = (reason: string) => runner.threadEnded(reason);
+      const ended = (reason: string) => runner.threadExited(reason);
       const plugin = { ...loaded, shape, options: { config, dir: host.dir(name), ended } };
       const runner = before?.reconfigure(plugin) ? before : new PluginRunner(plugin, name, host);
       return runner;

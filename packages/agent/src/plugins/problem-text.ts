@@ -1,4 +1,7 @@
-/** All problems as one text for `context.problem`; undefined if there is none. */
+/**
+ * Joins problems into one string for `context.problem`, listing up to five. Returns undefined if
+ * there are none.
+ */
 export function problemText(problems: readonly string[]): string | undefined {
   const shown = problems.slice(0, 5);
   const more = problems.length - shown.length;

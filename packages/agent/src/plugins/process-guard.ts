@@ -1,10 +1,13 @@
 import { stackOf } from '../system/reason-of.js';
 
-/** Those that forbid it at present. */
+/** The active guards against `process.exit`. */
 const guards = new Set<symbol>();
 let exit = process.exit;
 
-/** Makes `process.exit` throw until the returned function is called, and until all others that forbid it allow it, too. */
+/**
+ * Makes `process.exit` throw until the returned function is called and all other guards have been
+ * released.
+ */
 export function forbidExit(): () => void {
   const guard = Symbol('guard');
   if (guards.size === 0) {
@@ -20,11 +23,12 @@ export function forbidExit(): () => void {
 }
 
 /**
- * Plugins run in the process of the agent. This keeps them from ending it: an error that a plugin throws outside of its functions (in a
- * timer, or in a promise that it does not await) is logged, and `process.exit` throws. An endless loop cannot be stopped here.
+ * Keeps plugins, which run in the agent's process, from terminating it. Uncaught errors, such as
+ * those from timers or unawaited promises, are logged, and `process.exit` throws. An infinite loop
+ * cannot be stopped here.
  *
- * The returned function allows `process.exit` again when the agent has ended. Errors are still caught then, because they would change
- * the exit code.
+ * Call the returned function after the agent has stopped to allow `process.exit` again. Uncaught
+ * errors are still handled after that, because they would change the exit code.
  */
 export function guardProcess(logError: (text: string) => void): () => void {
   const onError = (error: unknown) => {

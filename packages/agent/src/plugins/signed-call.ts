@@ -24,7 +24,7 @@ export class SignedCall {
 
   async authorize(resource: string): Promise<Authorization> {
     if (this.#operators === undefined)
-      return failure('REFUSED', "this node has no setting 'operators'");
+      return failure('REFUSED', "this node has no 'operators' setting");
     const { kind, name, handler, signedCommand: text } = this.#call;
     const subject = { action: this.#action, resource };
     const { refusal, signer, key } = await this.#operators.accept(text, {
@@ -32,14 +32,16 @@ export class SignedCall {
       check: ({ inputSha256 }) =>
         inputSha256 === bodyDigest({ kind, plugin: this.#plugin, handler, name }, this.#call)
           ? undefined
-          : 'the handler or the input is not the signed one',
+          : 'the handler or the input does not match the signature',
     });
     if (refusal !== undefined) return failure('REFUSED', refusal);
     this.#accepted = { ...subject, text, signer, key };
     return { status: 'accepted', signer };
   }
 
-  /** Does nothing if the call was not accepted: a refusal is in the audit log already. */
+  /**
+   * Does nothing if the call was not accepted, because the rejection is already in the audit log.
+   */
   async record(outcome: Outcome): Promise<void> {
     if (this.#accepted === undefined) return;
     await this.#operators?.record(

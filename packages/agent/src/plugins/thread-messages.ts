@@ -1,4 +1,4 @@
-/** What the agent and the threads of a plugin with `thread: true` send each other. */
+/** Messages between the agent and the threads of a plugin with `thread: true`. */
 
 import type {
   EventOptions,
@@ -20,13 +20,13 @@ import type { PluginConfig, PluginError } from './load-plugin.js';
 import type { RequestData } from './plugin-responders.js';
 import type { PluginShape } from './plugin-shape.js';
 
-/** What a thread gets when it starts. */
+/** The data that a thread receives at startup. */
 export interface ThreadData {
   readonly dir: string;
   readonly memoryLimitMb: number;
 }
 
-/** What a thread can read without asking the agent. */
+/** State that a thread can read without calling the agent. */
 export interface Snapshot {
   /** Snapshots travel on two channels, so an older one can arrive after a newer one. */
   readonly version: number;
@@ -45,7 +45,10 @@ export type Work =
   | { readonly type: 'call'; readonly call: IncomingCall }
   | { readonly type: 'request'; readonly request: RequestData };
 
-/** What became of a request that a thread sent. A clone of a RequestError would lose its code. */
+/**
+ * The outcome of a request sent by a thread. It is plain data because cloning a RequestError would
+ * lose its code.
+ */
 export type RequestResult =
   | { readonly status: 'ok'; readonly payload: Uint8Array | undefined }
   | { readonly status: 'error'; readonly code: RequestErrorCode; readonly message: string };
@@ -65,7 +68,7 @@ export type Loaded =
   | { readonly shape: PluginShape; readonly file: string }
   | { readonly problems: PluginError['problems'] };
 
-/** What the agent calls in a thread. Arguments and results are cloned. */
+/** Functions that the agent calls in a thread. Arguments and results are cloned. */
 export interface ThreadFunctions {
   update(members: Snapshot): void;
   /** Aborts the signal of an event. */
@@ -78,7 +81,7 @@ export interface ThreadFunctions {
   stop(): Promise<Result>;
 }
 
-/** What a thread calls in the agent. */
+/** Functions that a thread calls in the agent. */
 export interface AgentFunctions
   extends Pick<HandlerContext, 'count' | 'gauge' | 'problem' | 'timeline' | 'status'> {
   /** Resolves to a snapshot that has the new tags. */
@@ -101,15 +104,15 @@ export interface AgentFunctions
     payload: Payload,
     options: RequestOptions,
   ): Promise<RequestResult>;
-  /** Has the requests of this name passed to the threads. */
+  /** Starts forwarding requests with this name to the threads. */
   onRequest(name: string): void;
   offRequest(name: string): void;
-  /** Sends a query under a number that the thread chose. Resolves to its deadline. */
+  /** Sends a query under an ID that the thread chose. Resolves to its deadline. */
   query(number: number, name: string, payload: Payload, options: QueryOptions): Promise<number>;
   closeQuery(number: number): void;
-  /** Answers the query that a call is about. */
+  /** Responds to the query that call `id` is handling. */
   respond(id: number, payload: Payload): Promise<void>;
   outOfMemory(): void;
-  /** Resolves when all calls before it have arrived. */
+  /** Resolves once all earlier calls have arrived. */
   flush(): void;
 }

@@ -20,27 +20,30 @@ import type {
   Work,
 } from './thread-messages.js';
 
-/** What JavaScript may keep in the memory of one thread, and again what it may keep in buffers. */
+/** Per-thread memory limit, applied separately to the JavaScript heap and to buffers. */
 const memoryLimitMb = 256;
 const outOfMemory = `it needed more than ${memoryLimitMb} MiB of memory`;
 
-/** Loading and `setup` together. A thread that hangs there would use a core for ever. */
+/**
+ * Time limit for loading and `setup` combined. A thread that hangs there could occupy a core
+ * forever.
+ */
 const setupLimitMs = 60_000;
 
-/** How long a function has to return after its signal was aborted. Then the threads are terminated. */
+/** Grace period after a callback's signal is aborted, before the threads are terminated. */
 const abortLimitMs = 1_000;
 
 /** How long `stop` may take in a thread. */
 const stopLimitMs = 10_000;
 
-/** How often threads get the list of members when no event brings it. */
+/** How often threads receive the member list between events. */
 const updateMs = 1_000;
 
-/** The options of a plugin with threads, for its runner in the agent. */
+/** The options that a threaded plugin's proxy receives. */
 export interface ThreadedOptions {
   readonly config: PluginConfig;
   readonly dir: string;
-  /** Called when the threads end by themselves. */
+  /** Called when the threads exit unexpectedly. */
   ended(reason: string): void;
 }
 
@@ -48,39 +51,40 @@ export async function openPool(threads: number, dir: string): Promise<Piscina> {
   const { Piscina } = await import('piscina');
   const workerData: ThreadData = { dir, memoryLimitMb };
   const pool = new Piscina({
-    // From source and in `dist` the file is beside this one, and in the bundle of the agent beside all others.
+    // This path works in the sources, in `dist` and in the bundle, where the file is always a
+    // sibling.
     filename: new URL('./plugin-thread.js', import.meta.url).href,
     workerData,
     minThreads: threads,
     maxThreads: threads,
-    // Requests don't wait for the event in progress. The queue of the handler limits the events.
+    // Requests shouldn't wait for the event in progress. The handler's queue already limits events.
     concurrentTasksPerWorker: 1_000,
-    // Otherwise a thread without a task would sleep, with its timers and connections.
+    // Otherwise an idle thread would block, stalling its timers and connections.
     atomics: 'disabled',
     resourceLimits: { maxOldGenerationSizeMb: memoryLimitMb },
   });
-  // Without a listener, an error in a thread would end the agent.
+  // Without a listener, an error in a thread would crash the agent.
   return pool.on('error', () => {});
 }
 
-/** The threads of one plugin. They end together. */
+/** One plugin's threads. If one exits, all are terminated. */
 export class PluginThreads {
-  /** The functions of the plugin. */
+  /** The names of the plugin's functions. */
   names: readonly string[] = [];
   readonly #context: HandlerContext<ThreadedOptions>;
   readonly #pool: Piscina;
   readonly #threads = new Set<BirpcReturn<ThreadFunctions, AgentFunctions>>();
-  /** The queries that functions in progress may answer, by call. */
+  /** The queries that running callbacks may respond to, by call ID. */
   readonly #queries = new Map<number, QueryEvent>();
   /** The hooks of the declared calls in progress, by call. */
   readonly #hooks = new Map<number, CallHooks>();
-  /** The names of the requests that the threads answer. Each thread adds its own responder. */
+  /** The request names that the threads serve. Each thread adds its own responder. */
   readonly #requestNames = new Set<string>();
   readonly #update: NodeJS.Timeout;
   #version = 0;
   #sent: Snapshot | undefined;
   #lastCall = 0;
-  /** Why the threads have ended. */
+  /** Why the threads exited. */
   #reason: string | undefined;
 
   /** Runs the plugin's `setup` in each thread. */
@@ -108,7 +112,7 @@ export class PluginThreads {
     this.#update = setInterval(() => this.#sendSnapshot(), updateMs).unref();
   }
 
-  /** Hands an event, a declared call or a request to the thread with the least to do. */
+  /** Passes an event, declared call or request to the least busy thread. */
   async run(work: Work, signal?: AbortSignal, id = ++this.#lastCall): Promise<unknown> {
     if (work.type === 'event' && work.event.type === 'query') this.#queries.set(id, work.event);
     let grace: Timer | undefined;
@@ -160,7 +164,7 @@ export class PluginThreads {
     try {
       result = await this.#pool.run(task, { name });
     } catch (error) {
-      // The plugin's own errors are results.
+      // The plugin's own errors are returned as results, so this means that the thread died.
       this.#end(endReason(error));
       throw new Error(`its thread exited: ${this.#reason}`);
     }
@@ -190,7 +194,7 @@ export class PluginThreads {
     };
   }
 
-  /** For work that goes on between events. */
+  /** Keeps the snapshot fresh for background work between events. */
   #sendSnapshot(): void {
     const members = this.#snapshot();
     const hasServices = members.services.length > 0 || Boolean(this.#sent?.services.length);
@@ -214,7 +218,7 @@ export class PluginThreads {
     const checkService = async (name: string, signal: AbortSignal) => {
       const id = ++this.#lastCall;
       signal.addEventListener('abort', () => void thread.abort.asEvent(id));
-      // If the thread exits meanwhile, that says nothing about the service.
+      // A thread that exits during the check says nothing about the service's health.
       return (await thread.checkService(id, name).catch(() => undefined)) ?? 'unknown';
     };
     const functions: AgentFunctions = {
@@ -243,7 +247,7 @@ export class PluginThreads {
       async query(number, name, payload, options) {
         const asked = await query(name, payload, options);
         queries.set(number, asked);
-        void passOn(asked, number, thread).finally(() => queries.delete(number));
+        void forwardResponses(asked, number, thread).finally(() => queries.delete(number));
         return asked.deadline;
       },
       closeQuery: (number) => queries.get(number)?.close(),
@@ -285,8 +289,8 @@ function unwrapped({ value, error }: Result): unknown {
   return value;
 }
 
-/** Passes the answers to a query on to the thread that asked. */
-async function passOn(
+/** Forwards a query's responses to the thread that sent it. */
+async function forwardResponses(
   query: Query,
   number: number,
   thread: BirpcReturn<ThreadFunctions, AgentFunctions>,
@@ -296,6 +300,6 @@ async function passOn(
     const { early } = await query.finished;
     await thread.queryEnd.asEvent(number, early);
   } catch {
-    // The thread or the cluster node has ended.
+    // The thread has exited, or the cluster node has shut down.
   }
 }

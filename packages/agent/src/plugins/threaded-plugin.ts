@@ -9,24 +9,29 @@ import type { PluginShape } from './plugin-shape.js';
 import type { Loaded } from './thread-messages.js';
 import { endReason, openPool, PluginThreads, type ThreadedOptions } from './thread-pool.js';
 
-/** The thread itself gives up earlier, unless the module blocks it. */
+/** The thread's own timeout is shorter, so this applies only if the module blocks it. */
 const loadLimitMs = 70_000;
 
 interface ThreadedPlugin extends Omit<LoadedPlugin, 'options'> {
   readonly shape: PluginShape;
 }
 
-/** By module: a plugin takes new options only if its definition is the same as before. */
+/**
+ * Cached by module, because a plugin can be reconfigured only if its definition is the same object.
+ */
 const definitions = new Map<string, HandlerDefinition>();
 
-/** By configuration: an agent checks its plugins before it uses them, and threads start slowly. */
+/**
+ * Cached by configuration, because the agent validates plugins before using them and threads are
+ * slow to start.
+ */
 const plugins = new Map<string, ThreadedPlugin>();
 
 /**
- * Loads a plugin in a thread that ends then. To the agent it is a plugin like others, whose functions hand everything over to its threads.
- * Like other modules, it is read once.
+ * Loads a plugin in a temporary thread, and returns a proxy that looks like any other plugin but
+ * delegates everything to worker threads. As with other modules, the result is cached.
  *
- * @throws {PluginError} when the plugin cannot be loaded, or refuses its options
+ * @throws {PluginError} If the plugin cannot be loaded or rejects its options.
  */
 export async function loadInThread(config: PluginConfig): Promise<ThreadedPlugin> {
   const key = JSON.stringify(config);
@@ -45,7 +50,7 @@ async function load(config: PluginConfig): Promise<ThreadedPlugin> {
     const loaded = await within(
       loadLimitMs,
       loading.catch((error) => failed(endReason(error))),
-      failed('code outside of its functions takes too long'),
+      failed('its top-level code is taking too long'),
     );
     if ('problems' in loaded) throw new PluginError(loaded.problems);
     const { shape, file } = loaded;

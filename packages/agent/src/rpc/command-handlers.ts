@@ -29,17 +29,23 @@ import type { Log } from '../system/log/log-record.js';
 import { filterMembers } from './member-filter.js';
 import type { Subscriptions } from './subscriptions.js';
 
-/** Of streams, and of running queries. Serf has no limit. Each stream costs work for every event, and a node runs 1,024 queries at most. */
+/**
+ * Maximum number of streams, and of running queries, per client. Serf has no limit, but each stream
+ * adds work for every event, and a node runs at most 1,024 queries.
+ */
 const heldLimit = 256;
 
-/** The answer to a command. With an error, the reply is sent, too, because clients of Serf wait for it (protocol/rpc §7). */
+/**
+ * The response to a command. The body is sent even with an error, because Serf clients wait for it
+ * (protocol/rpc §7).
+ */
 export interface Answer {
   readonly error?: string;
   /** Undefined for a command whose reply has no body. */
   readonly reply?: unknown;
-  /** Called when the answer is in the output queue: whatever this sends follows the answer. */
+  /** Called once the response is in the output queue, so that anything this sends follows it. */
   readonly whenQueued?: () => void;
-  /** Called when the answer was sent. */
+  /** Called once the response has been sent. */
   readonly whenSent?: () => Promise<void>;
 }
 
@@ -50,11 +56,14 @@ export interface Session {
   readonly budget: Budget;
   /** Undefined for an agent that was not started from flags and files. */
   readonly reload: (() => Promise<ReloadReport>) | undefined;
-  /** For lines that the client can cause at will. */
+  /** Use this for log lines that the client can trigger at will. */
   readonly log: Log;
-  /** Of this connection. For a client without all permissions: of all connections with its token. */
+  /**
+   * Counts open streams or queries on this connection or, for a restricted client, on all
+   * connections with its token.
+   */
   readonly held: (what: 'streamCount' | 'queryCount') => number;
-  hasShakenHands: boolean;
+  isHandshakeDone: boolean;
   permissions: Permissions;
 }
 
@@ -65,7 +74,7 @@ type CommandHandler = (
   seq: Unsigned64,
 ) => Answer | Promise<Answer>;
 
-/** Requests of these commands have no body. */
+/** Commands whose requests have no body. */
 export const bodilessCommands: ReadonlySet<string> = new Set([
   'members',
   'leave',
@@ -80,8 +89,8 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
   Object.entries<CommandHandler>({
     handshake({ Version }, session) {
       if (number(Version) !== protocolVersion) return { error: refusals.unsupportedVersion };
-      if (session.hasShakenHands) return { error: refusals.handshakeDone };
-      session.hasShakenHands = true;
+      if (session.isHandshakeDone) return { error: refusals.handshakeDone };
+      session.isHandshakeDone = true;
       return {};
     },
 
@@ -89,17 +98,19 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
       const { host, subscriptions, permissions: before } = session;
       const token = text(AuthKey);
       if (token === '' && before.list.length > 0) return {};
-      const permissions = host.access.rightsOf(token);
-      // After the right token, a wrong one does not lock the client out.
+      const permissions = host.access.permissionsOf(token);
+      // An invalid token does not revoke an earlier successful authentication.
       if (permissions === undefined) return { error: refusals.invalidToken };
-      // Otherwise a monitor would outlast the token that has opened it, or count for the limits of another token.
+      // Otherwise a monitor would outlive the token that opened it, or count against another
+      // token's limits.
       if (!permissions.allows('all')) subscriptions.stopAll();
       session.permissions = permissions;
       return {};
     },
 
     event({ Name, Payload, Coalesce }, { host }) {
-      // Read before anything is awaited: nobody handles the error of an event that runs beside others.
+      // Decode synchronously, because events run concurrently and nothing would handle a later
+      // decoding error.
       const event = [text(Name), bytes(Payload), bool(Coalesce)] as const;
       return attempt(() => host.event(...event), noReply);
     },
@@ -122,8 +133,8 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
         return { reply: { Members: members.map(wireMember) } };
       } catch (error) {
         if (!(error instanceof GoRegexError)) throw error;
-        // Serf closes the connection instead, and its command line prints "client closed". With a reason and an empty
-        // list, the command line can say what is wrong with the pattern.
+        // Serf closes the connection instead, and its CLI prints "client closed". Returning an
+        // error and an empty list lets the CLI explain what is wrong with the pattern.
         const reason = `Failed to compile regex: ${error.message}`;
         log('ERR', `agent.ipc: Failed to evaluate request: ${printable(reason)}`);
         return { error: reason, reply: { Members: [] } };
@@ -142,7 +153,7 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
       if (filter === undefined) return { error: refusals.invalidFilter };
       if (subscriptions.hasStream(seq)) return { error: refusals.streamExists };
       if (session.held('streamCount') >= heldLimit)
-        return { error: `More than ${heldLimit} streams at once` };
+        return { error: `More than ${heldLimit} concurrent streams` };
       const passes: EventFilter = (event) => maySee(session.permissions, event) && filter(event);
       return { whenQueued: () => subscriptions.openStream(seq, passes) };
     },
@@ -165,7 +176,7 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
       if (error !== undefined) host.log('ERR', `agent.ipc: leave failed: ${error}`);
       return {
         ...(error !== undefined && { error }),
-        // The agent ends even when the leave failed.
+        // The agent shuts down even if the leave failed.
         async whenSent() {
           const { error } = await attempt(() => host.shutdown(), noReply);
           if (error !== undefined) host.log('ERR', `agent.ipc: shutdown failed: ${error}`);
@@ -186,7 +197,7 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
       };
       if (isReserved(name, payload)) return { error: refusals.reservedQueryName };
       if (held('queryCount') >= heldLimit)
-        return { error: `More than ${heldLimit} queries at once` };
+        return { error: `More than ${heldLimit} concurrent queries` };
       try {
         const query = await subscriptions.startQuery(name, payload, options);
         return { whenQueued: () => subscriptions.openQuery(seq, query) };
@@ -236,7 +247,7 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
     token: ({ Permissions, TTL }, { host, permissions }) =>
       attempt(
         async () => host.access.issue(permissions, list(Permissions, text), number(TTL) / 1e6),
-        (made) => ({ Permissions: made?.permissions.list, Token: made?.token }),
+        (issued) => ({ Permissions: issued?.permissions.list, Token: issued?.token }),
       ),
 
     handlers: (_request, { host }) => ({ reply: { Handlers: host.handlers() } }),
@@ -265,12 +276,15 @@ function readPluginRequest(message: Fields): PluginRequest {
     bytes: bytes(Bytes) ?? new Uint8Array(),
     signedCommand: text(SignedCommand),
   };
-  // Whole files arrive in this way, and the request now has its own copy.
+  // These payloads can be whole files, and the request now has its own copy.
   if (Bytes instanceof Uint8Array) freeBytes(Bytes);
   return request;
 }
 
-/** Answers with the outcome of `work`. The text of an error is for the client. After an error, `replyOf` gets `undefined`. */
+/**
+ * Turns the outcome of `work` into a response. Error messages are sent to the client, and `replyOf`
+ * then receives `undefined`.
+ */
 async function attempt<T, Reply>(
   work: () => Promise<T>,
   replyOf: (value?: T) => Reply,
@@ -295,7 +309,10 @@ const noKeys: KeyReport = {
   primaryKeys: new Map(),
 };
 
-/** Answers with the report of all nodes (protocol/rpc §8.13). A node that failed or did not answer is an error. */
+/**
+ * Responds with the report from all nodes (protocol/rpc §8.13). It is an error if any node failed
+ * or did not respond.
+ */
 async function answerKeys(
   work: () => Promise<KeyReport>,
   { isListing = false } = {},
@@ -323,20 +340,26 @@ async function answerKeys(
   };
 }
 
-/** When some nodes failed, there is a report, too. */
+/** A partial failure still comes with a report. */
 function reportOf(error: unknown): KeyReport {
   if (error instanceof KeysError) return error.report;
   throw error;
 }
 
-/** 0 means the default. Below a second, a reader could make every member log that its answer is too late. */
-function queryTimeoutMs(askedMs: number, { isReadOnly }: Permissions): number {
-  return isReadOnly && askedMs !== 0 ? Math.min(Math.max(askedMs, 1_000), 60_000) : askedMs;
+/**
+ * Clamps a read-only client's timeout; 0 means the default. Below a second, it could make every
+ * member log that its response was too late.
+ */
+function queryTimeoutMs(requestedMs: number, { isReadOnly }: Permissions): number {
+  return isReadOnly && requestedMs !== 0
+    ? Math.min(Math.max(requestedMs, 1_000), 60_000)
+    : requestedMs;
 }
 
 /**
- * Clients may not send internal queries. Allowed without a payload are the ping that tests reachability (protocol/rpc §8.11), and what
- * agents and plugins of tserf answer, such as the question for the handlers of all agents. Only the one for the results of an event may have a payload.
+ * Clients may not send internal queries. The exceptions are declared queries, the event results
+ * query, and these if they have no payload: the reachability ping (protocol/rpc §8.11) and tserf's
+ * own queries, such as the one that lists handlers.
  */
 function isReserved(name: string, payload: Uint8Array | undefined): boolean {
   if (parseWireName(name) !== undefined) return false;

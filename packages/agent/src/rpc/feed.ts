@@ -2,15 +2,15 @@ import { encodeShared } from '@tserf/client/protocol';
 import { after, MsgpackWriter, type Timer } from '@tserf/core/internal';
 import type { Outbox } from './outbox.js';
 
-/** Records that wait together are sent together, up to about this size. */
+/** Queued records are sent in batches of up to about this size. */
 const batchBytes = 32 * 1024;
 
-/** Records that are dropped within this time are reported together. */
+/** Drops within this interval are reported together. */
 const reportMs = 5_000;
 
 export interface FeedOptions<T> {
   readonly outbox: Outbox;
-  /** How many records may wait. */
+  /** Maximum number of queued records. */
   readonly limit: number;
   /** Precedes each record. */
   readonly header: Uint8Array;
@@ -54,16 +54,16 @@ export class Feed<T> {
     this.#queue.push(record);
     if (this.#isSending) return;
     this.#isSending = true;
-    // Records that are added in the same turn are sent together.
+    // Defer sending so that records added in the same tick are batched.
     queueMicrotask(() => void this.#sendAll());
   }
 
-  /** Drops all waiting records. */
+  /** Drops all queued records. */
   stop(): void {
     this.#isStopped = true;
     this.#queue = [];
     this.#reportTimer?.cancel();
-    // In a turn of its own, because the report is a log record, and this may be the queue of a monitor.
+    // Defer the report, because it writes a log record and this may be a monitor's queue.
     queueMicrotask(() => this.#reportDropped());
   }
 

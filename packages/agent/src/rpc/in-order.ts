@@ -1,7 +1,7 @@
-/** How many operations of one client may run at once. Above it, the client waits. */
+/** Maximum number of concurrent operations per client. Beyond it, the client has to wait. */
 const overlapLimit = 256;
 
-/** Runs operations at the same time and finishes them in the order in which they were added. */
+/** Runs operations concurrently, but completes them in the order in which they were added. */
 export class InOrder {
   #last: Promise<void> = Promise.resolve();
   #count = 0;

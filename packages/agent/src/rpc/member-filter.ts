@@ -3,13 +3,13 @@ import type { MemberFilter } from '@tserf/client';
 import type { SerfMember } from '@tserf/core';
 import { GoRegexError } from '@tserf/core/internal';
 
-/** Characters in all patterns of one request. Compiling this many takes about 50 ms. */
+/** Maximum total pattern length per request. Compiling this many characters takes about 50 ms. */
 const patternLimit = 4_096;
 
 /** Even a short pattern can take milliseconds to compile. */
 const tagLimit = 32;
 
-/** Filtering pauses after this time, so that it does not block the event loop. */
+/** Filtering yields after this long so that it does not block the event loop. */
 const sliceMs = 10;
 
 /**
@@ -50,12 +50,12 @@ export async function filterMembers(
 }
 
 /**
- * Compiles a pattern of Go's dialect (RE2) as Serf wraps it: `^` before and `$` behind, without a group. So `a|b` means
- * "begins with a, or ends with b" (protocol/rpc §8.5). Matching takes time linear in the length of the text.
+ * Compiles a Go (RE2) pattern, wrapped in `^` and `$` without a group, as in Serf. `a|b` therefore
+ * means "starts with a, or ends with b" (protocol/rpc §8.5). Matching takes linear time.
  */
 export async function compileWrapped(pattern: string): Promise<(text: string) => boolean> {
   if (pattern === '') return (text) => text === '';
-  // Most agents never get a pattern, so the library is loaded for the first one.
+  // Imported lazily, because most agents never receive a pattern.
   const { compileGoRegex } = await import('@tserf/core/go-regex');
   return compileGoRegex(`^${pattern}$`).matches;
 }

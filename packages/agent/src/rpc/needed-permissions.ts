@@ -4,7 +4,7 @@ import type { Action } from '../auth/permissions.js';
 import { parseEventPattern } from '../node/events/event-pattern.js';
 import type { Session } from './command-handlers.js';
 
-/** The permissions that a request needs. A command that is not named here needs `all`. */
+/** Returns the permissions that a request needs. Commands not listed here need `all`. */
 export function neededPermissions(
   command: string,
   request: Fields,
@@ -65,7 +65,7 @@ export function neededPermissions(
   }
 }
 
-/** For one element of a filter. `*` stands for the events that the client may see. */
+/** Returns the permission for one filter element. `*` means whichever events the client may see. */
 function streamAction(element: string): Action {
   const { event, name } = parseEventPattern(element) ?? {};
   if (event === 'query') return name ? `respond:${name}` : 'respond';

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 
 /**
- * The output of one connection. Each sender waits until the client has read enough, so at most one message of each sender is
- * in memory.
+ * One connection's output, with backpressure. Each sender waits until the client has read enough,
+ * so at most one message per sender is buffered.
  */
 export class Outbox {
   readonly #socket: Socket;

@@ -3,7 +3,10 @@ import { dirname } from 'node:path';
 import { ownerTokenFile } from '@tserf/client/protocol';
 import type { Access } from '../auth/access.js';
 
-/** On Windows, the file by which clients of the agent's own user get all permissions. The token is new at each start. */
+/**
+ * On Windows, a token file that gives the agent's own user full permissions. A new token is
+ * generated at each start.
+ */
 export class OwnerTokenFile {
   readonly path: string;
   #isRemoved = false;
@@ -17,14 +20,17 @@ export class OwnerTokenFile {
     writeFileSync(path, access.newOwnerToken());
   }
 
-  /** Call it before the port is closed: after that, the path may belong to the next agent. Safe to call twice. */
+  /**
+   * Call this before closing the port, after which the path may belong to the next agent.
+   * Idempotent.
+   */
   remove(): void {
     if (this.#isRemoved) return;
     this.#isRemoved = true;
     try {
       rmSync(this.path);
     } catch {
-      // No other agent accepts this token.
+      // A leftover file is harmless, because no other agent accepts its token.
     }
   }
 }

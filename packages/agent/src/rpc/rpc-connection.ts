@@ -28,14 +28,20 @@ import { neededPermissions } from './needed-permissions.js';
 import { Outbox } from './outbox.js';
 import { Subscriptions } from './subscriptions.js';
 
-/** All that a client may send until it has authenticated. */
-const strangerLimitBytes = 4 * 1_024;
+/** Total number of bytes that a client may send before authenticating. */
+const unauthenticatedLimitBytes = 4 * 1_024;
 
-/** For clients that only read, and for others without all permissions. The largest query has 60,000 bytes. */
+/**
+ * Request size limits for read-only clients and for other restricted clients. The largest query is
+ * 60,000 bytes.
+ */
 const readerLimitBytes = 8 * 1_024;
 const guestLimitBytes = 64 * 1_024;
 
-/** Large requests consist of a payload. As lists and maps, each byte would take about 70 bytes of memory. */
+/**
+ * Maximum number of values per request. Legitimate large requests are mostly one payload, whereas
+ * lists and maps take about 70 bytes of memory per input byte.
+ */
 const valueLimit = 65_536;
 
 /** Serf has no limits. Real requests are much smaller (protocol/rpc §13). */
@@ -44,10 +50,10 @@ const requestLimitBytes = 1_024 * 1_024;
 /** A request for a plugin may have a payload of 16 MiB. */
 const pluginRequestLimitBytes = 17 * 1_024 * 1_024;
 
-/** The commands with which a connection begins. */
+/** The commands that open a connection. */
 const greetings: ReadonlySet<string> = new Set(['handshake', 'auth']);
 
-/** These wait for other members, which must not delay the next request with the same token. */
+/** These commands wait for other members, so they must not hold up the token's next request. */
 const clusterCommands: ReadonlySet<string> = new Set([
   'query',
   'handler-request',
@@ -66,18 +72,18 @@ const clusterCommands: ReadonlySet<string> = new Set([
 
 export interface RpcConnectionOptions {
   readonly host: Agent;
-  /** Until the client shows a token. */
+  /** Permissions until the client presents a token. */
   readonly permissions: Permissions;
   readonly budget: Budget;
   readonly reload: Session['reload'];
-  /** All of the server, including this one. */
+  /** All of the server's connections, including this one. */
   readonly connections: () => Iterable<RpcConnection>;
   readonly log: Log;
   /** The client's `ip:port`, or `socket`. */
   readonly client: string;
   /** A client that has not authenticated after this time is disconnected. */
   readonly authTimeoutMs: number;
-  /** A client that reads nothing for this long, though there is data for it, is disconnected. */
+  /** A client that doesn't read its pending data for this long is disconnected. */
   readonly stallTimeoutMs: number;
   readonly onCommand: () => void;
 }
@@ -91,16 +97,17 @@ interface Request {
 }
 
 /**
- * The connection of one client. Requests are handled one after another (protocol/rpc §5, §14). Only `event` requests
- * may overlap, because each waits for the engine's thread; events and their answers still keep their order.
+ * One client's connection. Requests are handled serially (protocol/rpc §5, §14). Only `event`
+ * requests may overlap, because each waits for the engine's thread; events and their responses
+ * still stay in order.
  */
 export class RpcConnection {
   readonly #socket: Socket;
   readonly #options: RpcConnectionOptions;
   readonly #outbox: Outbox;
   readonly #session: Session;
-  readonly #reader = new ObjectReader(strangerLimitBytes, freeBytes, valueLimit);
-  #strangerBytes = 0;
+  readonly #reader = new ObjectReader(unauthenticatedLimitBytes, freeBytes, valueLimit);
+  #unauthenticatedBytes = 0;
   /** A field that is missing in a header keeps the value of the header before it. */
   #header: Fields = {};
   #request: Request | undefined;
@@ -110,7 +117,7 @@ export class RpcConnection {
   #isUploadRefused = false;
   #isReloading = false;
   #requestCount = 0;
-  /** The permissions at the last request, on which its streams may depend. */
+  /** The permissions as of the last request, which open streams may depend on. */
   #usedPermissions: readonly Action[] = [];
   readonly #closed = new AbortController();
 
@@ -131,11 +138,11 @@ export class RpcConnection {
       held,
       permissions,
       log,
-      hasShakenHands: false,
+      isHandshakeDone: false,
     };
 
     socket.on('data', (chunk) => {
-      // Nothing more is read until this is answered, so a client that sends too much has to wait.
+      // Apply backpressure by not reading any more until this chunk has been handled.
       socket.pause();
       void this.#receive(chunk).then(() => this.#isUploadRefused || socket.resume());
     });
@@ -155,23 +162,26 @@ export class RpcConnection {
       if (socket.writableLength > 0)
         this.disconnect(`it read nothing for ${stallTimeoutMs / 1_000} s`);
     });
-    // The listener hands over paused sockets.
+    // The listener provides paused sockets.
     socket.resume();
   }
 
-  /** Whether the client has authenticated, or shaken hands when no token is configured. */
+  /** Whether the client has completed the handshake and, if a token is required, authenticated. */
   get isReady(): boolean {
-    return this.#session.hasShakenHands && this.permissions.list.length > 0;
+    return this.#session.isHandshakeDone && this.permissions.list.length > 0;
   }
 
   get permissions(): Permissions {
     return this.#session.permissions;
   }
 
-  /** Disconnects a client that has lost a permission, because its token has ended or the configuration has changed. */
+  /**
+   * Disconnects a client that has lost a permission because its token was revoked or expired, or
+   * the configuration changed.
+   */
   checkPermissions(): void {
     if (this.#isClosing || !this.#hasLostPermissions) return;
-    // A client whose own reload has restricted it still gets the answer.
+    // A client that restricted itself with its own reload still gets the response.
     if (this.#isReloading) this.#session.subscriptions.stopAll();
     else this.disconnect(`${this.permissions.name} has lost permissions`);
   }
@@ -183,7 +193,7 @@ export class RpcConnection {
     this.#socket.destroySoon();
   }
 
-  /** Disconnects at once. */
+  /** Disconnects immediately. */
   disconnect(reason: string): void {
     const { log, client } = this.#options;
     this.#isClosing = true;
@@ -220,16 +230,16 @@ export class RpcConnection {
     if (this.#isClosing) return undefined;
     this.#reader.maxBytes = this.#limitBytes;
     const next = this.#reader.next();
-    if (!this.isReady) this.#strangerBytes += next?.size ?? 0;
-    if (this.#strangerBytes <= strangerLimitBytes) return next;
-    throw new DecodeError(`more than ${strangerLimitBytes} bytes without authentication`);
+    if (!this.isReady) this.#unauthenticatedBytes += next?.size ?? 0;
+    if (this.#unauthenticatedBytes <= unauthenticatedLimitBytes) return next;
+    throw new DecodeError(`more than ${unauthenticatedLimitBytes} bytes without authentication`);
   }
 
   get #hasLostPermissions(): boolean {
     return !this.#usedPermissions.every((permission) => this.permissions.allows(permission));
   }
 
-  /** The connections that count together for the limits of streams and queries. */
+  /** The connections that share this one's stream and query limits. */
   get #sharing(): RpcConnection[] {
     if (this.permissions.allows('all')) return [this];
     return [...this.#options.connections()].filter(
@@ -238,7 +248,7 @@ export class RpcConnection {
   }
 
   get #limitBytes(): number {
-    if (!this.isReady) return strangerLimitBytes;
+    if (!this.isReady) return unauthenticatedLimitBytes;
     if (this.permissions.isReadOnly) return readerLimitBytes;
     const command = this.#request?.command;
     if (command === 'handler-request' && this.permissions.allowsSome('plugin'))
@@ -260,7 +270,7 @@ export class RpcConnection {
     const command = text(Command);
     const seq = unsigned64(Seq);
     this.#options.onCommand();
-    if (!this.#session.hasShakenHands && command !== 'handshake') {
+    if (!this.#session.isHandshakeDone && command !== 'handshake') {
       return this.#refuseAndClose(seq, refusals.handshakeRequired, refusals.handshakeRequired);
     }
     const hasBody = !bodilessCommands.has(command);
@@ -280,11 +290,12 @@ export class RpcConnection {
 
   async #execute({ command, seq }: Request, body: Fields, size = 0): Promise<void> {
     const execute = () => this.#executeIfAllowed({ command, seq }, body);
-    // A client that is about to show its token does not wait behind those without one.
+    // A client that is about to authenticate should not queue behind anonymous clients.
     const isGreeting = this.#requestCount++ < greetings.size && greetings.has(command);
     if (!this.permissions.allows('all') && !isGreeting) {
       const { holder, isReadOnly } = this.permissions;
-      // The start of such a query counts, because every member spends about as much time on its patterns.
+      // Starting such a query is charged to the budget, because every member spends about as long
+      // compiling its patterns.
       const hasPatterns = command === 'query' && Object.keys(body['FilterTags'] ?? {}).length > 0;
       if (!clusterCommands.has(command) || (hasPatterns && !isReadOnly)) {
         await this.#events.settled;
@@ -328,7 +339,10 @@ export class RpcConnection {
     return { error, reply: commandsWithReply.has(command) ? {} : undefined };
   }
 
-  /** The rest of the request stays unread. If the connection were closed at once, the client would not get the reason. */
+  /**
+   * Rejects a request without reading the rest of it. Closing the connection immediately would keep
+   * the client from seeing the reason.
+   */
   async #refuseUpload({ command, seq }: Request): Promise<void> {
     this.#isUploadRefused = true;
     const timer = after(this.#options.authTimeoutMs, () => this.#socket.destroy());

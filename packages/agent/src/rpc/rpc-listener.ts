@@ -15,11 +15,14 @@ import {
 const defaultMaxConnections = 1_024;
 
 /**
- * The RPC port. Scripts start an agent and call it at once, so the port opens before the rest of the agent is loaded.
- * Clients that connect before `serve` is called wait. This module imports little, for the same reason.
+ * The RPC port. Scripts often call an agent right after starting it, so the port opens before the
+ * rest of the agent is loaded, and this module imports very little. Clients that connect before
+ * `serve` is called are kept waiting.
  */
 export class RpcListener {
-  /** As configured: `host:port`. An empty host means every address, port 0 a free port. */
+  /**
+   * The configured `host:port`. An empty host means all addresses, and port 0 means any free port.
+   */
   readonly configured: string;
   /**
    * Resolves when clients can connect. Rejects when the address cannot be used, with Go's message:
@@ -27,7 +30,8 @@ export class RpcListener {
    */
   readonly ready: Promise<void>;
   readonly server = createServer({
-    // A client may close its half of the connection after its last request. It still gets the answer.
+    // A client may half-close the connection after its last request and must still get the
+    // response.
     allowHalfOpen: true,
     pauseOnConnect: true,
     noDelay: true,
@@ -43,11 +47,11 @@ export class RpcListener {
     this.server.maxConnections = maxConnections;
     this.server.on('connection', (socket) => this.#accept(socket));
     this.ready = this.#listen();
-    // Without this, a failure would end the process if the listener is closed before anything awaits `ready`.
+    // Avoid an unhandled rejection if the listener is closed before anything awaits `ready`.
     this.ready.catch(() => undefined);
   }
 
-  /** Where it listens. The port is the real one. */
+  /** The bound address, with the actual port. */
   get address(): { readonly host: string; readonly port: number } {
     const address = this.server.address();
     if (address === null || typeof address === 'string') throw new Error('the RPC port is closed');
@@ -60,7 +64,10 @@ export class RpcListener {
     for (const socket of this.#waiting.splice(0)) accept(socket);
   }
 
-  /** Closes the port and disconnects waiting clients. Resolves when all clients are gone. Safe to call twice. */
+  /**
+   * Closes the port and disconnects waiting clients. Resolves once all clients are gone.
+   * Idempotent.
+   */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -90,12 +97,12 @@ export class RpcListener {
 }
 
 const remedies: ReadonlyMap<string, string> = new Map([
-  ['EADDRINUSE', 'another agent uses this address: choose another with -rpc-addr=HOST:PORT'],
+  ['EADDRINUSE', 'another agent is using this address: choose another with -rpc-addr=HOST:PORT'],
   ['EADDRNOTAVAIL', 'this host has no such address: correct -rpc-addr'],
   ['ENOTFOUND', 'give an IP address with -rpc-addr=IP:PORT'],
 ]);
 
-/** Does not wait for a lookup when there is nothing to look up. */
+/** Skips the asynchronous lookup for IP addresses. */
 async function addressOf(host: string): Promise<string> {
   return isIP(host) ? host : (await lookup(host, { order: 'ipv4first' })).address;
 }

@@ -25,13 +25,16 @@ export interface RpcServerOptions {
   readonly stallTimeoutMs?: number;
 }
 
-/** How many clients without all permissions may be connected: half of the connections. */
+/** Maximum number of restricted clients, which is half of the connection limit. */
 const guestLimit = 512;
 
-/** Log lines in a minute about these clients. A flood would make journald drop the agent's other lines, too. */
+/**
+ * Maximum number of log lines per minute about restricted clients. A flood would make journald drop
+ * the agent's other lines as well.
+ */
 const guestLogLimit = 300;
 
-/** When the agent ends, clients have this long to read the last answer. */
+/** On shutdown, clients have this long to read their last response. */
 const closeTimeoutMs = 1_000;
 
 /** Starts the RPC service of an agent on its port and its socket. */
@@ -63,7 +66,7 @@ export async function startRpc(
   return server;
 }
 
-/** Serves RPC clients (protocol/rpc), such as the command lines of Serf and tserf. */
+/** Serves RPC clients (protocol/rpc), such as the Serf and tserf CLIs. */
 export class RpcServer {
   /** Resolves when clients are served. Rejects when the port or the configured socket cannot be opened. */
   readonly ready: Promise<void>;
@@ -82,12 +85,12 @@ export class RpcServer {
     this.#listener = listener;
     this.#host = host;
     this.#options = options;
-    const notice = 'agent.ipc: Too many lines about clients; further ones are dropped for a minute';
+    const notice = 'agent.ipc: Too many client log messages; suppressing them for a minute';
     this.#guestLog = limitedLog(host.log, guestLogLimit, notice);
     this.ready = this.#start();
   }
 
-  /** Sends pending answers, then disconnects all clients. Safe to call twice. */
+  /** Flushes pending responses, then disconnects all clients. Idempotent. */
   async stop(): Promise<void> {
     this.#stopWatching();
     this.#tokenFile?.remove();
@@ -102,7 +105,8 @@ export class RpcServer {
   async #start(): Promise<void> {
     const { access } = this.#host;
     await this.#listener.ready;
-    // Clients look for the socket or the token file once more when the port has answered.
+    // Do this before serving, because clients check for the socket or token file again once the
+    // port responds.
     await this.#admitOwner();
     this.#stopWatching = access.onChange(() => {
       void this.#admitOwner();
@@ -164,10 +168,10 @@ export class RpcServer {
 
   #logFailures(server: Server): void {
     const failed = 'agent.ipc: Failed to accept client';
-    const troubles = new RareLog(this.#host.log);
-    server.on('error', ({ message }) => troubles.write('ERR', `${failed}: ${message}`));
+    const rareLog = new RareLog(this.#host.log);
+    server.on('error', ({ message }) => rareLog.write('ERR', `${failed}: ${message}`));
     server.on('drop', () =>
-      troubles.write('WARN', `${failed}: the limit of ${server.maxConnections} clients is reached`),
+      rareLog.write('WARN', `${failed}: the limit of ${server.maxConnections} clients is reached`),
     );
   }
 

@@ -6,15 +6,15 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { isPrivateDir, privateDirs, privateSocketName } from '@tserf/client/protocol';
 import { errorCode, errorText, systemErrorText } from '@tserf/core/internal';
 
-/** The limit of macOS; Linux has four more. Node.js cuts off a longer path without an error. */
+/** The limit on macOS; Linux allows four more bytes. Node.js silently truncates longer paths. */
 const pathLimitBytes = 103;
 
-/** Counted apart from TCP, so that clients there cannot use them up. */
+/** Counted separately from TCP so that TCP clients cannot exhaust it. */
 const maxConnections = 1_024;
 
 type Accept = (socket: Socket) => void;
 
-/** The Unix socket for RPC. The permissions of its file decide who may connect. */
+/** The Unix socket for RPC. Its file permissions determine who may connect. */
 export class RpcSocket {
   readonly path: string;
   readonly server: Server;
@@ -25,7 +25,10 @@ export class RpcSocket {
     this.server.maxConnections = maxConnections;
   }
 
-  /** Opens a socket, by default for the agent's user and group. Creates its directory, and replaces a socket that a crashed agent has left. */
+  /**
+   * Opens a socket, by default accessible to the agent's user and group. Creates its directory, and
+   * replaces a stale socket left by a crashed agent.
+   */
   static async open(path: string, accept: Accept, mode = 0o660): Promise<RpcSocket> {
     const socket = new RpcSocket(resolve(path), accept);
     try {
@@ -40,7 +43,10 @@ export class RpcSocket {
     }
   }
 
-  /** Opens a socket for the agent's user alone, whose clients find it by the agent's TCP address. */
+  /**
+   * Opens a socket that only the agent's user can access. Clients derive its path from the agent's
+   * TCP address.
+   */
   static async openPrivate(
     { host, port }: { readonly host: string; readonly port: number },
     accept: Accept,
@@ -53,25 +59,30 @@ export class RpcSocket {
     throw new Error(`no directory is private to this user: ${privateDirs().join(', ')}`);
   }
 
-  /** Resolves when all clients are gone. Safe to call twice. */
+  /** Resolves once all clients are gone. Idempotent. */
   async close(): Promise<void> {
     if (!this.server.listening) return;
     try {
-      // At once: a moment later, the path may belong to the next agent.
+      // Remove it synchronously, because a moment later the path may belong to the next agent.
       rmSync(this.path);
     } catch {
-      // Clients skip a socket without an agent.
+      // A stale socket is harmless, because clients skip it.
     }
     await once(this.server.close(), 'close');
   }
 
-  /** A new socket has the mode that the umask allows, so it stays in a closed directory until it has its own. */
+  /**
+   * A new socket's mode depends on the umask, so create it in a private directory and move it into
+   * place after `chmod`.
+   */
   async #listen(mode: number): Promise<void> {
     const dir = await mkdtemp(`${dirname(this.path)}/.s`);
     const hidden = join(dir, 's');
     try {
       if ([hidden, this.path].some((path) => Buffer.byteLength(path) > pathLimitBytes))
-        throw new Error(`the path is too long for a socket (about ${pathLimitBytes} bytes fit)`);
+        throw new Error(
+          `the path is too long for a socket (the limit is about ${pathLimitBytes} bytes)`,
+        );
       await once(this.server.listen(hidden), 'listening');
       await chmod(hidden, mode);
       await rename(hidden, this.path);
@@ -81,7 +92,10 @@ export class RpcSocket {
   }
 }
 
-/** Rejects if every user can write to the existing directory of a socket, as to /tmp or an `emptyDir` of Kubernetes. */
+/**
+ * Rejects if the socket's existing directory is world-writable, like /tmp or a Kubernetes
+ * `emptyDir`.
+ */
 export async function refusePublicDir(path: string): Promise<void> {
   if (((await stat(dirname(path))).mode & 0o002) === 0) return;
   const nested = join(dirname(path), 'tserf', basename(path));
@@ -103,5 +117,6 @@ async function checkPlace(path: string): Promise<void> {
   const probe = connect(path);
   const failure = await once(probe, 'connect').then(() => undefined, errorCode);
   probe.destroy();
-  if (failure !== 'ECONNREFUSED') throw new Error('another agent uses it (choose another path)');
+  if (failure !== 'ECONNREFUSED')
+    throw new Error('another agent is using it (choose another path)');
 }

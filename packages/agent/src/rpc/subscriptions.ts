@@ -7,21 +7,24 @@ import type { LogRecord } from '../system/log/log-record.js';
 import { Feed } from './feed.js';
 import type { Outbox } from './outbox.js';
 
-/** Events that wait for a client. Serf queues 512. Here they come in batches, which may be larger after a busy moment. */
+/**
+ * Maximum number of events queued per client. Serf queues 512, but here events arrive in batches
+ * that can be larger after a burst.
+ */
 const waitingEvents = 4_096;
 
-/** Log records that wait for a client, as in Serf. */
+/** Maximum number of log records queued per client, as in Serf. */
 const waitingLogs = 512;
 
-/** Queries that one client can answer. Above it, the oldest one is dropped. */
+/** Maximum number of queries awaiting one client's response. Beyond it, the oldest is dropped. */
 const pendingQueryLimit = 4_096;
 
-/** The beginning of the log line about dropped records, as in Serf. */
+/** Prefix of the log line about dropped records, as in Serf. */
 const dropping = 'agent.ipc: Dropping';
 
 /**
- * The time between the last answer to a query and the record that ends it. Serf's command line reads both from separate
- * queues, so it loses answers that arrive together with the end (protocol/rpc §9.2).
+ * Delay between a query's last response and its `done` record. Serf's CLI reads them from separate
+ * queues, so it loses responses that arrive together with `done` (protocol/rpc §9.2).
  */
 const queryEndDelayMs = 50;
 
@@ -30,8 +33,8 @@ interface Subscription {
 }
 
 /**
- * Everything that the agent sends to one client without a new request: event streams, the log monitor and answers to
- * queries. Each is named by the `Seq` of the request that started it (protocol/rpc §6).
+ * Everything that the agent pushes to one client: event streams, the log monitor and query
+ * responses. Each is identified by the `Seq` of the request that started it (protocol/rpc §6).
  */
 export class Subscriptions {
   readonly #host: Agent;
@@ -40,7 +43,7 @@ export class Subscriptions {
   readonly #streams = new Map<Unsigned64, Subscription>();
   #monitor: { readonly seq: Unsigned64; readonly subscription: Subscription } | undefined;
   readonly #queries = new Set<Subscription>();
-  /** Queries that this client can answer, by the numbers that it received (protocol/rpc §9.1). */
+  /** Queries that this client can respond to, by the IDs that it was given (protocol/rpc §9.1). */
   readonly #pendingQueries = new Map<number, { query: QueryEvent; deadlineMs: number }>();
   #lastQueryId = 0;
   #startingQueries = 0;
@@ -92,15 +95,19 @@ export class Subscriptions {
     this.#monitor = { seq, subscription: { end: () => [following.stop(), feed.stop()] } };
   }
 
-  /** The query counts from now on: other connections with the same token may ask while it starts. */
+  /**
+   * Counts the query immediately, because other connections with the same token may send queries
+   * while it starts.
+   */
   startQuery(...request: Parameters<Agent['query']>): Promise<Query> {
     this.#startingQueries++;
     return this.#host.query(...request).finally(() => this.#startingQueries--);
   }
 
-  /** Sends the acks and answers of a query, and then a record that ends it. */
+  /** Sends a query's acks and responses, followed by a `done` record. */
   openQuery(seq: Unsigned64, query: Query): void {
-    // As in Serf, one ack and one answer of each member, and some more for members that join meanwhile.
+    // As in Serf, allow one ack and one response per member, plus some slack for members that join
+    // in the meantime.
     const limit = 2 * this.#host.members().length + 64;
     const feed = this.#feed(seq, 'query records', wireUpdate, limit);
     const subscription = { end: () => [query.close(), feed.stop()] };
@@ -116,14 +123,14 @@ export class Subscriptions {
         lastMs = performance.now();
       }
     } catch {
-      // The engine failed. The agent reports that when it ends.
+      // The engine failed, which the agent reports when it exits.
     }
     const delayMs = lastMs + queryEndDelayMs - performance.now();
     if (delayMs > 0) await pause(delayMs);
     feed.addAlways(undefined);
   }
 
-  /** Ends the stream and the monitor with this number, if there are any. */
+  /** Stops the stream or monitor with this sequence number, if there is one. */
   stop(seq: Unsigned64): void {
     this.#streams.get(seq)?.end();
     this.#streams.delete(seq);
@@ -145,7 +152,7 @@ export class Subscriptions {
   }
 
   #addQuery(query: QueryEvent): number {
-    // The monotonic clock: a change of the system time must not end a query.
+    // Use the monotonic clock so that a system time change cannot expire a query.
     const deadlineMs = performance.now() + (query.deadline - Date.now());
     const id = ++this.#lastQueryId;
     this.#pendingQueries.set(id, { query, deadlineMs });
@@ -167,7 +174,7 @@ export class Subscriptions {
   }
 }
 
-/** `undefined` is the end of the query (protocol/rpc §9.2). */
+/** `undefined` marks the end of the query (protocol/rpc §9.2). */
 function wireUpdate(update: QueryUpdate | undefined) {
   const payload = update?.type === 'response' ? update.payload : undefined;
   return { From: update?.from ?? '', Payload: payload, Type: update?.type ?? 'done' };

@@ -11,8 +11,9 @@ import type { ClusterStatus, NodeSummary, ServiceInstance, ServiceSummary } from
 import { instanceStates, nodeStates, serviceStates } from './states.js';
 
 /**
- * Decides the state of every service and node. The CLI, the dashboard, the metrics and alerts all show its result. It is pure; to get the
- * status of a running cluster, use `context.status()` in a plugin and `readStatus` in a command.
+ * Computes the state of every service and node. The CLI, the dashboard, the metrics and alerts all
+ * use its result. This is a pure function; to get the status of a running cluster, use
+ * `context.status()` in a plugin or `readStatus` in a command.
  */
 export function clusterStatus(facts: StatusFacts): ClusterStatus {
   const all = nodesOf(facts);
@@ -43,7 +44,10 @@ interface Node {
   readonly isEphemeral: boolean;
   readonly absence: Absence | undefined;
   readonly maintenance: Extract<NodeRecord, { type: 'maintenance' }> | undefined;
-  /** Whether it is ephemeral and gone for good. It only matters to a service that has no other node. */
+  /**
+   * Whether the node is ephemeral and permanently gone. It then counts only for services that have
+   * no other node.
+   */
   readonly isExempt: boolean;
   readonly previous: NodeSummary | undefined;
 }
@@ -65,9 +69,11 @@ function nodesOf(facts: StatusFacts): Node[] {
     const record = records.get(name);
     const previous = summaries.get(name);
     const absence = absenceOf(member?.status, known?.absence ?? absenceIn(previous), facts.nowMs);
-    // A retired node that is alive may have refused its retirement, and still get requests.
+    // A retired node that is still alive may have rejected its retirement and still be receiving
+    // requests.
     if (absence !== undefined && (known?.isRemoved || record?.type === 'retired')) return [];
-    // Serf's agents and embedded members are not in the inventory. They are missed only while they are listed as failed.
+    // Serf agents and embedded members are not in the inventory, so they count as missing only
+    // while they are listed as failed.
     const isMissed = known !== undefined || record !== undefined || member?.status === 'failed';
     if (absence !== undefined && !isMissed) return [];
 
@@ -94,7 +100,7 @@ function absenceIn(node: NodeSummary | undefined): Absence | undefined {
   return { cause: node.state, sinceMs: node.sinceMs };
 }
 
-/** A script can name a service in the `down` tag that no plugin knows. */
+/** Includes services that a script listed in the `down` tag but that no plugin knows about. */
 function withDownServices(services: readonly LocalService[], tags: Tags): readonly LocalService[] {
   const others = downServices(tags).filter((name) => !services.some((each) => each.name === name));
   return [...services, ...others.map((name): LocalService => ({ name, condition: 'ready' }))];
@@ -118,7 +124,7 @@ function summarizeNode(node: Node, facts: StatusFacts): NodeSummary {
   };
 }
 
-/** The nodes of each service, by its name. */
+/** Groups nodes by service name. */
 function placementsOf(nodes: readonly Node[]): Map<string, Placement[]> {
   const byService = new Map<string, Placement[]>();
   for (const node of nodes)
@@ -183,7 +189,8 @@ function instanceOf(
 function instanceState({ node, service }: Placement): ServiceInstance['state'] {
   if (node.maintenance) return 'maintenance';
   if (node.absence) return service.condition === 'empty' ? 'empty' : 'offline';
-  // Load balancers follow the tags, so those decide. The inventory only says why a service is drained.
+  // Load balancers act on the tags, so the tags are authoritative. The inventory only explains why
+  // a service is drained.
   if (downServices(node.tags).includes(service.name)) return 'down';
   if (service.condition === 'empty') return 'empty';
   if (!isDrained(node.tags, service.name)) return 'serving';

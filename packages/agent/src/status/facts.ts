@@ -6,7 +6,7 @@ import type { ClusterStatus } from './protocol.js';
 /** Everything that the status of a cluster depends on. Times are milliseconds since the epoch. */
 export interface StatusFacts {
   readonly nowMs: number;
-  /** How long a node that has shut down may stay away. */
+  /** How long a node that has shut down may be absent before it is overdue. */
   readonly graceMs: number;
   readonly members: readonly StatusMember[];
   readonly inventory: readonly KnownNode[];
@@ -14,7 +14,7 @@ export interface StatusFacts {
   readonly records: readonly NodeRecord[];
   /** See `ClusterStatus.isSettled`. Default: true. */
   readonly isSettled?: boolean;
-  /** The last result. A state that has not changed since then keeps its `sinceMs`. */
+  /** The previous result, from which unchanged states keep their `sinceMs`. */
   readonly previous?: ClusterStatus | undefined;
 }
 
@@ -24,12 +24,12 @@ export interface StatusMember {
   readonly tags: Tags;
 }
 
-/** What the inventory says about an agent, whether or not it is still a member. */
+/** An agent's inventory entry, whether or not the agent is still a member. */
 export interface KnownNode {
   readonly node: string;
   readonly services: readonly LocalService[];
   readonly isEphemeral?: boolean;
-  /** Whether it has left for good, so that nobody should miss it. */
+  /** Whether it has left permanently and should not be reported as missing. */
   readonly isRemoved?: boolean;
   /** Undefined while it is alive. */
   readonly absence?: Absence | undefined;
@@ -40,7 +40,10 @@ export interface Absence {
   readonly sinceMs: number;
 }
 
-/** Why a node is away, given its member status (undefined if it is no member) and what was known before. Undefined if it is alive. */
+/**
+ * Returns why a node is absent, given its member status (undefined if it is not a member) and its
+ * previous absence. Returns undefined if it is alive.
+ */
 export function absenceOf(
   status: string | undefined,
   before: Absence | undefined,

@@ -1,6 +1,6 @@
 import type { ClusterStatus, NodeSummary, ServiceSummary } from './protocol.js';
 
-/** Names the worst thing that users can notice, in one sentence. */
+/** Summarizes the most severe user-visible problem in one sentence. */
 export function headlineOf(
   services: readonly ServiceSummary[],
   nodes: readonly NodeSummary[],
@@ -10,7 +10,8 @@ export function headlineOf(
   const nodesThatAre = (state: NodeSummary['state']) =>
     nodes.filter((node) => node.state === state);
   const warned = nodes.filter(({ warnings }) => warnings.length > 0);
-  // Worst first: the level, the subjects, their kind, and what is said of one and of several.
+  // Ordered worst first. Columns: level, subjects, their kind, and the singular and plural
+  // predicate.
   const candidates = [
     ['critical', servicesThatAre('outage'), 'services', 'is down', 'are down'],
     ['warning', servicesThatAre('starting'), 'services', 'is starting', 'are starting'],

@@ -15,8 +15,9 @@ import type { StatusConfig } from './settings.js';
 export type StatusSources = Pick<InventoryHost, 'records' | 'services' | 'arePluginsRunning'>;
 
 /**
- * Gathers the facts for `clusterStatus` on a running agent. The inventory is opened only on an agent that has a plugin, or that hears from
- * one. So a cluster without plugins has only the traffic of a Serf cluster.
+ * Gathers the facts for `clusterStatus` on a running agent. The inventory is opened only on agents
+ * that have a plugin or hear from one that does, so a cluster without plugins sends no more traffic
+ * than a Serf cluster.
  */
 export class NodeStatus {
   readonly #agent: Agent<StatusConfig>;
@@ -60,17 +61,19 @@ export class NodeStatus {
     return this.#opening;
   }
 
-  /** Call it when this node's services may have changed. */
+  /** Call this when this node's services may have changed. */
   servicesChanged(): void {
     this.#inventory?.changed();
   }
 
-  /** This node is about to leave, and is expected back. The others must know its entry in order to miss it. */
+  /**
+   * Called before a temporary leave. Peers need this node's entry in order to report it as missing.
+   */
   async shuttingDown(): Promise<void> {
     await (await this.#opening)?.replicator.flush();
   }
 
-  /** A node, which may be this one, is gone for good. */
+  /** Records that a node, possibly this one, is permanently gone. */
   async remove(node: string): Promise<void> {
     await (await this.#inventoryIfAny())?.remove(node);
   }
@@ -81,7 +84,7 @@ export class NodeStatus {
     this.#warnings?.clear();
   }
 
-  /** An agent without plugins opens the inventory of its last run only when it is needed. */
+  /** An agent without plugins opens its saved inventory only on demand. */
   #inventoryIfAny(): Promise<Inventory> | undefined {
     return this.#opening ?? (existsSync(this.#path) ? this.inventory() : undefined);
   }
@@ -119,7 +122,7 @@ export class NodeStatus {
 
   #membersChanged({ type, members }: MemberEvent): void {
     if (type === 'member-join') this.#inventory?.replicator.greet(members.map(({ name }) => name));
-    // This notes when each state began.
+    // Recompute now to record when each state started.
     if (this.#inventory !== undefined || this.#previous !== undefined) this.#compute();
   }
 

@@ -11,11 +11,11 @@ const count = z.int().nonnegative();
 const serviceInstanceSchema = z.object({
   node: z.string(),
   /**
-   * - `serving`: it gets requests.
+   * - `serving`: it receives requests.
    * - `starting`: the agent has just started, and no check has passed yet.
-   * - `drained`: by a rollout, or by hand.
+   * - `drained`: a rollout or an operator has drained it.
    * - `empty`: the node has no release.
-   * - `down`: its check fails.
+   * - `down`: its check is failing.
    * - `offline`: the node has failed or shut down.
    * - `maintenance`: the node is in maintenance, whether or not it is running.
    */
@@ -23,7 +23,10 @@ const serviceInstanceSchema = z.object({
   version: z.string().optional(),
   /** When this agent first saw this state. For `offline`, when the node went away. */
   sinceMs: time,
-  /** Whether it doesn't serve, but is expected back: `starting`, or `drained` or shut down for less than the grace period. */
+  /**
+   * Whether it is not serving but expected back, because it is `starting`, or has been `drained` or
+   * shut down for less than the grace period.
+   */
   isInGrace: z.boolean(),
 });
 
@@ -31,16 +34,20 @@ const serviceInstanceSchema = z.object({
 const serviceSummarySchema = z.object({
   name: z.string(),
   /**
-   * - `outage`: no node serves it, for none of the reasons below.
+   * - `outage`: no node serves it, and none of the reasons below applies.
    * - `degraded`: it is served, but `down` or `offline` on some nodes.
-   * - `starting`, `maintenance`: no node serves it for that reason, and it is not `down` or `offline` anywhere.
+   * - `starting`, `maintenance`: no node serves it for that reason, and it is not `down` or
+   *   `offline` anywhere.
    * - `undeployed`: no node has a release.
    * - `ok`: it is served, and not `down` or `offline` anywhere.
    */
   state: z.enum(serviceStates),
   /** When this agent first saw this state. */
   sinceMs: time,
-  /** Whether the state may be a reboot or a rollout in progress. An alert should then be neither raised nor resolved. */
+  /**
+   * Whether the state may be due to a reboot or rollout in progress. If so, alerts should be
+   * neither raised nor resolved.
+   */
   isInGrace: z.boolean(),
   serving: count,
   total: count,
@@ -52,9 +59,12 @@ const serviceSummarySchema = z.object({
 
 const nodeSummarySchema = z.object({
   name: z.string(),
-  /** `stopped`: it has shut down, and was not removed. `maintenance` takes precedence over all others. */
+  /**
+   * `stopped` means that it shut down without being removed. `maintenance` takes precedence over
+   * all other states.
+   */
   state: z.enum(nodeStates),
-  /** When it went away, when its maintenance began, or when this agent first saw it alive. */
+  /** When it became absent, when its maintenance started, or when this agent first saw it alive. */
   sinceMs: time,
   /** Whether it is a live member, which a node in maintenance may or may not be. */
   isAlive: z.boolean(),
@@ -74,9 +84,12 @@ export const clusterStatusSchema = z.object({
   atMs: time,
   /** The agent's `shutdown_grace`. */
   graceMs: z.number(),
-  /** False for up to 15 s after the agent has started, while nodes may look absent only because it has not joined them yet. Don't alert then. */
+  /**
+   * False for up to 15 s after the agent starts, while nodes may look absent only because it has
+   * not joined them yet. Don't alert during that time.
+   */
   isSettled: z.boolean(),
-  /** The worst thing that users can notice. */
+  /** A summary of the most severe user-visible problem. */
   headline: z.object({
     /** `critical`: an outage. `warning`: a degraded or starting service, or a missing node. `notice`: maintenance or warnings. */
     level: z.enum(['critical', 'warning', 'notice', 'ok']),
@@ -85,7 +98,10 @@ export const clusterStatusSchema = z.object({
   }),
   /** Worst first, then by name. */
   services: z.array(serviceSummarySchema),
-  /** Worst first, then by name. Removed and ephemeral nodes are left out once they are gone for good. */
+  /**
+   * Worst first, then by name. Removed and ephemeral nodes are omitted once they are permanently
+   * gone.
+   */
   nodes: z.array(nodeSummarySchema),
 });
 
@@ -94,7 +110,7 @@ export type ServiceSummary = z.output<typeof serviceSummarySchema>;
 export type ServiceInstance = z.output<typeof serviceInstanceSchema>;
 export type NodeSummary = z.output<typeof nodeSummarySchema>;
 
-/** What clients can ask their own agent. */
+/** The requests that clients can send to their own agent. */
 export const statusProtocol = defineProtocol({
   plugin: agentPlugin,
   requests: {

@@ -3,13 +3,14 @@ import { clusterStatus } from './cluster-status.js';
 import { type ClusterStatus, statusProtocol } from './protocol.js';
 
 /**
- * Asks the agent of a client for the status of its cluster. It needs only the permission `read`. A Serf agent has no inventory, so its
- * status has only what the member list says, and every `sinceMs` is the present.
+ * Fetches the cluster status from a client's agent. It needs only the `read` permission. A Serf
+ * agent has no inventory, so its status is based on the member list alone, and every `sinceMs` is
+ * the current time.
  */
 export async function readStatus(
   client: Pick<Client, 'call' | 'members' | 'stats'>,
 ): Promise<{ readonly status: ClusterStatus; readonly isSerfAgent: boolean }> {
-  // A Serf agent closes the connection at a request that it doesn't know.
+  // Check first, because a Serf agent closes the connection on an unknown request.
   const isSerfAgent = (await client.stats())['runtime']?.['version']?.startsWith('go') === true;
   if (!isSerfAgent)
     return { status: await client.call(statusProtocol.requests.status, {}), isSerfAgent };

@@ -1,4 +1,5 @@
-// Apart from protocol.ts, which explains them, because that needs zod. Each list is ordered worst first.
+// protocol.ts documents these states. They are in a separate file because that one needs zod. Each
+// list is ordered worst first.
 
 export const serviceStates = [
   'outage',

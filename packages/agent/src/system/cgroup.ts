@@ -2,7 +2,10 @@ import { readFile } from 'node:fs/promises';
 import { posix } from 'node:path';
 import type { Usage } from './disk.js';
 
-/** The files of each version of the memory controller, and the prefix in `memory.stat` of figures that include subgroups. */
+/**
+ * File layout of the memory controller in each cgroup version. `statPrefix` marks the `memory.stat`
+ * fields that include child groups.
+ */
 const layouts = {
   v1: {
     mount: 'sys/fs/cgroup/memory',
@@ -13,11 +16,12 @@ const layouts = {
   v2: { mount: 'sys/fs/cgroup', limit: 'memory.max', usage: 'memory.current', statPrefix: '' },
 };
 
-/** A limit on the agent's own systemd unit says nothing about the services beside it. */
+/** A limit on the agent's own systemd unit doesn't apply to the machine's other services. */
 const agentUnit = /\/tserf(@[^/]*)?\.service$/;
 
 /**
- * The memory of the control group with the lowest limit above this process, such as that of its container. The file cache doesn't count.
+ * Reads the memory usage of the enclosing cgroup with the lowest limit, such as the container's.
+ * The page cache doesn't count.
  *
  * @param root The directory that contains `proc` and `sys`.
  * @returns Undefined if no limit is below `machineBytes`.
@@ -31,7 +35,8 @@ export async function cgroupMemory(machineBytes: number, root = '/'): Promise<Us
   const { mount, limit, usage, statPrefix } = v1Group === undefined ? layouts.v2 : layouts.v1;
 
   let tightest: { readonly group: string; readonly total: number } | undefined;
-  // A container may have its own group mounted as the root, so that the groups below it are missing.
+  // A container may have its own cgroup mounted as the root, in which case the deeper paths don't
+  // exist.
   for (const group of withAncestors(own).filter((each) => !agentUnit.test(each))) {
     const total = Number.parseInt(await read(mount, group, limit), 10);
     if (total < machineBytes && total <= (tightest?.total ?? total)) tightest = { group, total };

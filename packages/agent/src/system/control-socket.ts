@@ -2,7 +2,7 @@ import { connect, type Socket } from 'node:net';
 import { errorCode, systemErrorText } from '@tserf/core/internal';
 
 export interface ControlOptions {
-  /** Closes the connection. What root has already started continues. */
+  /** Closes the connection. Work that the root script has already started continues. */
   readonly signal?: AbortSignal | undefined;
   /** Default: `/run/tserf-control.sock`. */
   readonly socketPath?: string | undefined;
@@ -21,22 +21,28 @@ export class ControlError extends Error {
 }
 
 const remedies: Readonly<Record<string, string>> = {
-  ENOENT: ' (the service tserf provides it: see docs/guides/service.md)',
-  EACCES: ' (only root and the user tserf may use it)',
+  ENOENT: ' (the tserf service provides it: see docs/guides/service.md)',
+  EACCES: ' (only root and the tserf user may use it)',
 };
 
-/** How many of the last lines of output an error quotes. */
+/** Number of trailing output lines to include in an error. */
 const quotedLines = 20;
 
-/** In characters. Any service can write a message of many megabytes to the journal. */
+/**
+ * Maximum line length in characters, because any service can write a multi-megabyte message to the
+ * journal.
+ */
 const lineLimit = 256 * 1_024;
 
 /**
- * Sends a request to `tserf-control`, the root script of the systemd service, which documents the requests. Resolves to its output.
+ * Sends a request to `tserf-control`, the systemd service's root script, and resolves to its output
+ * lines. The script documents the available requests.
  *
  * @throws {ControlError} If the script is unreachable, refuses the request, or fails.
  * @example
+ * ```ts
  * await requestControl(['unit', 'reload', 'haproxy']);
+ * ```
  */
 export async function requestControl(
   words: readonly string[],
@@ -47,7 +53,10 @@ export async function requestControl(
   return lines;
 }
 
-/** Like `requestControl`, but yields the lines as they arrive. Both cut a line after 262,144 characters. */
+/**
+ * Like `requestControl`, but yields lines as they arrive. Both truncate lines at 262,144
+ * characters.
+ */
 export async function* controlLines(
   words: readonly string[],
   { signal, socketPath = '/run/tserf-control.sock' }: ControlOptions = {},
@@ -55,7 +64,8 @@ export async function* controlLines(
   const request = words.join(' ');
   const socket = connect({ path: socketPath, ...(signal && { signal }) }).end(`${request}\n`);
   const recent: string[] = [];
-  // Only the last line is the status, so one that looks like it is held back.
+  // Only the last line is the status, so hold back any line that looks like one until the next
+  // arrives.
   let held: string | undefined;
   try {
     for await (const line of linesOf(socket)) {

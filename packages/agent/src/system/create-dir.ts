@@ -2,9 +2,10 @@ import { existsSync, lstatSync, mkdirSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 
 /**
- * Creates a directory with all directories above it, unless it exists.
+ * Creates a directory and any missing parents.
  *
- * @throws {Error} also when another user has created a part of the path in a public directory, such as /tmp
+ * @throws {Error} If that fails, or if another user created part of the path inside a
+ *   world-writable directory such as /tmp.
  */
 export function createDir(path: string, mode?: number): void {
   try {
@@ -20,15 +21,22 @@ export function createDir(path: string, mode?: number): void {
   refusePrepared(resolve(path));
 }
 
-/** Whether an existing path belongs to another user and is in a public directory, such as /tmp. */
+/**
+ * Whether an existing path belongs to another user and is in a world-writable directory such as
+ * /tmp.
+ */
 export function isPlanted(path: string): boolean {
-  // Node.js cannot tell the owner there. Every user may create a directory in the root of a drive.
+  // Node.js cannot determine the owner on Windows, where any user can create a directory in a
+  // drive's root.
   if (process.platform === 'win32') return /^[a-z]:\\node_modules$/i.test(path);
   const { uid } = lstatSync(path);
   return uid !== 0 && uid !== process.geteuid?.() && (statSync(dirname(path)).mode & 0o002) !== 0;
 }
 
-/** That user could have put a key or a link into it. */
+/**
+ * Rejects a directory that another user pre-created, because they could have planted a key or
+ * symlink in it.
+ */
 function refusePrepared(path: string): void {
   for (let part = path; part !== dirname(part); part = dirname(part)) {
     if (isPlanted(part))

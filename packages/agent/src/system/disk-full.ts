@@ -1,9 +1,9 @@
 import { errorCode } from '@tserf/core/internal';
 
 /**
- * Adds the directory to the error of a full disk, which does not say where it happened.
+ * Adds the directory to a disk-full error, which doesn't include a path.
  *
- * @param work writes files in this directory
+ * @param work An operation that writes files in `dir`.
  */
 export async function writingTo<Result>(dir: string, work: Promise<Result>): Promise<Result> {
   try {
@@ -14,7 +14,7 @@ export async function writingTo<Result>(dir: string, work: Promise<Result>): Pro
   }
 }
 
-/** No space, or a quota is used up. */
+/** Whether an error means that the disk is full or a quota is exhausted. */
 export function isDiskFull(error: unknown): error is Error {
   return ['ENOSPC', 'EDQUOT'].includes(errorCode(error) ?? '');
 }

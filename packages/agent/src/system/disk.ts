@@ -3,36 +3,42 @@ import { rm, statfs } from 'node:fs/promises';
 import { errorCode, within } from '@tserf/core/internal';
 
 /*
- * A system call on a dead network disk returns only when the disk is back. Node.js has four threads for all files, so four such calls stop
- * the work with every other disk, too.
+ * A system call on a dead network disk blocks until the disk comes back. Node.js uses four threads
+ * for all file I/O, so four such calls also stall every other disk.
  */
 
-/** A read that takes longer may hang. */
+/** A read that takes longer than this may be hung. */
 const slowMs = 500;
 
-/** After this time without an answer to `df`, a disk counts as dead. Members that ask this node wait three seconds. */
+/**
+ * A disk is considered dead if `df` takes longer than this. Members that query this node wait three
+ * seconds.
+ */
 const deadMs = 1_500;
 
-/** The time limit of a read on a disk that is only busy. */
+/** Time limit for a read on a disk that is merely busy. */
 const busyMs = 30_000;
 
-/** Resolves when the last read has ended, or has become slow. */
+/** Resolves when the last read has finished or has been classified as slow. */
 let lastTurn: Promise<unknown> = Promise.resolve();
 
-/** By path: resolves when the slow read ends. */
+/** Slow reads by path. Each promise resolves when the read finishes. */
 const slowReads = new Map<string, Promise<true>>();
 
 /**
- * Runs a short, asynchronous `read` of a file or directory that may be on a dead network disk. Without `read`, it only waits for an answer of
- * the disk: call it before you write there. `path` need not exist. `read` must not call this function.
+ * Runs a short asynchronous `read` of a file or directory that may be on a dead network disk.
+ * Without `read`, it only waits for the disk to respond, which is useful before a write. `path`
+ * does not have to exist. `read` must not call this function.
  *
- * Reads begin one after another. While one of them hangs, another process tries the disk of each further one first. So dead disks occupy
- * one thread, however many paths lead to them.
+ * Reads start one at a time. While one is hung, the disk of each subsequent read is first probed
+ * from a child process. Dead disks therefore tie up only one thread, no matter how many paths are
+ * on them.
  *
- * @throws {Error} `the disk of PATH does not answer`, after about two seconds; or what `read` throws
+ * @throws {Error} `the disk of PATH is not responding` after about two seconds, or whatever `read`
+ *   throws.
  */
 export async function fromDisk<T = void>(path: string, read?: () => Promise<T>): Promise<T> {
-  // The system never answers `statfs` from its cache.
+  // `statfs` is never served from the kernel's cache.
   const start = () => statfs(path).then(read, read ?? (() => undefined));
   const turn = lastTurn.then(() => (slowReads.size === 0 ? begin(path, start) : undefined));
   lastTurn = turn;
@@ -45,7 +51,7 @@ export async function fromDisk<T = void>(path: string, read?: () => Promise<T>):
   return begun.result as Promise<T>;
 }
 
-/** Resolves when the read has ended, or is one of `slowReads`. */
+/** Resolves when the read has finished or has been added to `slowReads`. */
 async function begin(path: string, start: () => Promise<unknown>) {
   const result = start();
   const ended = Promise.allSettled([result]).then(() => true as const);
@@ -64,9 +70,11 @@ async function awaitSlowRead(path: string): Promise<void> {
 }
 
 /**
- * Deletes a directory with all that it contains, if it exists. Another process does it: the `rm` of Node.js uses all threads at once.
+ * Recursively deletes a directory, if it exists. It uses a child process because Node.js's `rm`
+ * would occupy the whole thread pool.
  *
- * @throws {Error} `the disk of PATH does not answer`; the directory is then deleted when the disk is back. Or why it cannot be deleted
+ * @throws {Error} If the directory cannot be deleted. After `the disk of PATH is not responding`,
+ *   the deletion continues once the disk is back.
  */
 export async function removeDir(path: string): Promise<void> {
   const removal = new Promise<boolean>((resolve) => {
@@ -74,11 +82,14 @@ export async function removeDir(path: string): Promise<void> {
     else detach(execFile('rm', ['-rf', '--', path], (error) => resolve(error === null)));
   });
   while ((await within(slowMs, removal, undefined)) === undefined) await refuseDead(path);
-  // Windows has no `rm`. Node.js also has the better errors, and tries again if somebody still writes into the directory.
+  // Fall back to Node.js, because Windows has no `rm`. It also has better errors, and retries if
+  // something is still writing to the directory.
   if (!(await removal)) await rm(path, { recursive: true, force: true, maxRetries: 5 });
 }
 
-/** An error, such as a missing file, is an answer of the disk. */
+/**
+ * Throws if the disk is dead. Any other error, such as a missing file, shows that it is responding.
+ */
 async function refuseDead(path: string): Promise<void> {
   await diskUsage(path).catch((error) => {
     if (error instanceof DeadDiskError) throw error;
@@ -87,26 +98,27 @@ async function refuseDead(path: string): Promise<void> {
 
 class DeadDiskError extends Error {
   constructor(path: string) {
-    super(`the disk of ${path} does not answer`);
+    super(`the disk of ${path} is not responding`);
   }
 }
 
-/** In bytes. */
+/** Used and total capacity, in bytes. */
 export interface Usage {
   readonly used: number;
   readonly total: number;
 }
 
-/** By path: the `df` that runs. A path that hangs has only one, which ends when the disk is back. */
+/** Running `df` processes by path. A hung path has only one, which exits when the disk is back. */
 const readings = new Map<string, { readonly startedMs: number; readonly usage: Promise<Usage> }>();
 
-/** Other members can name paths. */
+/** Bounded, because other members can choose the paths. */
 const readingLimit = 100;
 
 /**
- * How many bytes of the file system of a path are in use. A dead disk occupies no thread.
+ * Measures the usage of the file system that contains `path`. A dead disk doesn't tie up a thread.
  *
- * @throws {Error} `the disk of PATH does not answer`, after `limitMs` at the latest; or why the path cannot be read
+ * @throws {Error} `the disk of PATH is not responding` after at most `limitMs`, or the reason that
+ *   the path cannot be read.
  */
 export async function diskUsage(path: string, limitMs = deadMs): Promise<Usage> {
   let reading = readings.get(path);
@@ -123,14 +135,14 @@ export async function diskUsage(path: string, limitMs = deadMs): Promise<Usage> 
 }
 
 function runDf(path: string): Promise<Usage> {
-  // The `df` of Git for Windows may be in PATH, and has another idea of `/`.
+  // Git for Windows may put a `df` in PATH that interprets `/` differently.
   if (process.platform === 'win32') return statUsage(path);
   return new Promise((resolve, reject) => {
     const child = execFile('df', ['-Pk', '--', path], (error, output, problem) => {
       const [, total, , free] = /(\d+) +(\d+) +(\d+) +(?:\d+%|-)/.exec(output) ?? [];
       if (total !== undefined && free !== undefined)
         resolve({ used: (Number(total) - Number(free)) * 1_024, total: Number(total) * 1_024 });
-      // Some container images don't have it.
+      // Some container images don't have `df`.
       else if (errorCode(error) === 'ENOENT') resolve(statUsage(path));
       else reject(new Error(problem.trim() || `df cannot read the disk of ${path}`));
     });
@@ -143,7 +155,7 @@ async function statUsage(path: string): Promise<Usage> {
   return { used: (blocks - bavail) * bsize, total: blocks * bsize };
 }
 
-/** A process that hangs must not keep the agent from ending. */
+/** A hung child process must not keep the agent from exiting. */
 function detach(child: ChildProcess): void {
   child.unref();
   for (const stream of [child.stdout, child.stderr]) (stream as { unref?(): void }).unref?.();

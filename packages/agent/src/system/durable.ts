@@ -1,4 +1,4 @@
-// Making writes survive a power cut. `replaceFile` does it for a single file.
+// Helpers that make writes survive a power failure. For a single file, use `replaceFile`.
 
 import { execFile } from 'node:child_process';
 import { closeSync, fsyncSync, openSync } from 'node:fs';
@@ -6,10 +6,16 @@ import { chmod, mkdir, open, readdir, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { errorCode } from '@tserf/core/internal';
 
-/** Windows and some network file systems cannot sync a directory, and a drop box cannot be opened. */
+/**
+ * Windows and some network file systems cannot sync a directory, and a write-only directory cannot
+ * be opened.
+ */
 const unsupportedCodes = ['EINVAL', 'ENOTSUP', 'EPERM', 'EISDIR', 'EACCES', 'EBADF'];
 
-/** Makes new, renamed and deleted names in a directory survive a power cut. Rejects if the disk reports an error. */
+/**
+ * Flushes a directory so that created, renamed and deleted entries survive a power failure. Rejects
+ * if the disk reports an error.
+ */
 export async function syncDir(path: string): Promise<void> {
   try {
     const dir = await open(path, 'r');
@@ -33,8 +39,8 @@ export function syncDirSync(path: string): void {
 }
 
 /**
- * Makes everything below a directory survive a power cut. On Linux it syncs the whole file system, because one commit of the journal is
- * many times faster than one for each file.
+ * Flushes everything under a directory so that it survives a power failure. On Linux it syncs the
+ * whole file system, because one journal commit is much faster than one per file.
  */
 export async function syncTree(dir: string, signal: AbortSignal): Promise<void> {
   if (process.platform === 'linux' && (await syncFileSystem(dir, signal))) return;
@@ -42,8 +48,9 @@ export async function syncTree(dir: string, signal: AbortSignal): Promise<void> 
 }
 
 /**
- * Creates a directory and its missing parents with mode 755, whatever the umask, and syncs their names. Use it for directories that other
- * users must be able to read. Resolves to the directories that it has created, outermost first.
+ * Creates a directory and any missing parents with mode 755, regardless of the umask, and flushes
+ * them to disk. Use it for directories that other users must be able to read. Resolves to the
+ * directories that it created, outermost first.
  */
 export async function createPublicDir(path: string): Promise<string[]> {
   const dir = resolve(path);
@@ -68,7 +75,7 @@ function isMissing(path: string): Promise<boolean> {
   );
 }
 
-/** Resolves to false if there is no `sync` that knows `-f`. */
+/** Resolves to false if `sync -f` is not available. */
 function syncFileSystem(dir: string, signal: AbortSignal): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const options = { signal, env: { ...process.env, LC_ALL: 'C' } };

@@ -1,5 +1,6 @@
-// A plugin must use the tserf packages of the process that loads it. It may have none of its own (a lone file, or a package with
-// optional peer dependencies), and a copy of its own would waste memory and have other classes and state than the agent's.
+// Makes plugins use the tserf packages of the process that loads them. A plugin may have none of
+// its own (a lone file, or a package with optional peer dependencies), and a separate copy would
+// waste memory and have different classes and state than the agent's.
 import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import nodeModule, { type ResolveHookContext } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
@@ -9,7 +10,7 @@ import { rootRefusal, untrustedUser } from './service-user.js';
 
 export { findServiceUser, type ServiceUser, writablePart } from './service-user.js';
 
-/** A package needs another version of a tserf package than the one that is running. */
+/** A package requires a different version of a tserf package than the one that is running. */
 export class IncompatibleVersionError extends Error {
   override readonly name = 'IncompatibleVersionError';
   readonly code = 'INCOMPATIBLE_VERSION';
@@ -25,7 +26,7 @@ export class UntrustedCodeError extends Error {
 interface Installed {
   readonly name: string;
   readonly version: string;
-  /** Without symbolic links. */
+  /** The real path, with symlinks resolved. */
   readonly dir: string;
 }
 
@@ -34,19 +35,27 @@ let hasHook = false;
 let guardsImports = false;
 
 /**
- * Prepares this thread for importing third-party code: from now on, its imports of `@tserf/…` packages lead to the running installation.
- * Packages that the installation lacks are resolved as usual. Call it before `import(url)`.
+ * Prepares this thread to import third-party code, so that imports of `@tserf/…` packages resolve
+ * to the running installation. Packages that the installation lacks are resolved as usual. Call it
+ * before `import(url)`.
  *
  * @param url The `file:` URL of an ES module.
- * @throws {IncompatibleVersionError} If the module's package.json excludes the version of an installed tserf package.
- * @throws {UntrustedCodeError}
+ * @throws {IncompatibleVersionError} If the module's package.json excludes the version of an
+ *   installed tserf package.
+ * @throws {UntrustedCodeError} If this process runs as root and the service's user can write to the
+ *   module.
+ * @example
+ * ```ts
+ * await shareInstallation(url);
+ * const plugin = await import(url);
+ * ```
  */
 export async function shareInstallation(url: string): Promise<void> {
   refuseUntrusted(url);
   guardImports();
   installed ??= findInstalled();
   const path = fileURLToPath(url);
-  // A loader may serve a module that has no file of this name, such as `job.js` from `job.ts`.
+  // A loader may serve a module that doesn't exist under this name, such as `job.js` from `job.ts`.
   const dir = dirname(existsSync(path) ? realpathSync(path) : path);
   await checkVersions(dir, installed);
   if (hasHook || installed.every((each) => findPackage(dir, each.name) === each.dir)) return;
@@ -55,9 +64,11 @@ export async function shareInstallation(url: string): Promise<void> {
 }
 
 /**
- * Looks for a package in and above `dir`, as Node.js does, but skips what another user has put into a public directory such as /tmp.
+ * Looks for a package in `dir` and its ancestors, as Node.js does, but skips anything that another
+ * user has placed in a world-writable directory such as /tmp.
  *
- * @returns A URL from which an import of `name` leads to that package without a further search; undefined if there is none.
+ * @returns A parent URL from which `name` resolves directly to that package, or undefined if there
+ *   is none.
  */
 export function trustedParentUrl(name: string, dir: string): string | undefined {
   for (const each of withAncestors(resolve(dir))) {
@@ -75,8 +86,8 @@ export function trustedParentUrl(name: string, dir: string): string | undefined 
 }
 
 /**
- * The agent's package and the tserf packages in the same directory. Node.js would also search all directories above that one, where
- * other users may be able to create a `node_modules`.
+ * Finds the agent's package and its sibling tserf packages. Node.js would also search all parent
+ * directories, where other users may be able to create a `node_modules`.
  */
 function findInstalled(): readonly Installed[] {
   const agentDir = packageDirOf(dirname(fileURLToPath(import.meta.url)));
@@ -103,11 +114,11 @@ async function checkVersions(dir: string, packages: readonly Installed[]): Promi
     const given = ranges[name];
     if (typeof given !== 'string' || given === version) continue;
     const { validRange, satisfies } = (await import('semver')).default;
-    // A path or a URL says nothing about versions.
+    // Skip paths and URLs, which are not version ranges.
     if (validRange(given) === null || satisfies(version, given, { includePrerelease: true }))
       continue;
     throw new IncompatibleVersionError(
-      `it needs ${name} ${given}, but this tserf has ${version} (see ${join(packageDir, 'package.json')}; install versions of the two that match)`,
+      `it needs ${name} ${given}, but this tserf has ${version} (see ${join(packageDir, 'package.json')}; install matching versions)`,
     );
   }
 }
@@ -117,7 +128,10 @@ function refuseUntrusted(url: string): void {
   if (refusal !== undefined) throw new UntrustedCodeError(refusal);
 }
 
-/** Applies `refuseUntrusted` to all later imports. Before Node.js 22.15, no hook sees them all. The packages for servers have a later one. */
+/**
+ * Applies `refuseUntrusted` to all later imports. No hook can see all of them before Node.js 22.15,
+ * but the server packages bundle a newer version.
+ */
 function guardImports(): void {
   if (guardsImports || untrustedUser() === undefined) return;
   guardsImports = true;
@@ -165,7 +179,7 @@ function registerHook(packages: readonly Installed[]): void {
   nodeModule.register(`data:text/javascript,${encodeURIComponent(source)}`);
 }
 
-/** The directory that an import of `name` from `dir` leads to without the hook. */
+/** Returns the directory that `name` resolves to from `dir` without the hook. */
 function findPackage(dir: string, name: string): string | undefined {
   const found = withAncestors(dir)
     .map((each) => join(each, 'node_modules', name))

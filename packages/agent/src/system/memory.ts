@@ -4,17 +4,20 @@ import { promisify } from 'node:util';
 import { cgroupMemory } from './cgroup.js';
 import type { Usage } from './disk.js';
 
-/** Other queries wait for `vm_stat` meanwhile. */
+/** Kept short because other queries wait for `vm_stat`. */
 const vmStatLimitMs = 2_000;
 
-/** The memory of this machine, or of the container if that has a lower limit. */
+/** Measures the memory usage of this machine, or of the container if it has a lower limit. */
 export async function memoryUsage(): Promise<Usage> {
   const total = totalmem();
   const limited = process.platform === 'linux' ? await cgroupMemory(total) : undefined;
   return limited ?? { used: await usedMemoryBytes(), total };
 }
 
-/** The memory that programs and the kernel use, in bytes. The file cache doesn't count, because the system frees it on demand. */
+/**
+ * Returns the bytes used by processes and the kernel. The page cache doesn't count, because the
+ * system frees it on demand.
+ */
 async function usedMemoryBytes(): Promise<number> {
   if (process.platform !== 'darwin') return totalmem() - freemem();
   // On macOS, `freemem` counts only pages that hold nothing at all, so a healthy Mac would look full.
@@ -23,9 +26,9 @@ async function usedMemoryBytes(): Promise<number> {
 }
 
 /**
- * What Activity Monitor calls "Memory Used": the memory of apps, wired memory, and compressed memory.
+ * Computes what Activity Monitor calls "Memory Used": the sum of app, wired and compressed memory.
  *
- * @throws {Error} If the output lacks one of the figures.
+ * @throws {Error} If the output lacks one of the values.
  */
 export function usedBytesInVmStat(output: string): number {
   const figure = (label: string) => {

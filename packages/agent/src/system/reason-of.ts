@@ -4,17 +4,17 @@ import { inspect } from 'node:util';
 import { printable } from '@tserf/core/internal';
 
 /**
- * Describes anything that was thrown, in one line. `fetch` and connections keep the actual reason in another error: in `cause`, or in
- * the list of an AggregateError without a message.
+ * Describes any thrown value in one line. It includes nested errors, because `fetch` and sockets
+ * keep the real reason in `cause`, or in an AggregateError without a message.
  */
 export function reasonOf(thrown: unknown): string {
   return printable(textOf(thrown, 3));
 }
 
-/** Errors of the language itself: their messages do not say where the mistake is. */
+/** Built-in error types, whose messages don't say where the bug is. */
 const languageErrors = [TypeError, ReferenceError, RangeError, SyntaxError];
 
-/** Adds the place in `file`, the plugin's module, to an error that is probably a mistake in the code. */
+/** Adds the position in `file`, the plugin's module, to an error that is probably a bug. */
 export function withPlace(thrown: unknown, file: string): unknown {
   if (!(thrown instanceof Error) || thrown.cause !== undefined) return thrown;
   if (!languageErrors.some((kind) => thrown instanceof kind)) return thrown;
@@ -24,9 +24,9 @@ export function withPlace(thrown: unknown, file: string): unknown {
   return new Error(message, { cause: thrown });
 }
 
-/** The line and column of a file where an error was thrown: `3:17`. */
+/** Returns the line and column in `file` at which an error was thrown, such as `3:17`. */
 export function placeIn({ stack }: Error, file: string): string | undefined {
-  // Frames of ES modules have URLs. That of a module that was loaded again ends in a number.
+  // ES module frames use URLs, and the URL of a reloaded module has a version suffix.
   const frames = String(stack)
     .replaceAll(pathToFileURL(file).href, () => file)
     .split(file)
@@ -42,7 +42,7 @@ export function stackOf(thrown: unknown): string[] {
 
 function textOf(thrown: unknown, depth: number): string {
   if (typeof thrown === 'string') return thrown;
-  // Without the contents of inner objects, which may be requests with passwords.
+  // Omit nested objects, which may be requests that contain passwords.
   if (!(thrown instanceof Error)) return inspect(thrown, { depth: 0, breakLength: Infinity });
   const message = String(thrown.message);
   const inner = thrown instanceof AggregateError ? thrown.errors[0] : thrown.cause;

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { lstatSync, readlinkSync, type Stats } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 
-/** The user `tserf`, as which the systemd service runs. */
+/** The `tserf` user, which the systemd service runs as. */
 export interface ServiceUser {
   readonly uid: number;
   readonly gid: number;
@@ -17,19 +17,26 @@ const linkLimit = 40;
 
 let known: { readonly user: ServiceUser | undefined } | undefined;
 
-/** Undefined on a machine without that user. */
+/** Looks up the `tserf` user. Returns undefined if this machine doesn't have one. */
 export function findServiceUser(): ServiceUser | undefined {
   known ??= { user: lookUp() };
   return known.user;
 }
 
-/** The service's user if this process runs as root, and so must not run what that user can write; otherwise undefined. */
+/**
+ * Returns the service's user if this process runs as root, and so must not run anything that the
+ * user can write. Otherwise returns undefined.
+ */
 export function untrustedUser(): ServiceUser | undefined {
-  // The real uid, because a process that has only changed its effective one can become root again.
+  // Check the real uid, because a process that has only changed its effective uid can become root
+  // again.
   return process.getuid?.() === 0 ? findServiceUser() : undefined;
 }
 
-/** Why this process must not run the code or the configuration at a path; undefined if it may. */
+/**
+ * Returns why this process must not use the code or configuration at a path, or undefined if it
+ * may.
+ */
 export function rootRefusal(path: string): string | undefined {
   const user = untrustedUser();
   const part = user && writablePart(path, user);
@@ -38,11 +45,11 @@ export function rootRefusal(path: string): string | undefined {
 }
 
 /**
- * The first file or directory on the way to `path` with which the user can change what `path` leads to. Follows symbolic links, and
- * goes by owners and modes, not by ACLs.
+ * Returns the first component of `path` that would let the user change what the path refers to. It
+ * follows symlinks and checks owners and modes, but not ACLs.
  */
 export function writablePart(path: string, user: ServiceUser): string | undefined {
-  // `resolve` would remove a `..` before the links in front of it have been followed.
+  // Don't use `resolve`, which would collapse `..` before following the preceding symlinks.
   const names = (isAbsolute(path) ? path : `${process.cwd()}/${path}`).split('/');
   let dir = '/';
   let links = 0;
@@ -66,7 +73,8 @@ export function writablePart(path: string, user: ServiceUser): string | undefine
 
 function mayChange(stats: Stats, { uid, groups }: ServiceUser): boolean {
   if (stats.uid === uid) return true;
-  // The mode of a link means nothing. In a directory such as /tmp, users can replace only their own entries.
+  // A symlink's mode is meaningless, and in a sticky directory such as /tmp, users can replace only
+  // their own entries.
   if (stats.isSymbolicLink() || (stats.isDirectory() && stats.mode & stickyBit)) return false;
   return (stats.mode & (groups.includes(stats.gid) ? 0o020 : 0o002)) !== 0;
 }

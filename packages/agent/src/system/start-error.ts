@@ -19,11 +19,14 @@ export type AgentStartErrorCode =
   | 'RETIRED';
 
 interface StartErrorOptions extends ErrorOptions {
-  /** What the operator can do. Default: the remedy of `cause`. */
+  /** A suggested fix for the operator. Default: the remedy of `cause`. */
   readonly remedy?: string;
 }
 
-/** The agent could not start. The message is for the operator: Serf's text, followed by the remedy in parentheses. */
+/**
+ * The agent failed to start. The message is meant for the operator, and consists of Serf's wording
+ * followed by a suggested fix in parentheses.
+ */
 export class AgentStartError extends Error {
   override readonly name = 'AgentStartError';
   readonly code: AgentStartErrorCode;

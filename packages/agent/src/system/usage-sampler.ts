@@ -8,13 +8,16 @@ const maxAgeMs = 15_000;
 /** How long a caller waits for a new sample before it gets the previous one. */
 const waitMs = 300;
 
-/** What could not be measured is missing. */
+/** Values that could not be measured are omitted. */
 export interface UsageSample {
   readonly memory?: Usage | undefined;
   readonly disk?: Usage | undefined;
 }
 
-/** Measures the memory and the disk of this machine on demand. An agent that is not asked measures nothing. */
+/**
+ * Measures this machine's memory and disk usage on demand, so there is no cost unless it is
+ * queried.
+ */
 export class UsageSampler {
   readonly #dataDir: string;
   #latest: UsageSample = {};

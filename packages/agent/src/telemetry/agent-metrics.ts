@@ -2,8 +2,8 @@ import { PerformanceObserver } from 'node:perf_hooks';
 import type { Metrics, MetricTable } from '@tserf/core/internal';
 
 /**
- * The metrics of the agent's own thread; those of the engine are in core's `node-metrics.ts`. To add a counter, add a row
- * and call `agent.telemetry.metrics.add(name)` where it counts.
+ * Metrics of the agent's main thread. The engine's are in core's `node-metrics.ts`. To add a
+ * counter, add a row and call `agent.telemetry.metrics.add(name)` wherever it should increment.
  *
  * The comment above a row is its description in docs/reference/metrics.md.
  *
@@ -32,8 +32,9 @@ export const agentMetrics = {
 } as const satisfies MetricTable;
 
 /**
- * Measures this thread's memory and garbage collection, under the names that Go's runtime has in Serf. Go's `malloc_count`,
- * `free_count` and `heap_objects` have no equivalent. Returns a function that stops the measuring.
+ * Measures this thread's memory and garbage collection, using the names of Serf's Go runtime
+ * metrics. Go's `malloc_count`, `free_count` and `heap_objects` have no equivalent. Returns a
+ * function that stops measuring.
  */
 export function measureRuntime(metrics: Metrics<typeof agentMetrics>): () => void {
   metrics.observe('runtime.num_goroutines', () => process.getActiveResourcesInfo().length);

@@ -1,8 +1,9 @@
 import type { Metric } from '@tserf/core/internal';
 
 /**
- * Turns readings of the metrics into the lines that statsd and statsite read (protocol/agent §13.3): the value of a gauge, the
- * increase of a counter since the last reading, and each new value of a sample. Of many values only the newest are sent.
+ * Converts metric readings to statsd and statsite lines (protocol/agent §13.3): a gauge's value, a
+ * counter's increase since the last reading, and each new value of a sample. If a sample has many
+ * values, only the newest are sent.
  */
 export class MetricLines {
   readonly #nameOf: (metric: Metric) => string;
@@ -30,7 +31,10 @@ function line(name: string, value: number, type: string): string {
   return `${name.replace(/[:\s|]/g, '_')}:${value.toFixed(6)}|${type}\n`;
 }
 
-/** One metric for people: its value or total since the start, and the mean of a sample. */
+/**
+ * Formats a metric for humans: a gauge's value, a counter's total since startup, or a sample's
+ * mean.
+ */
 export function metricText(metric: Metric): string {
   const { name, label, type } = metric;
   const whole = label === undefined ? name : `${name}.${label}`;

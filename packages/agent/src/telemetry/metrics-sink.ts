@@ -2,28 +2,28 @@ import { AddressError, errorText, parsePort, pause, splitHostPort } from '@tserf
 import type { RareLog } from '../system/log/rare-log.js';
 import type { MetricsWire } from './wire.js';
 
-/** The pause after an error, as in Serf. Metrics of this time are not sent later. */
+/** Delay before reconnecting after an error, as in Serf. Metrics from this period are lost. */
 const retryMs = 5_000;
 
-/** Lines that are sent at once. Further ones are dropped. */
+/** Maximum number of lines per write. Additional lines are dropped. */
 const lineLimit = 4_096;
 
-/** Bytes that may wait for a slow server. */
+/** Maximum number of bytes buffered for a slow server. */
 const waitingLimitBytes = 1_048_576;
 
 export interface SinkOptions {
   /** `statsd` or `statsite`. */
   readonly name: string;
-  /** `host:port` as configured. A wrong address is logged, and retried. */
+  /** The configured `host:port`. An invalid address is logged and retried. */
   readonly address: string;
   readonly dial: (host: string, port: number) => Promise<MetricsWire>;
-  readonly troubles: RareLog;
+  readonly rareLog: RareLog;
 }
 
-/** Sends lines to one server, and connects again when the connection is lost (protocol/agent §13.3). */
+/** Sends lines to one server, reconnecting if the connection is lost (protocol/agent §13.3). */
 export class MetricsSink {
   readonly #options: SinkOptions;
-  readonly #ended = new AbortController();
+  readonly #stopped = new AbortController();
   #wire: MetricsWire | undefined;
 
   constructor(options: SinkOptions) {
@@ -37,32 +37,32 @@ export class MetricsSink {
     wire.write(lines.slice(0, lineLimit));
   }
 
-  /** Stopping twice is harmless. */
+  /** Idempotent. */
   stop(): void {
-    this.#ended.abort();
+    this.#stopped.abort();
     this.#wire?.close();
     this.#wire = undefined;
   }
 
   async #keepOpen(): Promise<void> {
-    const { signal } = this.#ended;
-    const { name, address, troubles } = this.#options;
+    const { signal } = this.#stopped;
+    const { name, address, rareLog } = this.#options;
     while (!signal.aborted) {
       const reason = await this.#use();
       this.#wire = undefined;
       if (signal.aborted) break;
-      troubles.write('WARN', `agent: Failed to send metrics to ${name} at ${address}: ${reason}`);
+      rareLog.write('WARN', `agent: Failed to send metrics to ${name} at ${address}: ${reason}`);
       await pause(retryMs, signal);
     }
   }
 
-  /** Connects, and resolves to the reason when the connection has ended. */
+  /** Connects, and resolves to the reason once the connection closes. */
   async #use(): Promise<string> {
     const { address, dial } = this.#options;
     try {
       const { host, port } = splitHostPort(address);
       const wire = await dial(host, portOf(port));
-      if (this.#ended.signal.aborted) wire.close();
+      if (this.#stopped.signal.aborted) wire.close();
       else this.#wire = wire;
       return await wire.broken;
     } catch (error) {
@@ -71,7 +71,7 @@ export class MetricsSink {
   }
 }
 
-/** Port 0, or no port, cannot be reached. */
+/** Rejects a missing port or port 0, which cannot be connected to. */
 function portOf(text: string): number {
   const port = parsePort(text);
   if (port === 0) throw new AddressError(`address ${text}: invalid port`);

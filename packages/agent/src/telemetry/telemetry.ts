@@ -17,7 +17,10 @@ export interface TelemetryParts {
   readonly log: ConstructorParameters<typeof RareLog>[0];
 }
 
-/** Serf's telemetry (protocol/agent §13): sends metrics to statsd and statsite, and prints them at SIGUSR1. */
+/**
+ * Serf-compatible telemetry (protocol/agent §13). It sends metrics to statsd and statsite, and
+ * prints them on SIGUSR1.
+ */
 export class Telemetry {
   /** The registry of this thread. */
   readonly metrics = new Metrics(agentMetrics);
@@ -34,18 +37,21 @@ export class Telemetry {
     if (this.#sinks.length > 0) this.#schedule();
   }
 
-  /** All metrics of the agent and its engine, with totals since the start. Rejects when the engine has ended. */
+  /**
+   * Reads all agent and engine metrics, with totals since startup. Rejects if the engine has
+   * stopped.
+   */
   async read(): Promise<readonly Metric[]> {
     return [...(await this.#parts.readEngine()), ...this.metrics.read()];
   }
 
-  /** All metrics with their totals since the start, one line each, for people. */
+  /** Formats all metrics for humans, one per line, with totals since startup. */
   async dump(): Promise<string> {
     const lines = (await this.read()).map(metricText).sort();
     return `${lines.join('\n')}\n`;
   }
 
-  /** Stopping twice is harmless. */
+  /** Idempotent. */
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
@@ -64,25 +70,28 @@ export class Telemetry {
       const lines = this.#lines.since(metrics);
       for (const sink of this.#sinks) sink.write(lines);
     } catch {
-      // The engine has ended, and the agent is about to: `closed` reports the reason.
+      // The engine has stopped and the agent is about to. `closed` reports the reason.
     }
     if (!this.#isStopped) this.#schedule();
   }
 }
 
-/** The names of gauges contain the host name: several machines would overwrite each other's values. */
+/**
+ * Gauge names include the host name, because machines would otherwise overwrite each other's
+ * values.
+ */
 function nameOf({ type, name, label }: Metric): string {
   const machine = type === 'gauge' ? `.${hostname()}` : '';
   return `serf-agent${machine}.${name}${label === undefined ? '' : `.${label}`}`;
 }
 
 function sinksOf({ config, log }: TelemetryParts): MetricsSink[] {
-  const troubles = new RareLog(log);
+  const rareLog = new RareLog(log);
   const { statsdAddr, statsiteAddr } = config;
   return [
     { name: 'statsd', address: statsdAddr, dial: dialUdp },
     { name: 'statsite', address: statsiteAddr, dial: dialTcp },
   ].flatMap(({ address, ...server }) =>
-    address === undefined ? [] : [new MetricsSink({ ...server, address, troubles })],
+    address === undefined ? [] : [new MetricsSink({ ...server, address, rareLog })],
   );
 }

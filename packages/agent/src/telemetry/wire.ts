@@ -5,7 +5,7 @@ import { createConnection } from 'node:net';
 
 /** A connection to a metrics server. */
 export interface MetricsWire {
-  /** Resolves when the connection ends, to the reason. */
+  /** Resolves to the reason when the connection closes. */
   readonly broken: Promise<string>;
   /** Bytes that the system has not accepted yet. */
   readonly waitingBytes: number;
@@ -13,7 +13,7 @@ export interface MetricsWire {
   close(): void;
 }
 
-/** The size of a datagram that is not fragmented. */
+/** Maximum datagram size that avoids fragmentation. */
 const datagramBytes = 1_400;
 
 /** Connects to statsd. Rejects when the name is unknown. */
@@ -56,7 +56,7 @@ export async function dialTcp(host: string, port: number): Promise<MetricsWire> 
     });
     socket.once('close', () => resolve(reason));
   });
-  // Statsite sends nothing, but the end is detected only while reading.
+  // Statsite sends nothing, but a disconnect is detected only while reading.
   socket.resume();
   return {
     broken,

@@ -11,7 +11,7 @@ export interface HandlerOperators {
   auditLog(): AuditRecord[];
 }
 
-/** @param dir Gets the operators file, the replay log and the audit log. */
+/** @param dir Directory for the operators file, the replay log and the audit log. */
 export async function openHandlerOperators(
   dir: string,
   operators: readonly TestOperator[],

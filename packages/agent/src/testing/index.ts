@@ -1,4 +1,23 @@
-/** The entry point `@tserf/agent/testing`: runs plugins in tests, with any test runner. */
+/**
+ * Runs plugins in tests, with any test runner. Use `TestHandler` for a single instance without a
+ * network, and `TestCluster` for real agents.
+ *
+ * @example
+ * ```ts
+ * import assert from 'node:assert/strict';
+ * import { test } from 'node:test';
+ * import { TestHandler } from '@tserf/agent/testing';
+ * import counter from './counter.js';
+ *
+ * test('starts counting at the configured number', async (t) => {
+ *   const handler = await TestHandler.start(counter, { options: { first: 5 } });
+ *   t.after(() => handler.stop());
+ *   assert.equal(await handler.query('next'), '5');
+ * });
+ * ```
+ *
+ * @module
+ */
 
 export { type LeaseHost, LeaseTable } from '../leases/lease-table.js';
 export type { SentQuery } from './sent-queries.js';

@@ -8,24 +8,24 @@ import { after, RunningQuery } from '@tserf/core/internal';
 export interface SentQuery {
   readonly plugin: string;
   readonly name: string;
-  /** As JSON carries it. */
+  /** The input after a round trip through JSON. */
   readonly input: unknown;
   readonly bytes: Uint8Array;
   /** Undefined if it went to all members. */
   readonly nodes: readonly string[] | undefined;
 }
 
-/** The reply that the plugin is about to give to its own query. */
+/** The plugin's pending reply to its own query. */
 interface OwnReply {
   readonly from: string;
   readonly reply: Promise<Uint8Array | undefined>;
   readonly timeoutMs: number | undefined;
 }
 
-/** As in a small cluster. */
+/** Matches the default in a small cluster. */
 const defaultTimeoutMs = 3_200;
 
-/** Undefined for an ordinary query. */
+/** Decodes a declared query. Returns undefined for an ordinary one. */
 export function readSentQuery(
   name: string,
   payload: Payload,
@@ -39,7 +39,7 @@ export function readSentQuery(
   return { plugin: address.plugin, name: address.name, input, bytes, nodes: filterNodes };
 }
 
-/** Encodes the outputs and `CallError`s that a test gives, by member. */
+/** Encodes the outputs and `CallError`s that a test provides, by member. */
 export function encodeReplies(outputs: Readonly<Record<string, unknown>>): Record<string, Payload> {
   const entries = Object.entries(outputs).map(([from, output]) => [
     from,
@@ -48,7 +48,10 @@ export function encodeReplies(outputs: Readonly<Record<string, unknown>>): Recor
   return Object.fromEntries(entries);
 }
 
-/** A query with these answers, by member. It ends at once, or when `own` has arrived or timed out. */
+/**
+ * Creates a query with these responses, by member. It finishes immediately, or once `own` has
+ * arrived or timed out.
+ */
 export function answeredQuery(
   name: string,
   answers: Readonly<Record<string, Payload>>,

@@ -15,7 +15,7 @@ import { type TestOperator, trustDomain, writeOperators } from './test-operator.
 export interface TestNodeOptions<Input = unknown> {
   readonly name: string;
   readonly tags?: Tags;
-  /** The `with:` of this node, instead of the cluster's. */
+  /** The plugin's `with:` options on this node, overriding the cluster's. */
   readonly options?: Input;
   /** With `false`, the node is an agent without the plugin. */
   readonly hasPlugin?: boolean;
@@ -24,30 +24,41 @@ export interface TestNodeOptions<Input = unknown> {
 export interface TestClusterOptions<Input = unknown> {
   /** The nodes, or their names. Default: `node-1`, `node-2` and `node-3`. */
   readonly nodes?: readonly (string | TestNodeOptions<Input>)[];
-  /** The `with:` of the configuration. It is written to a file as JSON. */
+  /** The plugin's `with:` options. They must be JSON-serializable. */
   readonly options?: Input;
-  /** Returns the `with:` of each node, instead of `options`: for example with paths in the node's own directory. */
+  /**
+   * Returns the plugin's `with:` options for each node, overriding `options`. Use it for paths in
+   * the node's own directory, for example.
+   */
   readonly optionsFor?: (node: Pick<TestNode, 'name' | 'dir'>) => Input;
-  /** The operators whom all nodes trust. Without this option, the nodes have no setting `operators`. */
+  /** The operators that all nodes trust. If omitted, the nodes have no `operators` setting. */
   readonly operators?: readonly TestOperator[];
-  /** Further keys of the plugin's entry in `handlers:`, such as `{ signed: true, timeout: '2s' }`. */
+  /**
+   * Additional keys for the plugin's `handlers:` entry, such as `{ signed: true, timeout: '2s' }`.
+   */
   readonly entry?: Readonly<Record<string, unknown>>;
-  /** Further keys of each node's configuration file, such as `{ signatures: 'log' }`. Its `handlers` run after the plugin. */
+  /**
+   * Additional keys for each node's configuration file, such as `{ signatures: 'log' }`. Any
+   * `handlers` are listed after the plugin.
+   */
   readonly config?: Readonly<Record<string, unknown>>;
 }
 
 /**
- * Runs a plugin on real agents in this process. They listen on 127.0.0.1, on ports that the system picks, and keep their files in a
- * temporary directory. They need real time, so don't use fake timers.
+ * Runs a plugin on real agents in this process. They listen on ephemeral ports on 127.0.0.1 and
+ * keep their files in a temporary directory. They need real time, so don't use fake timers.
  *
  * @example
+ * ```ts
  * test('every node backs up its volume', async (t) => {
  *   const ada = new TestOperator('ada');
  *   const cluster = await TestCluster.start(backup, { nodes: ['db-1', 'db-2'], operators: [ada] });
  *   t.after(() => cluster.stop()); // or: await using cluster = …
- *   const replies = await cluster.node('db-1').ask(protocol.queries.run, { volume: 'db' }, { signer: ada });
+ *   const node = cluster.node('db-1');
+ *   const replies = await node.ask(protocol.queries.run, { volume: 'db' }, { signer: ada });
  *   assert.deepEqual(replies.map(({ status }) => status), ['ok', 'ok']);
  * });
+ * ```
  */
 export class TestCluster<Input = unknown> {
   readonly #nodes = new Map<string, TestNode>();
@@ -55,15 +66,17 @@ export class TestCluster<Input = unknown> {
   readonly #plugin: { readonly use: string; release(): void };
   readonly #dir: string;
   readonly #settings: Readonly<Record<string, unknown>> & { readonly rpc_auth: string };
-  /** Without this, a plugin that ends the process would end the test with success. */
+  /** Without this guard, a plugin that calls `process.exit` would make the test pass. */
   readonly #allowExit: () => void;
   #stopping: Promise<void> | undefined;
 
   /**
-   * Starts the nodes. Resolves when the plugin's `setup` has run on all of them, and they list each other as alive.
+   * Starts the nodes. Resolves once the plugin's `setup` has run on all of them and they see each
+   * other as alive.
    *
-   * @param plugin The plugin itself, or what `use:` would name, relative to the current directory. `thread: true` needs the latter.
-   * @throws {ConfigError} If an agent would refuse the plugin, its options or the configuration.
+   * @param plugin The plugin definition, or a `use:` specifier relative to the current directory.
+   *   `thread: true` requires a specifier.
+   * @throws {ConfigError} If an agent would reject the plugin, its options or the configuration.
    * @throws {Error} If `setup` fails.
    */
   static async start<Schema extends StandardSchemaV1>(
@@ -115,14 +128,14 @@ export class TestCluster<Input = unknown> {
     return [...this.#nodes.values()];
   }
 
-  /** A node by its name. Throws if there is none. */
+  /** Returns a node by name. Throws if there is none. */
   node(name: string): TestNode {
     const node = this.#nodes.get(name);
     if (node === undefined) throw new Error(`the test cluster has no node '${name}'`);
     return node;
   }
 
-  /** Starts another node, which joins the running ones. It fails as `start` does. */
+  /** Starts another node and joins it to the running ones. Throws the same errors as `start`. */
   async add(given: string | TestNodeOptions<Input>): Promise<TestNode> {
     const own: TestNodeOptions<Input> = typeof given === 'string' ? { name: given } : given;
     refuseUnknownKeys(own, ['name', 'tags', 'options', 'hasPlugin']);
@@ -149,7 +162,7 @@ export class TestCluster<Input = unknown> {
     return node;
   }
 
-  /** Stops all nodes and removes their directories. Safe to call twice. */
+  /** Stops all nodes and removes their directories. Idempotent. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
     return this.#stopping;
@@ -171,7 +184,7 @@ export class TestCluster<Input = unknown> {
   }
 }
 
-/** The configuration files are in another directory, from which `use` would lead nowhere. */
+/** Resolves `use` now, because the generated configuration files are in a different directory. */
 function pathOf(use: string | URL): string {
   return fileURLToPath(typeof use === 'string' ? moduleUrl(use, process.cwd()) : use);
 }

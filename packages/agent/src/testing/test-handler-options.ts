@@ -11,9 +11,12 @@ import type { TestOperator } from './test-operator.js';
 import type { TestResponders } from './test-peers.js';
 
 export interface TestHandlerOptions<Input> {
-  /** The `with:` of the configuration. */
+  /** The plugin's `with:` options. */
   readonly options?: Input;
-  /** The `on:` of the configuration: the events that the handler gets. Default: those of the plugin. */
+  /**
+   * The entry's `on:` filter, which selects the events that the handler receives. Default: the
+   * plugin's.
+   */
   readonly on?: readonly string[];
   /** The name of this node. Default: `self`. */
   readonly node?: string;
@@ -23,28 +26,34 @@ export interface TestHandlerOptions<Input> {
   readonly members?: readonly SerfMember[];
   /** Returns facts for `context.status()`, such as `inventory` and `records`. By default, it knows only the members, and the grace period is 5 minutes. */
   readonly status?: () => Partial<StatusFacts>;
-  /** The operators whom this node trusts. Without this option, it has no setting `operators`. */
+  /** The operators that this node trusts. If omitted, it has no `operators` setting. */
   readonly operators?: readonly TestOperator[];
   /**
-   * Returns the outputs for a declared query that the plugin sends, by member. A `CallError` becomes an error reply. The plugin replies
-   * to its own queries itself, if they include this node. So does this node to those of `leaseProtocol`.
+   * Returns the outputs, by member, for a declared query that the plugin sends. A `CallError`
+   * becomes an error reply. If the query includes this node, the plugin itself replies to its own
+   * queries, and the node replies to `leaseProtocol` queries.
    */
   readonly reply?: (query: SentQuery) => Readonly<Record<string, unknown>>;
-  /** Answers the ordinary queries that the handler sends: by member, as the cluster would. */
+  /** Returns the responses, by member, to an ordinary query that the handler sends. */
   readonly answer?: (name: string, payload: Payload) => Readonly<Record<string, Payload>>;
-  /** Answers the plugin's requests to other members, by name: `{ get: ({ text }, member) => … }`. Other names get `NO_RESPONDER`. */
+  /**
+   * Responders for the plugin's requests to other members, by request name, such as `{ get: ({ text
+   * }, member) => … }`. Other names fail with `NO_RESPONDER`.
+   */
   readonly responders?: TestResponders;
   /** The handler's directory. Default: a new directory, which `stop` removes. */
   readonly dir?: string;
 }
 
-/** Checks a plugin and the options of its test. Resolves to the plugin's own options, with their defaults. */
+/**
+ * Validates a plugin and its test options. Resolves to the plugin's options, with defaults applied.
+ */
 export async function checkTestOptions(
   definition: HandlerDefinition,
   options: TestHandlerOptions<unknown>,
 ): Promise<unknown> {
   const problem = definitionProblem(definition);
-  if (problem !== undefined) throw new Error(`mistake in the plugin: ${problem}`);
+  if (problem !== undefined) throw new Error(`invalid plugin: ${problem}`);
   refuseUnknownKeys(options, [
     'options',
     'on',
@@ -63,7 +72,10 @@ export async function checkTestOptions(
   return checked;
 }
 
-/** Refuses what an agent would: a plugin that needs operators without any, and one that would ignore them. */
+/**
+ * Rejects what an agent would reject: a plugin that needs operators when there are none, or one
+ * that would ignore them.
+ */
 function checkSignatureSettings(
   definition: HandlerDefinition,
   { options, operators }: TestHandlerOptions<unknown>,

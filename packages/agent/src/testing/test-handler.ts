@@ -56,19 +56,21 @@ import { TestQueries } from './test-queries.js';
 import { testStatus } from './test-status.js';
 import { TestTags } from './test-tags.js';
 
-/** How a declared query arrives at the plugin. */
+/** Options for delivering a declared query to the plugin. */
 interface ArrivalOptions extends Signing {
   /** The member that sent it. Default: `asker`. */
   readonly from?: string;
 }
 
 /**
- * Runs one copy of a plugin as an agent does, among members that exist only in the test. It uses no network, so it works with fake
- * timers. For several copies that talk to each other, and for commands, use `TestCluster`.
+ * Runs one instance of a plugin as an agent would, among simulated members. It uses no network, so
+ * it works with fake timers. To test several instances that talk to each other, or commands, use
+ * `TestCluster`.
  *
+ * @example
  * ```ts
- * test('pages somebody when a member fails', async (t) => {
- *   const handler = await TestHandler.start(announce, { options: { webhook: 'http://127.0.0.1:8080' } });
+ * test('pages someone when a member fails', async (t) => {
+ *   const handler = await TestHandler.start(announce, { members: [testMember({ name: 'web-1' })] });
  *   t.after(() => handler.stop()); // or: await using handler = …
  *   await handler.fail('web-1');
  *   assert.deepEqual(handler.events, [{ name: 'page', payload: 'web-1 failed' }]);
@@ -76,7 +78,7 @@ interface ArrivalOptions extends Signing {
  * ```
  */
 export class TestHandler {
-  /** The events that the handler sent. Only those for some members have `to`. */
+  /** The events that the handler sent. Only targeted events have `to`. */
   readonly events: { readonly name: string; readonly payload: Payload; readonly to?: Tags }[] = [];
   /** Log lines, as `WARN text`. */
   readonly log: string[] = [];
@@ -93,10 +95,13 @@ export class TestHandler {
   /** Created on first use. */
   #tempDir: string | undefined;
   #ltime = 0;
-  /** Without this, a plugin that ends the process would end the test with success. */
+  /** Without this guard, a plugin that calls `process.exit` would make the test pass. */
   readonly #allowExit = forbidExit();
 
-  /** Checks the plugin and its options, and runs its `setup`. Rejects with all problems of the options. */
+  /**
+   * Validates the plugin and its options, and runs its `setup`. Rejects with all problems in the
+   * options.
+   */
   static async start<Schema extends StandardSchemaV1>(
     definition: HandlerDefinition<Schema>,
     options: TestHandlerOptions<StandardSchemaV1.InferInput<Schema>> = {},
@@ -151,7 +156,7 @@ export class TestHandler {
       members: allMembers,
       peers: this.#peers,
       event: async (name, payload, { to }) => {
-        // It rejects as in an agent if `to` is invalid or selects nobody.
+        // As in an agent, this rejects if `to` is invalid or matches no member.
         if (to !== undefined) await queryForEvent(name, to, allMembers());
         this.events.push({ name, payload, ...(to && { to }) });
       },
@@ -163,7 +168,7 @@ export class TestHandler {
       services,
       leases,
       log: (level, text) => {
-        // The other lines are the agent's.
+        // Lines without the prefix come from the agent.
         if (text.startsWith(prefix)) this.log.push(`${level} ${text.slice(prefix.length)}`);
       },
       dir: () => dir ?? join(this.#dir, 'handler'),
@@ -209,24 +214,24 @@ export class TestHandler {
     return this.#timeline.recent();
   }
 
-  /** What happened to signed commands, oldest first. */
+  /** The audit records of signed commands, oldest first. */
   get auditLog(): readonly AuditRecord[] {
     return this.#operators?.auditLog() ?? [];
   }
 
-  /** The problem that the handler reports at present. */
+  /** The problem that the handler currently reports. */
   get problem(): string | undefined {
     return this.#runner.problem;
   }
 
-  /** A member by its name. Throws when there is none. */
+  /** Returns a member by name. Throws if there is none. */
   member(name: string): SerfMember {
     const member = this.#members.get(name);
     if (member === undefined) throw new Error(`the test cluster has no member '${name}'`);
     return member;
   }
 
-  /** Members join: all at once, as one event. */
+  /** Simulates members joining, as a single event. */
   join(...members: readonly SerfMember[]): Promise<void> {
     return this.#change('member-join', 'alive', members);
   }
@@ -239,7 +244,9 @@ export class TestHandler {
     return this.#change('member-failed', 'failed', names);
   }
 
-  /** A member changes its tags. For this node, they are the operator's, and those of the plugin stay. */
+  /**
+   * Simulates a tag change. For this node, it replaces the operator's tags and keeps the plugin's.
+   */
   update(name: string, tags: Tags): Promise<void> {
     if (name === this.#node) {
       this.#tags.setForOperator(tags);
@@ -248,7 +255,7 @@ export class TestHandler {
     return this.#change('member-update', 'alive', [{ ...this.member(name), tags }]);
   }
 
-  /** A member is removed from the list. */
+  /** Simulates a member being removed from the member list. */
   async reap(name: string): Promise<void> {
     const member = this.member(name);
     this.#members.delete(name);
@@ -256,12 +263,17 @@ export class TestHandler {
     await this.handle({ type: 'member-reap', members: [member] });
   }
 
-  /** An event arrives. Resolves when the handler has handled it, and rejects when the handler fails. */
+  /**
+   * Delivers a user event. Resolves once the handler has handled it, and rejects if the handler
+   * fails.
+   */
   event(name: string, payload?: Payload): Promise<void> {
     return this.handle(new UserEvent({ name, payload, ltime: ++this.#ltime }));
   }
 
-  /** A query arrives. Resolves to the answer as text; `undefined` when the handler sends none. */
+  /**
+   * Delivers a query. Resolves to the response as text, or `undefined` if the handler sends none.
+   */
   async query(name: string, payload?: Payload): Promise<string | undefined> {
     let answer: Payload;
     const respond = async (text: Payload) => {
@@ -273,16 +285,19 @@ export class TestHandler {
     return textOf(answer);
   }
 
-  /** A time of the schedule has come; by default, now. Resolves when `onSchedule` has finished, and rejects when it fails. */
+  /**
+   * Triggers a scheduled run for the given time, by default now. Resolves once `onSchedule` has
+   * finished, and rejects if it fails.
+   */
   schedule(at: Date | number = Date.now()): Promise<void> {
     const event = { type: 'schedule', scheduledAt: Number(at) } as const;
     return this.#runner.run(event, new AbortController().signal);
   }
 
   /**
-   * A member's request arrives for a responder of `onRequest`. Resolves to the response.
+   * Delivers a member's request to an `onRequest` responder. Resolves to the response.
    *
-   * @throws {RequestError} As the sender would get it.
+   * @throws {RequestError} The error that the sender would receive.
    */
   request(
     name: string,
@@ -293,9 +308,9 @@ export class TestHandler {
   }
 
   /**
-   * A declared request arrives. Resolves to its validated output.
+   * Delivers a declared request. Resolves to its validated output.
    *
-   * @throws {CallError} If the input is invalid, or the plugin refuses or fails.
+   * @throws {CallError} If the input is invalid, or the plugin rejects the request or fails.
    */
   async call<Request extends DeclaredRequest>(
     request: Request,
@@ -318,7 +333,10 @@ export class TestHandler {
     return requestOutput(request, reply, options);
   }
 
-  /** A declared query arrives. Resolves to this node's reply, which is an error if the input is invalid, or the plugin refuses or fails. */
+  /**
+   * Delivers a declared query. Resolves to this node's reply, which is an error if the input is
+   * invalid, or the plugin rejects the query or fails.
+   */
   async ask<Declared extends TwoWayQuery>(
     query: Declared,
     input: InputOf<Declared>,
@@ -329,9 +347,10 @@ export class TestHandler {
   }
 
   /**
-   * A one-way query arrives. Resolves when the plugin has handled it.
+   * Delivers a one-way query. Resolves once the plugin has handled it.
    *
-   * @throws {CallError} If the input is invalid, or the plugin refuses or fails. A real sender would not find out.
+   * @throws {CallError} If the input is invalid, or the plugin rejects the query or fails. A real
+   *   sender would not see this error.
    */
   async tell<Declared extends OneWayQuery>(
     query: Declared,
@@ -342,13 +361,16 @@ export class TestHandler {
     if (reply.status === 'error') throw new CallError(reply.code, reply.message);
   }
 
-  /** Any event arrives. As in an agent, the handler gets it only if its `on` has the event. */
+  /** Delivers any event. As in an agent, the handler receives it only if it matches `on`. */
   async handle(event: ClusterEvent): Promise<void> {
     if (!this.#on.some((pattern) => isOfPattern(event, pattern))) return;
     await this.#runner.run(event, new AbortController().signal);
   }
 
-  /** The agent reloads its configuration, with these options. Rejects if the plugin would start anew. */
+  /**
+   * Simulates a reload with new options. Rejects if the plugin has no `reconfigure` function and
+   * would be restarted.
+   */
   async reconfigure(given: unknown): Promise<void> {
     const options = await checkOptions(this.#definition, given);
     if (!this.#runner.reconfigure({ file: '', definition: this.#definition, options }))
@@ -356,7 +378,7 @@ export class TestHandler {
     await this.#runner.ready();
   }
 
-  /** Ends the handler as the agent does: aborts its signal and runs its `stop`. */
+  /** Stops the handler as the agent does, by aborting its signal and calling its `stop`. */
   async stop(): Promise<void> {
     await this.#runner.stop(Number.POSITIVE_INFINITY);
     this.#allowExit();

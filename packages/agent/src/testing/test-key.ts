@@ -12,7 +12,7 @@ export class TestKey {
     .subarray(-32);
   readonly #publicKey = strings(keyType, this.#point);
 
-  /** As in a `.pub` file. */
+  /** The public key, as in a `.pub` file. */
   get line(): string {
     return `${keyType} ${this.#publicKey.toString('base64')}`;
   }
@@ -56,7 +56,7 @@ function uint32(value: number): Buffer {
   return bytes;
 }
 
-/** Each part with its length before it (RFC 4251 §5). */
+/** Concatenates the parts, each prefixed with its length (RFC 4251 §5). */
 function strings(...parts: readonly (string | Buffer)[]): Buffer {
   return Buffer.concat(
     parts.flatMap((part) => [uint32(Buffer.byteLength(part)), Buffer.from(part)]),

@@ -1,6 +1,6 @@
 import type { SerfMember } from '@tserf/core';
 
-/** A member for tests: whatever is not given has a plausible value. */
+/** Creates a member for tests, with plausible defaults for any omitted fields. */
 export function testMember(fields: Pick<SerfMember, 'name'> & Partial<SerfMember>): SerfMember {
   return {
     tags: {},

@@ -31,7 +31,7 @@ export interface NodeParts {
   readonly tags: Tags;
   /** The entry of `handlers:`; undefined for a node without the plugin. */
   readonly entry: object | undefined;
-  /** Further keys of the configuration file. */
+  /** Additional keys for the configuration file. */
   readonly settings: Readonly<Record<string, unknown>> & { readonly rpc_auth: string };
   /** The other nodes that are running. */
   peers(): readonly TestNode[];
@@ -55,7 +55,10 @@ export class TestNode {
   /** Holds the configuration file, the data directory and the audit log. */
   readonly #agentDir: string;
   #entry: object | undefined;
-  /** The system picks it at the first start. Members expect a node to come back on the same address. */
+  /**
+   * The system picks the port at the first start. It is then reused, because members expect a node
+   * to return on the same address.
+   */
   #gossipPort = 0;
   #running: Running | undefined;
 
@@ -99,7 +102,7 @@ export class TestNode {
     return this.#current.agent.timeline.recent();
   }
 
-  /** What happened to signed commands on this node, oldest first. */
+  /** The audit records of signed commands on this node, oldest first. */
   get auditLog(): readonly AuditRecord[] {
     return readAuditLog(this.#auditFile);
   }
@@ -114,7 +117,7 @@ export class TestNode {
   /**
    * Sends a declared request to this node's plugin.
    *
-   * @throws {CallError} If the plugin is missing, or refuses or fails.
+   * @throws {CallError} If the plugin is missing, rejects the request or fails.
    */
   async call<Request extends DeclaredRequest>(
     request: Request,
@@ -125,7 +128,10 @@ export class TestNode {
     return this.client.call(request, input, { ...options, signedCommand });
   }
 
-  /** Sends a declared query through this node, to `nodes` or else to all. Resolves to the replies, sorted by member. */
+  /**
+   * Sends a declared query through this node to `nodes`, or by default to all members. Resolves to
+   * the replies, sorted by member.
+   */
   async ask<Query extends TwoWayQuery>(
     query: Query,
     input: InputOf<Query>,
@@ -145,7 +151,7 @@ export class TestNode {
   /** The owner of a key, as this node sees it. */
   readonly ownerOf: Cluster['ownerOf'] = (...args) => this.#current.agent.peers.ownerOf(...args);
 
-  /** Sends a one-way query through this node. Resolves when it is on its way. */
+  /** Sends a one-way query through this node. Resolves once it has been sent. */
   async tell<Query extends OneWayQuery>(
     query: Query,
     input: InputOf<Query>,
@@ -156,11 +162,14 @@ export class TestNode {
   }
 
   /**
-   * The environment in which a command connects to this node and signs as `signer`. It hides the user's own SSH keys. Commands sign with
-   * `ssh-keygen`, as they do outside of tests.
+   * Returns environment variables that make a command connect to this node and sign as `signer`.
+   * They hide the user's own SSH keys. Commands sign with `ssh-keygen`, as they do outside of
+   * tests.
    *
    * @example
+   * ```ts
    * const { code, stdout } = await invokeCommand(command, ['db'], { env: node.env(ada) });
+   * ```
    */
   env(signer?: TestOperator): Record<string, string> {
     return {
@@ -173,9 +182,10 @@ export class TestNode {
   }
 
   /**
-   * Changes the `with:` of the plugin and reloads the agent. Resolves when the plugin's `setup` has run again, if it has to.
+   * Changes the plugin's `with:` options and reloads the agent. If the plugin restarts, this
+   * resolves once its `setup` has run.
    *
-   * @throws {ConfigError} If the plugin refuses the options.
+   * @throws {ConfigError} If the plugin rejects the options.
    */
   async reconfigure(options: unknown): Promise<void> {
     const { agent } = this.#current;
@@ -212,13 +222,19 @@ export class TestNode {
     }
   }
 
-  /** Leaves the cluster gracefully, and stops. With `isTemporary`, it is a shutdown, and the others expect the node back. */
+  /**
+   * Leaves the cluster gracefully and stops. With `isTemporary`, the other members treat it as a
+   * shutdown and expect the node back.
+   */
   async leave(options?: { readonly isTemporary?: boolean }): Promise<void> {
     await this.#current.agent.leave(options);
     await this.stop();
   }
 
-  /** Stops without leaving, so the others declare this node failed after a few seconds. The plugin's `stop` runs. Safe to call twice. */
+  /**
+   * Stops without leaving, so the other members declare this node failed after a few seconds. The
+   * plugin's `stop` runs. Idempotent.
+   */
   async stop(): Promise<void> {
     const running = this.#running;
     this.#running = undefined;
@@ -235,7 +251,7 @@ export class TestNode {
     return join(this.#agentDir, 'audit.jsonl');
   }
 
-  /** Goes through a file, so that a test gets every check and default that an operator gets. */
+  /** Goes through a real file, so that tests get the same validation and defaults as operators. */
   async #configWith(entry: object | undefined): Promise<AgentConfig> {
     const { tags, settings } = this.#parts;
     const { handlers = [] } = settings as { readonly handlers?: readonly object[] };
@@ -269,11 +285,11 @@ export class TestNode {
       members.some((member) => member.name === name && member.status === 'alive');
     // A connection can time out on a busy machine, and a restarted node must first refute its own failure.
     await waitFor(async () => {
-      const strangers = peers.filter(
+      const unjoined = peers.filter(
         (peer) => !isAlive(peer.members, this.name) || !isAlive(agent.members(), peer.name),
       );
-      if (strangers.length === 0) return true;
-      await agent.join(strangers.map(({ member }) => joinHostPort(member.address, member.port)));
+      if (unjoined.length === 0) return true;
+      await agent.join(unjoined.map(({ member }) => joinHostPort(member.address, member.port)));
       return false;
     });
   }

@@ -17,12 +17,13 @@ import {
 } from '@tserf/signing';
 import { TestKey } from './test-key.js';
 
-/** The setting `trust_domain` of all nodes in tests. */
+/** The `trust_domain` setting of all test nodes. */
 export const trustDomain = 'test';
 
 /**
- * Fields of a signed command, which replace or extend the defaults: a new `id`, the current time as `atMs`, `expiresMs` five minutes later,
- * all nodes as `to`, and `test` as `trustDomain`.
+ * Fields of a signed command that override or extend the defaults. By default, `id` is random,
+ * `atMs` is the current time, `expiresMs` is five minutes later, `to` selects all nodes, and
+ * `trustDomain` is `test`.
  */
 export type CommandFields = Partial<SignedCommand>;
 
@@ -30,24 +31,27 @@ export type CommandFields = Partial<SignedCommand>;
 export interface Signing {
   /** Signs the call, which must be declared as `signed`. */
   readonly signer?: TestOperator | undefined;
-  /** A text from `signCall`, for a call that is replayed or doesn't match its signature. */
+  /** A result of `signCall`, for testing a call that is replayed or doesn't match its signature. */
   readonly signedCommand?: string | undefined;
   /** Binary data, which the plugin gets as `call.bytes`. */
   readonly bytes?: Uint8Array | undefined;
-  /** For a request: the name of the handler, if it is not that of the plugin. */
+  /** For a request, the handler's name if it differs from the plugin's. */
   readonly handler?: string | undefined;
 }
 
 /**
- * A person with a new SSH key. Nodes trust the operators that are listed in the option `operators` of `TestHandler` or `TestCluster`.
+ * An operator with a freshly generated SSH key. Nodes trust the operators listed in the `operators`
+ * option of `TestHandler` or `TestCluster`.
  *
  * @example
+ * ```ts
  * const ada = new TestOperator('ada', { roles: ['backup.db@tserf'] });
  * const handler = await TestHandler.start(backup, { operators: [ada] });
  * const reply = await handler.ask(protocol.queries.run, { volume: 'db' }, { signer: ada });
+ * ```
  */
 export class TestOperator {
-  /** What plugins get as `signer`. */
+  /** The name that plugins see as `signer`. */
   readonly name: string;
   /** The operator's line in an operators file. */
   readonly line: string;
@@ -58,14 +62,14 @@ export class TestOperator {
    * @throws {TypeError} For a name with spaces or quotes, or a role that doesn't end with `@tserf`.
    */
   constructor(name: string, { roles = ['*@tserf'] }: { readonly roles?: readonly string[] } = {}) {
-    if (!/^[\w.@-]+$/.test(name)) throw new TypeError(`invalid name of an operator: '${name}'`);
+    if (!/^[\w.@-]+$/.test(name)) throw new TypeError(`invalid operator name: '${name}'`);
     if (roles.length === 0 || !roles.every((role) => /^[^\s",]+@tserf$/.test(role)))
       throw new TypeError(`invalid roles [${roles}] (expected a list such as ['backup.*@tserf'])`);
     this.name = name;
     this.line = `${name} namespaces="${roles.join(',')}" ${this.#key.line}`;
   }
 
-  /** Returns the text of a signed command, as `context.operators.accept` takes it. */
+  /** Returns a signed command in the form that `context.operators.accept` expects. */
   sign(fields: Subject & CommandFields): string {
     const { atMs = Date.now() } = fields;
     const json = JSON.stringify({
@@ -116,7 +120,9 @@ export class TestOperator {
   }
 }
 
-/** The `signedCommand` that a test has asked for; undefined for an unsigned call. */
+/**
+ * Resolves to the `signedCommand` for a test's signing options, or undefined for an unsigned call.
+ */
 export async function signedCommandOf<Call extends DeclaredRequest | DeclaredQuery>(
   call: Call,
   input: InputOf<Call>,

@@ -23,7 +23,10 @@ export interface SentRequest {
   readonly payload: Payload;
 }
 
-/** The responders of the made-up members, by the name of the request. `member` is the one that was asked. */
+/**
+ * Responders for the simulated members, by request name. `member` is the member that received the
+ * request.
+ */
 export type TestResponders = Readonly<
   Record<string, (request: IncomingRequest, member: string) => unknown>
 >;
@@ -34,7 +37,10 @@ interface TestPeersParts {
   readonly responders?: TestResponders | undefined;
 }
 
-/** Requests and key ownership among made-up members. They use the code of `Cluster`, so errors are the same; only the network is missing. */
+/**
+ * Requests and key ownership among simulated members. It shares its code with `Cluster`, so errors
+ * are identical; only the network is missing.
+ */
 export class TestPeers implements Peers {
   readonly sent: SentRequest[] = [];
   readonly #parts: TestPeersParts;
@@ -58,7 +64,7 @@ export class TestPeers implements Peers {
   readonly ownersOf: Peers['ownersOf'] = (...args) => this.#ownership.ownersOf(...args);
   readonly watchOwners: Peers['watchOwners'] = (...args) => this.#ownership.watchOwners(...args);
 
-  /** Another member sends a request to this node. */
+  /** Delivers a request from another member to this node. */
   receive(from: string, name: string, payload: Payload | Json): Promise<QueryResponse> {
     return this.#endpoint(from).send(this.#parts.node, name, payload);
   }
@@ -69,7 +75,10 @@ export class TestPeers implements Peers {
     if (this.#listenerErrors.length > 0) throw this.#listenerErrors.splice(0)[0];
   }
 
-  /** The plugin has changed a tag. The next `membersChanged` reports errors of the listeners. */
+  /**
+   * Called when the plugin changes a tag. Listener errors are reported by the next
+   * `membersChanged`.
+   */
   tagsChanged(): void {
     void this.#ownership.membersChanged();
   }

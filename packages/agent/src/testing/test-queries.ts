@@ -4,7 +4,7 @@ import { answerQuery, type QueryTarget } from '../plugins/answer-query.js';
 import { answeredQuery, encodeReplies, readSentQuery, type SentQuery } from './sent-queries.js';
 import type { TestHandlerOptions } from './test-handler-options.js';
 
-/** How the test answers for the other members. */
+/** The test's callbacks that respond on behalf of other members. */
 type Answers = Pick<TestHandlerOptions<unknown>, 'answer' | 'reply'>;
 
 type FindTarget = (plugin: string) => QueryTarget | undefined;
@@ -17,14 +17,14 @@ export class TestQueries {
   readonly #answers: Answers;
   readonly #findTarget: FindTarget;
 
-  /** @param findTarget What answers the declared queries of a plugin on this node. */
+  /** @param findTarget Finds the target for a plugin's declared queries on this node. */
   constructor(node: string, answers: Answers, findTarget: FindTarget) {
     this.#node = node;
     this.#answers = answers;
     this.#findTarget = findTarget;
   }
 
-  /** The plugin sends a query. */
+  /** Handles a query that the plugin sends. */
   async send(name: string, payload: Payload, options: QueryOptions): Promise<Query> {
     const sent = readSentQuery(name, payload, options);
     if (sent === undefined) {
@@ -46,7 +46,7 @@ export class TestQueries {
   /** Resolves to the encoded reply of this node to a declared query. */
   async reply(name: string, payload: Payload, from: string): Promise<Uint8Array | undefined> {
     let reply: Uint8Array | undefined;
-    // A copy, because the agent frees a large reply once it has been sent.
+    // Copy the bytes, because the agent frees a large reply once it has been sent.
     const respond = async (bytes: Payload) => {
       reply = Buffer.from(bytes ?? '');
     };

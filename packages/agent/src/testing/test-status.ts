@@ -3,7 +3,7 @@ import { clusterStatus } from '../status/cluster-status.js';
 import type { StatusFacts } from '../status/facts.js';
 import type { ClusterStatus } from '../status/protocol.js';
 
-/** `context.status` for made-up members. */
+/** Implements `context.status` for simulated members. */
 export function testStatus(
   members: () => readonly SerfMember[],
   facts: () => Partial<StatusFacts> = () => ({}),

@@ -1,7 +1,10 @@
 import type { Tags } from '@tserf/core';
 import { type PluginTag, type TagsListener, visibleTags } from '../node/tags/local-tags.js';
 
-/** The tags of a `TestHandler`'s node. They are merged as in an agent, but every change is announced at once. */
+/**
+ * The tags of a `TestHandler`'s node. They are merged as in an agent, but every change is announced
+ * immediately.
+ */
 export class TestTags {
   readonly #announce: TagsListener;
   #operatorTags: Tags = {};

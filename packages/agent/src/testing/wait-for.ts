@@ -1,12 +1,15 @@
 import { pause } from '@tserf/core/internal';
 
 /**
- * Calls `check` every 10 ms until it neither throws nor returns `false`, and resolves to its result.
+ * Calls `check` every 10 ms until it neither throws nor returns `false`, and resolves to its
+ * result.
  *
- * @param timeoutMs Default: 30 s, which only stops a test that hangs.
- * @throws The last error of `check`, at the timeout.
+ * @param timeoutMs Default: 30 s, which is meant only to stop a hung test.
+ * @throws The last error from `check`, if the timeout expires.
  * @example
+ * ```ts
  * await waitFor(() => assert.equal(node.member.tags.down, 'shop'));
+ * ```
  */
 export async function waitFor<Result>(
   check: () => Result | Promise<Result>,

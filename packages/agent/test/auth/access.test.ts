@@ -43,7 +43,7 @@ test.each([
     access.setPrivileged(isPrivileged);
 
     expect(access.anonymous.list).toEqual(permissions);
-    expect(access.rightsOf('')).toBeUndefined();
+    expect(access.permissionsOf('')).toBeUndefined();
   },
 );
 
@@ -278,13 +278,13 @@ describe('a token', () => {
     vi.useFakeTimers({ toFake: ['setTimeout'] });
     const access = new Access(defaultConfig);
     const { token, permissions } = access.issue(access.owner, ['event'], 1_000);
-    expect(access.rightsOf(token)?.list).toEqual(['event']);
-    expect(() => access.issue(permissions, [], 1_000)).toThrow('cannot make further tokens');
+    expect(access.permissionsOf(token)?.list).toEqual(['event']);
+    expect(() => access.issue(permissions, [], 1_000)).toThrow('cannot create other tokens');
 
     vi.advanceTimersByTime(1_000);
     vi.useRealTimers();
 
-    expect([access.rightsOf(token), permissions.list]).toEqual([undefined, []]);
+    expect([access.permissionsOf(token), permissions.list]).toEqual([undefined, []]);
   });
 });
 
@@ -295,7 +295,7 @@ test("scripts get the permissions of their entry while they run; those in Serf's
   const script = (name: string) =>
     `cd ${dir}; printf %s $SERF_RPC_AUTH > ${name}; while [ -e serf -a ! -e end ]; do sleep 0.05; done`;
   const permissions = () =>
-    names.map((name) => agent.access.rightsOf(readFileSync(join(dir, name), 'utf8'))?.list);
+    names.map((name) => agent.access.permissionsOf(readFileSync(join(dir, name), 'utf8'))?.list);
   await agent.reload({
     ...agent.config,
     eventHandlers: [`user:run=${script('serf')}`],

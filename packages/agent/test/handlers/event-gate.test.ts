@@ -44,7 +44,7 @@ describe('from', () => {
     [
       'an event to all members',
       userEvent('deploy'),
-      "user-event: deploy for 'x': it does not name its sender (tserf event -to does)",
+      "user-event: deploy for 'x': it does not identify its sender (send it with tserf event -to)",
     ],
   ])('%s', (_what, event, refusal) => {
     const log: string[] = [];
@@ -180,7 +180,7 @@ describe('once', () => {
   function start(name: string, run: RunHandler) {
     const ending = new AbortController();
     const log = () => {};
-    const retry = { attempts: 2, delayMs: 1, longestDelayMs: 1 };
+    const retry = { attempts: 2, delayMs: 1, maxDelayMs: 1 };
     const options = { name, kind: 'script' as const, concurrency: 2, queueLimit: 1, retry };
     const host = { log, ending: ending.signal };
     const queue = new HandlerQueue({ ...options, timeoutMs: undefined }, run, host);
@@ -287,7 +287,7 @@ describe('in a cluster', () => {
     await cluster.start('worker', handlers, { replay: true });
 
     await cluster.untilLogged(
-      "Skipping user-event: first for 'deploy', which has handled it before",
+      "Skipping user-event: first for 'deploy', which has already handled it",
     );
     await cluster.untilLines(2);
     expect(cluster.lines()).toEqual(['first', 'second']);

@@ -4,7 +4,7 @@ import { HandlerQueue } from '../../src/handlers/handler-queue.js';
 import { incomingQuery, userEvent } from '../events.js';
 
 const options = { timeoutMs: undefined, concurrency: 1, queueLimit: 1 };
-const retry = { attempts: 0, delayMs: 0, longestDelayMs: 0 };
+const retry = { attempts: 0, delayMs: 0, maxDelayMs: 0 };
 const host = { log: () => {}, ending: new AbortController().signal };
 
 function queue(name: string, run: () => Promise<void>): HandlerQueue {

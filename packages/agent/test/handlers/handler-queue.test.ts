@@ -16,7 +16,7 @@ const defaults: QueueOptions = {
   timeoutMs: undefined,
   concurrency: 1,
   queueLimit: 100,
-  retry: { attempts: 0, delayMs: 1, longestDelayMs: 2 },
+  retry: { attempts: 0, delayMs: 1, maxDelayMs: 2 },
 };
 
 function makeQueue(run: RunHandler, options: Partial<QueueOptions> = {}) {
@@ -202,7 +202,7 @@ describe('the timeout', () => {
 
     expect(queue.state).toMatchObject({ running: 0, timedOut: 1 });
     expect(log).toEqual([
-      "[WARN] agent: Not waiting any longer for script 'n', which still runs 20ms after its timeout",
+      "[WARN] agent: No longer waiting for script 'n', which is still running 20ms after its timeout",
       "[ERR] agent: Error invoking script 'n': timed out after 10ms",
     ]);
   });
@@ -218,7 +218,7 @@ test('a long run without a timeout is mentioned once', async () => {
 
     await vi.advanceTimersByTimeAsync(30_000);
 
-    const what = "script 'n' after 30s: user-event: u (a timeout would limit this)";
+    const what = "script 'n' after 30s: user-event: u (set a timeout to limit this)";
     expect(log).toEqual([`[WARN] agent: Still waiting for ${what}`]);
     expect(limited.log).toEqual([]);
   } finally {
@@ -255,5 +255,5 @@ test('a removed handler finishes its run, and drops what waits', async () => {
 
   expect(started).toEqual(['a']);
   expect(queue.state).toMatchObject({ running: 0, waiting: 0, succeeded: 1 });
-  expect(log).toEqual(["[WARN] agent: Removed script 'n', waiting events dropped: 2"]);
+  expect(log).toEqual(["[WARN] agent: Removed script 'n', queued events dropped: 2"]);
 });

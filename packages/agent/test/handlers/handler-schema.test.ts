@@ -18,7 +18,7 @@ describe('an entry of handlers:', () => {
       timeoutMs: undefined,
       concurrency: 1,
       queueLimit: 1_024,
-      retry: { attempts: 0, delayMs: 1_000, longestDelayMs: 60_000 },
+      retry: { attempts: 0, delayMs: 1_000, maxDelayMs: 60_000 },
       outputLimitBytes: 8_192,
     });
   });
@@ -52,7 +52,7 @@ describe('an entry of handlers:', () => {
       timeoutMs: 90_000,
       concurrency: 4,
       queueLimit: 10,
-      retry: { attempts: 3, delayMs: 500, longestDelayMs: 5_000 },
+      retry: { attempts: 3, delayMs: 500, maxDelayMs: 5_000 },
       outputLimitBytes: 1_048_576,
     });
   });

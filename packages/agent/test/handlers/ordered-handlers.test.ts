@@ -64,7 +64,7 @@ class Scripts {
       timeoutMs: undefined,
       concurrency: 1,
       queueLimit: Infinity,
-      retry: { attempts: 0, delayMs: 0, longestDelayMs: 0 },
+      retry: { attempts: 0, delayMs: 0, maxDelayMs: 0 },
       hungMs: this.#hungMs,
     };
     const host = {
@@ -141,7 +141,7 @@ describe('a script that hangs', () => {
     expect(scripts.happened.slice(5).join(' ')).toBe('a(1). a(2) b(1) a(2). a(3) a(3). b(1).');
     expect(scripts.waiting).toBe(0);
     expect(scripts.log[0]).toBe(
-      "[WARN] agent: Other handlers no longer wait for script 'a', which still runs",
+      "[WARN] agent: Other handlers no longer wait for script 'a', which is still running",
     );
   });
 });

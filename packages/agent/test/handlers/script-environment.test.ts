@@ -87,7 +87,7 @@ test('of several tags with one variable, the last in the order of their names co
 
   expect(scriptEnvironment({}, { name: 'n', tags }, join)['SERF_TAG_A_B']).toBe('dot');
   expect(tagCollisions(tags)).toEqual([
-    "Tags 'A_B' and 'a-b' and 'a.b' all set SERF_TAG_A_B for handlers; the last one counts",
+    "Tags 'A_B' and 'a-b' and 'a.b' all set SERF_TAG_A_B for handlers; the last one wins",
   ]);
   expect(tagCollisions({ a: '1', b: '2' })).toEqual([]);
 });

@@ -191,11 +191,11 @@ test.each([
   [{ http: 'http://a/', tcp: 'tcp://a:1' }, "needs one of 'http', 'tcp' and 'command'"],
   [{ http: 'http://a/', status: '399-200' }, 'must be a status'],
   [{ http: 'http://a/', status: [] }, 'must be a status'],
-  [{ tcp: 'tcp://a:1', contains: 'ok' }, "is only for 'http' checks"],
+  [{ tcp: 'tcp://a:1', contains: 'ok' }, "applies only to 'http' checks"],
   [{ http: 'https://a/', ca: 'ca.pem', insecure: true }, 'has no effect'],
   [{ http: 'https://a/', ca: 'ca.pem', from: 1 }, "cannot be used with 'from'"],
   [{ http: 'http://a/', max_response_time: '6s' }, "is longer than 'timeout'"],
-  [{ command: 'true', from: 3 }, 'members run no commands for each other'],
+  [{ command: 'true', from: 3 }, 'members do not run commands for each other'],
 ])('%j is refused', (check, reason) => {
   expect(() => checkSchema.parse(check)).toThrow(reason);
 });

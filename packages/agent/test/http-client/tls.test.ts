@@ -101,7 +101,7 @@ test('a CA file replaces the trust store, and must be usable', async () => {
   await expect(bodyOf(url, { caFile: otherRoot.file })).rejects.toMatchObject({ code: 'TLS' });
   await expect(bodyOf(url, { caFile: '/none' })).rejects.toThrow('cannot read the CA file /none');
   await expect(bodyOf(url, { caFile: `${root.file}.key` })).rejects.toThrow(
-    'has no PEM certificate',
+    'contains no PEM certificate',
   );
 });
 

@@ -75,7 +75,7 @@ describe.concurrent('signals', () => {
 
     expect(await agent.exitCode).toBe(1);
     expect(agent.stdout).toContain(
-      '==> Caught signal: interrupt\n==> The agent was stopped before its start was complete\n',
+      '==> Caught signal: interrupt\n==> The agent was stopped before startup completed\n',
     );
   });
 
@@ -119,7 +119,7 @@ describe.concurrent('signals', () => {
 
     expect(await agent.exitCode).toBe(1);
     expect(agent.stdout).toContain(
-      '==> Caught signal: terminated\n==> The agent was stopped before its start was complete\n',
+      '==> Caught signal: terminated\n==> The agent was stopped before startup completed\n',
     );
   });
 });

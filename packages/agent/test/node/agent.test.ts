@@ -244,7 +244,7 @@ test('the log shows only the beginning of a payload that is too large', async ()
     await expect(agent.event('large', payload, false)).rejects.toThrow('exceeds');
     await expect(agent.query('large', payload, {})).rejects.toThrow('exceeds');
 
-    const beginning = `Payload: "${'\\xff'.repeat(2_048)}"… (1000000 bytes in all)`;
+    const beginning = `Payload: "${'\\xff'.repeat(2_048)}"… (1000000 bytes total)`;
     expect(lines.filter((line) => line.endsWith(beginning))).toHaveLength(2);
   } finally {
     await agent.shutdown();

@@ -25,16 +25,16 @@ describe('a provider address', () => {
 
   test.each([
     ['provider=aws tag_key=a tag_key=b', "'tag_key' is given twice"],
-    ['provider=aws tag_key', "'tag_key' is not KEY=VALUE (put values with blanks in quotes)"],
-    ['provider=aws a=web servers', "'servers' is not KEY=VALUE (put values with blanks in quotes)"],
-    ['provider=aws =b', "'=b' is not KEY=VALUE (put values with blanks in quotes)"],
+    ['provider=aws tag_key', "'tag_key' is not KEY=VALUE (quote values that contain spaces)"],
+    ['provider=aws a=web servers', "'servers' is not KEY=VALUE (quote values that contain spaces)"],
+    ['provider=aws =b', "'=b' is not KEY=VALUE (quote values that contain spaces)"],
     ['provider=aws a="b', "the value of 'a' has no closing quote"],
-    ['provider=aws a="b"c=d', "a blank is missing after the value of 'a'"],
+    ['provider=aws a="b"c=d', "missing space after the value of 'a'"],
     ['tag_key=provider=x', "'provider' is missing"],
     ['provider= a=b', "'provider' is missing"],
     [
       'provider=aws secret_access_key= hunter2',
-      "the text after 'secret_access_key' is not KEY=VALUE (put values with blanks in quotes)",
+      "the text after 'secret_access_key' is not KEY=VALUE (quote values that contain spaces)",
     ],
   ])('%j is refused, and the message names the key', (text, message) => {
     expect(() => parseProviderAddress(text)).toThrow(new ProviderError(message));

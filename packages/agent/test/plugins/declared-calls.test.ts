@@ -365,7 +365,7 @@ test('a request for a missing handler names the plugins that the node has', asyn
   await expect(own.call(requests.echo, '', { handler: 'other' })).rejects.toMatchObject({
     code: 'NO_PLUGIN',
     message: expect.stringContaining(
-      "no handler 'other' with the plugin 'store' on node 'main' (plugins there: 'store')",
+      "no handler 'other' with the plugin 'store' on node 'main' (configured plugins: 'store')",
     ),
   });
 });

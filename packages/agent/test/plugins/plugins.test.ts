@@ -152,7 +152,7 @@ describe('a plugin', () => {
   test.each([
     ["count('tries', -1)", 'invalid change of the counter "tries": -1 (it can only rise)'],
     ["count('tries', 'x')", 'invalid change of the counter "tries": x (it can only rise)'],
-    ["gauge('load', 'x')", 'invalid value of the gauge "load": x (expected a number)'],
+    ["gauge('load', 'x')", 'invalid value for gauge "load": x (expected a number)'],
   ])('cannot report what is no metric: %s', async (call, reason) => {
     await configure('probe.mjs', `onUser(event, { count, gauge }) { ${call}; }`);
 
@@ -187,10 +187,10 @@ describe('a plugin', () => {
 
     for (const payload of ['no haproxy', 'no haproxy'])
       handlers.take(new UserEvent({ name: 'try', payload }));
-    await logged("WARN agent: Problem of plugin 'probe': no haproxy");
+    await logged("WARN agent: Problem with plugin 'probe': no haproxy");
     expect(problem()).toBe('no haproxy');
     handlers.take(new UserEvent({ name: 'try' }));
-    await logged("INFO agent: Problem of plugin 'probe' is over: no haproxy");
+    await logged("INFO agent: Problem with plugin 'probe' is over: no haproxy");
 
     expect(log.filter((line) => !line.startsWith('DEBUG'))).toHaveLength(2);
     expect(problem()).toBeUndefined();
@@ -361,7 +361,8 @@ describe('a plugin', () => {
 
       await vi.advanceTimersByTimeAsync(30_000);
 
-      const line = "WARN agent: Events wait for the setup of plugin 'x', which still runs";
+      const line =
+        "WARN agent: Events are waiting for the setup of plugin 'x', which is still running";
       expect(log).toEqual([line]);
     } finally {
       vi.useRealTimers();
@@ -437,7 +438,7 @@ describe('a plugin', () => {
 
     handlers.take(new QueryEvent({ name: 'load', respond }));
 
-    await logged(`ERR agent: Error invoking plugin 'probe': the answer was not sent: ${reason}`);
+    await logged(`ERR agent: Error invoking plugin 'probe': the response was not sent: ${reason}`);
   });
 
   test('that returns null sends no answer', async () => {

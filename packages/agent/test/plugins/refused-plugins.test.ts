@@ -23,10 +23,7 @@ const use: FakeCluster['use'] = (...entry) => cluster.use(...entry);
 describe('a plugin that cannot be used is refused, and the old configuration stays', () => {
   test.each([
     ['export default 7;', /is not a handler plugin \(expected export default defineHandler/],
-    [
-      'export default { onUser() {} };',
-      /^mistake in the plugin '\.\/bad\.mjs': 'name' is missing$/,
-    ],
+    ['export default { onUser() {} };', /^invalid plugin '\.\/bad\.mjs': 'name' is missing$/],
     [
       'throw Object.assign(new Error("no /x.mts"), { code: "ERR_UNKNOWN_FILE_EXTENSION" });',
       / \(Node\.js runs TypeScript from version 22\.18 on\)$/,
@@ -85,7 +82,7 @@ describe('a plugin that cannot be used is refused, and the old configuration sta
 
   test.each([
     ['./none.js', /^there is no file .*none\.js$/],
-    ['./', /^'\.\/' is a directory \(name the module in it, such as \.\/index\.js\)$/],
+    ['./', /^'\.\/' is a directory \(specify a module in it, such as \.\/index\.js\)$/],
     [
       '@tserf/none/dns',
       /^'@tserf\/none\/dns' is not installed \(install the package @tserf\/none beside tserf, or in \//,

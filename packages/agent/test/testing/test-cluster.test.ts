@@ -119,7 +119,7 @@ test('what an agent refuses fails the start, which leaves nothing behind', async
     },
   });
 
-  await expect(TestCluster.start(backup)).rejects.toThrow("needs the setting 'operators'");
+  await expect(TestCluster.start(backup)).rejects.toThrow("needs the 'operators' setting");
   await expect(TestCluster.start(backup, { label: 'x' } as object)).rejects.toThrow('unknown key');
   await expect(TestCluster.start(quitter, { entry: { thread: true } })).rejects.toThrow('path');
   await expect(TestCluster.start(quitter)).rejects.toThrow(/failed on 'node-1'.*process\.exit/);

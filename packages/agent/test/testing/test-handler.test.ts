@@ -86,7 +86,7 @@ test('invalid options are refused with their names', async () => {
 
   await expect(TestHandler.start(greeter, { options })).rejects.toThrow(/^greeting: /);
   await expect(TestHandler.start(greeter, options as object)).rejects.toThrow(
-    "unknown key 'greeting' (options of the plugin belong under 'options')",
+    "unknown key 'greeting' (plugin options belong under 'options')",
   );
 });
 
@@ -114,8 +114,12 @@ test('what an agent refuses fails in a test, too', async () => {
     'the result of onQuery must be a string or bytes, got object',
   );
   await handler.stop();
-  const misspelt = defineHandler({ name: 'misspelt', onUser() {}, on: ['member-joined' as '*'] });
-  await expect(TestHandler.start(misspelt)).rejects.toThrow(
+  const misspelled = defineHandler({
+    name: 'misspelled',
+    onUser() {},
+    on: ['member-joined' as '*'],
+  });
+  await expect(TestHandler.start(misspelled)).rejects.toThrow(
     "unknown event 'member-joined' in 'on' (did you mean 'member-join'?)",
   );
 });

@@ -14,7 +14,7 @@ const permissionsFlag = list(
   'What the token allows, separated by commas: read (the default), monitor, event[:NAME], query[:NAME], respond[:NAME], tags[:NAME], plugin[:NAME], join, leave, force-leave, reload, keys or all.',
 );
 
-const rightsOf = (given: readonly string[]) =>
+const permissionsOf = (given: readonly string[]) =>
   given.length === 0 ? ['read'] : given.flatMap((each) => each.split(','));
 
 const create = defineCommand({
@@ -28,7 +28,7 @@ const create = defineCommand({
   async run(context) {
     const { isPermission, newToken, unknownPermission } = await import('@tserf/agent');
     const [name = ''] = context.args;
-    const permissions = rightsOf(context.flags.permissions);
+    const permissions = permissionsOf(context.flags.permissions);
     const unknown = permissions.find((permission) => !isPermission(permission));
     if (unknown !== undefined) throw new CommandError(unknownPermission(unknown));
     const { token, sha256 } = newToken();
@@ -64,7 +64,7 @@ const temporary = defineAgentCommand({
   async run(context, client) {
     const { permissions, ttl } = context.flags;
     const made = await client.temporaryToken({
-      permissions: rightsOf(permissions),
+      permissions: permissionsOf(permissions),
       ...(ttl !== undefined && { ttlMs: ttl }),
     });
     return { text: made.token, json: { token: made.token, permissions: made.permissions } };

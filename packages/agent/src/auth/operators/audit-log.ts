@@ -9,7 +9,7 @@ import {
 import { type Log, type LogRecord, logRecord } from '../../system/log/log-record.js';
 import { RareLog } from '../../system/log/rare-log.js';
 
-/** Any member can cause refusals, and must not fill the disk with them. */
+/** Any member can trigger rejections, so they are rate-limited to keep it from filling the disk. */
 const refusals = { limit: 20, perMs: 60_000, characters: 500 };
 
 interface Options {
@@ -19,15 +19,24 @@ interface Options {
   readonly syslog?: { write(record: LogRecord): void } | undefined;
 }
 
-/** Writes what happens to commands: as lines of JSON into a file and to syslog, and as sentences into the log of the agent. */
+/**
+ * Records the outcome of signed commands: as JSON lines in a file and in syslog, and as plain text
+ * in the agent's log.
+ */
 export class AuditLog {
   readonly #options: Options;
   readonly #rareLog: RareLog;
-  /** The refusals since `sinceMs`. Coordinators repeat their messages, so equal ones are written once. */
+  /**
+   * Rejections since `sinceMs`. Coordinators resend their messages, so duplicates are written only
+   * once.
+   */
   #recent = { sinceMs: Number.NEGATIVE_INFINITY, refusals: new Set<string>() };
   #skipped = 0;
   readonly #inTurn = oneAtATime();
-  /** Ends a line that a full disk or a power failure has left incomplete. Unknown until the first record is written. */
+  /**
+   * Terminates a partial line left by a full disk or a power failure. Undefined until the first
+   * write.
+   */
   #separator: string | undefined;
 
   constructor(options: Options) {
@@ -35,7 +44,9 @@ export class AuditLog {
     this.#rareLog = new RareLog(options.log);
   }
 
-  /** Resolves when the record is in the file. If that fails, the log says so, and the command goes on. */
+  /**
+   * Resolves once the record is written. A write failure is logged and does not block the command.
+   */
   async write({ text, action, resource, signer, key, result, reason }: AuditEntry): Promise<void> {
     const { node, log, syslog } = this.#options;
     const { json, signature } = splitSignedText(text);
@@ -56,11 +67,11 @@ export class AuditLog {
     this.#skipped = 0;
     const record: AuditRecord = { time: now.toISOString(), node, ...facts, skipped };
     const level = result === 'accepted' || result === 'succeeded' ? 'INFO' : 'WARN';
-    // More people may read the log than the audit log, so the other fields of the command stay out of it.
+    // The agent's log has a wider audience than the audit log, so omit the command's other fields.
     const what = resource === '' ? action : `${action} ${facts.resource}`;
     const sentence = `${what}${signer ? ` by ${signer}` : ''}${reason ? `: ${reason}` : ''}`;
     log(level, `agent: Signed command ${result}: ${printable(sentence)}`);
-    // JSON leaves these control characters as they are, and people read the file in terminals.
+    // JSON does not escape these control characters, and people read the file in terminals.
     const line = JSON.stringify(record).replace(
       /[\x7f-\x9f]/g,
       (control) => `\\u00${control.charCodeAt(0).toString(16)}`,
@@ -69,7 +80,7 @@ export class AuditLog {
     await this.#inTurn(() => this.#append(line));
   }
 
-  /** Opens the file each time, so that it can be rotated at any moment. */
+  /** Reopens the file for every write so that it can be rotated at any time. */
   async #append(line: string): Promise<void> {
     const { path } = this.#options;
     try {
@@ -93,7 +104,7 @@ export class AuditLog {
   }
 }
 
-/** False for a file that is missing, or that the agent may only append to. */
+/** Returns false if the file is missing or not readable by the agent. */
 async function endsMidLine(path: string): Promise<boolean> {
   const file = await open(path).catch(() => undefined);
   if (file === undefined) return false;

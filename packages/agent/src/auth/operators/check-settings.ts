@@ -3,15 +3,15 @@ import { badValue, type ConfigError, missingSetting } from '../../config/config-
 import type { OperatorSettings } from './settings.js';
 
 export const needsOperators =
-  "needs the setting 'operators', a file with the SSH keys of the people who may sign commands ('tserf init' writes one)";
+  "needs the 'operators' setting, a file with the SSH keys of the people who may sign commands ('tserf init' writes one)";
 
-/** The operators' own settings, and those that depend on them. */
+/** The operator settings, plus the settings that depend on them. */
 interface CheckedSettings extends OperatorSettings {
   readonly cluster?: string | undefined;
   readonly handlers?: readonly { readonly signed?: boolean | undefined }[] | undefined;
 }
 
-/** With `isElsewhere`, the files are on another machine and are not read. */
+/** With `isElsewhere`, the files belong to another machine and are not read. */
 export async function* operatorProblems(
   settings: CheckedSettings,
   isElsewhere: boolean,
@@ -40,7 +40,10 @@ export async function* operatorProblems(
   }
 }
 
-/** Mistakes in the operators file that leave its other lines valid. `operatorProblems` reports a file that cannot be used. */
+/**
+ * Returns warnings about individual lines of the operators file. `operatorProblems` reports a file
+ * that is unusable as a whole.
+ */
 export async function operatorWarnings(
   operators: string,
   pluginRoles: readonly string[],

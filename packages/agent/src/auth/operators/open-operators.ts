@@ -17,7 +17,7 @@ import { AuditLog } from './audit-log.js';
 import { ReplayLog } from './replay-log.js';
 import type { OperatorConfig } from './settings.js';
 
-/** What verification needs from the agent. */
+/** The parts of the agent that signature verification needs. */
 interface OperatorsHost {
   readonly config: OperatorConfig & { readonly node: string; readonly cluster: string };
   readonly local: SerfMember;
@@ -27,9 +27,9 @@ interface OperatorsHost {
 }
 
 /**
- * Lets an agent check signed commands. It keeps what it must remember in `dir`.
+ * Sets up verification of signed commands. Persistent state is stored in `dir`.
  *
- * @throws {AgentStartError} when the directory cannot be used
+ * @throws {AgentStartError} If the directory cannot be used.
  */
 export async function openOperators(
   agent: OperatorsHost,

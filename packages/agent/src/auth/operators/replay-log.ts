@@ -3,7 +3,10 @@ import { open, readFile } from 'node:fs/promises';
 import { errorCode, replaceFile } from '@tserf/core/internal';
 import { commandLifetimeMs } from '@tserf/signing';
 
-/** A line has the time of a command, its hash, and that of its signer. It never spans two sectors of a disk. */
+/**
+ * Each line holds a command's timestamp, its hash and its signer's hash. At this size, a line never
+ * spans two disk sectors.
+ */
 const lineBytes = 32;
 
 const hashOf = (text: string) => createHash('sha256').update(text).digest('base64');
@@ -12,14 +15,15 @@ const startOf = (atMs: number, json: string) => `${timeOf(atMs)} ${hashOf(json).
 const endOf = (signer: string) => `${hashOf(signer).slice(0, 4)}\n`;
 
 /**
- * Remembers the newest commands that this node has accepted, so that none is accepted twice. Commands that are older than all of these count
- * as used, so a clock that jumps back cannot bring one back. The file has a fixed size: operators can give commands when the disk is full.
+ * Records the most recently accepted commands to prevent replays. A command older than every entry
+ * is treated as already used, so setting the clock back cannot revive it. The file has a fixed size
+ * so that operators can still send commands when the disk is full.
  */
 export class ReplayLog {
   readonly #path: string;
   readonly #lines: string[];
 
-  /** @throws {Error} when the file cannot be read or created, or is damaged */
+  /** @throws {Error} If the file cannot be read or created, or is corrupt. */
   static async open(path: string, limit = 4_096): Promise<ReplayLog> {
     const text = await readFile(path, 'latin1').catch(async (error) => {
       if (errorCode(error) !== 'ENOENT') throw error;
@@ -30,7 +34,7 @@ export class ReplayLog {
     const lines = text.split(/(?<=\n)/);
     if (lines.length !== limit || lines.some(({ length }) => length !== lineBytes))
       throw new Error(
-        `${path} is damaged: delete it when the last signed command is ten minutes old`,
+        `${path} is corrupt: delete it once ten minutes have passed since the last signed command`,
       );
     return new ReplayLog(path, lines);
   }
@@ -40,7 +44,10 @@ export class ReplayLog {
     this.#lines = lines;
   }
 
-  /** Resolves to the reason to refuse the command; otherwise to undefined, when a power cut could no longer make the node forget it. */
+  /**
+   * Resolves to the reason for rejecting the command, or to undefined once it has been durably
+   * recorded.
+   */
   async add(atMs: number, json: string, signer: string): Promise<string | undefined> {
     const start = startOf(atMs, json);
     const end = endOf(signer);
@@ -48,7 +55,8 @@ export class ReplayLog {
     const [oldest = ''] = this.#lines.toSorted();
     if (line < oldest || this.#lines.some((each) => each.startsWith(start)))
       return 'the command was used before';
-    // Otherwise a stolen key could fill the file, and the command that revokes it would count as used.
+    // Without a per-signer quota, a stolen key could fill the file, and the command that revokes it
+    // would be treated as already used.
     const expired = timeOf(Date.now() - commandLifetimeMs);
     const own = this.#lines.filter((each) => each > expired && each.endsWith(end));
     if (own.length >= this.#lines.length / 2)

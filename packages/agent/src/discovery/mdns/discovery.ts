@@ -19,8 +19,11 @@ import { DiscoveryError, service } from './service.js';
 
 /** As in Serf. */
 const pollIntervalMs = 60_000;
-/** Used until another node is found. It makes at most three queries a minute for each IP family. */
-const lonelyPollIntervalMs = 25_000;
+/**
+ * Poll interval until another node is found. It allows at most three queries per minute for each IP
+ * family.
+ */
+const initialPollIntervalMs = 25_000;
 
 export interface DiscoveryParts extends Pick<HostJoinerParts, 'join' | 'alive' | 'log'> {
   readonly config: DiscoveryConfig & Pick<NodeConfig, 'node' | 'bind'>;
@@ -28,7 +31,7 @@ export interface DiscoveryParts extends Pick<HostJoinerParts, 'join' | 'alive' |
   readonly self: FoundHost;
 }
 
-/** Starts the discovery service of an agent. It ends when the node leaves the cluster. */
+/** Starts the agent's discovery service, which stops when the node leaves the cluster. */
 export async function startDiscovery(agent: Agent<DiscoveryConfig>): Promise<{ stop(): void }> {
   const { address: host, port } = agent.local;
   try {
@@ -47,11 +50,12 @@ export async function startDiscovery(agent: Agent<DiscoveryConfig>): Promise<{ s
 }
 
 /**
- * Finds other members of the cluster by multicast DNS, and answers their queries (protocol/agent §9). It joins nodes
- * that are not yet members. Unlike Serf, it tries a node that did not answer again, and never joins itself or a known
+ * Discovers and joins other members with multicast DNS, and responds to their queries
+ * (protocol/agent §9). Unlike Serf, it retries unresponsive nodes and never joins itself or a known
  * member.
  *
- * @throws {DiscoveryError} when no network interface can be used, or the cluster's name does not fit into a DNS record
+ * @throws {DiscoveryError} If no network interface is usable, or the cluster name does not fit in a
+ *   DNS record.
  */
 export async function discover({
   config,
@@ -63,15 +67,15 @@ export async function discover({
   const offered = service({ cluster, node, machine: hostname(), ...self });
   const name = config.mdnsInterface ?? interfaceOf(bind.host);
   if (name !== undefined) log('INFO', `agent: Starting mDNS listener on interface ${name}`);
-  const troubles = new RareLog(log);
+  const rareLog = new RareLog(log);
   const responder = await startResponder({
     service: offered,
     interface: name,
     onError: (what, error) =>
-      troubles.write('WARN', `agent.mdns: Failed to ${what}: ${error.message}`),
+      rareLog.write('WARN', `agent.mdns: Failed to ${what}: ${error.message}`),
   });
-  const ended = new AbortController();
-  const { signal } = ended;
+  const stopped = new AbortController();
+  const { signal } = stopped;
   const joiner = new HostJoiner({ ...parts, component: 'agent.mdns', replay, signal });
 
   async function search(): Promise<void> {
@@ -81,7 +85,7 @@ export async function discover({
     const failed = 'agent.mdns: Failed to poll for new hosts';
     if (asked.length === 0) {
       const reason = 'Must enable at least one of IPv4 and IPv6 querying';
-      troubles.write('ERR', `${failed}: ${reason}`);
+      rareLog.write('ERR', `${failed}: ${reason}`);
       return;
     }
     let hasFound = false;
@@ -90,30 +94,33 @@ export async function discover({
         families: asked,
         interface: name,
         serviceName: offered.name,
-        isNews: (host) => !joiner.isKnown(host),
+        isNew: (host) => !joiner.isKnown(host),
         signal,
       });
       const reasons = [...new Set(failures.map(({ message }) => message))].join('; ');
-      // Many hosts have only one IP family. It is enough.
+      // Many hosts have only one IP family, so it is an error only if all of them fail.
       const level = failures.length < asked.length ? 'DEBUG' : 'ERR';
-      if (failures.length > 0) troubles.write(level, `${failed}: ${reasons}`);
+      if (failures.length > 0) rareLog.write(level, `${failed}: ${reasons}`);
       const others = found.filter((host) => !isSame(host, self));
       hasFound ||= others.length > 0;
       await joiner.joinAll(others);
-      await pause(hasFound ? pollIntervalMs : lonelyPollIntervalMs, signal);
+      await pause(hasFound ? pollIntervalMs : initialPollIntervalMs, signal);
     }
   }
 
   void search();
   return {
     stop() {
-      ended.abort();
+      stopped.abort();
       responder.stop();
     },
   };
 }
 
-/** The interface that gossip is bound to, if it is bound to a single one. Queries must not use another. */
+/**
+ * Returns the interface that gossip is bound to, if it is bound to just one. Queries must use the
+ * same interface.
+ */
 function interfaceOf(boundHost: string): string | undefined {
   for (const [name, addresses = []] of Object.entries(networkInterfaces())) {
     if (addresses.some(({ address }) => address === boundHost)) return name;

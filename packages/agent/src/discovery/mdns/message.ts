@@ -9,7 +9,7 @@ import {
 import type { FoundHost } from '../host-joiner.js';
 import { isSameName } from './service.js';
 
-/** The limit of RFC 6762 §17. */
+/** Size limit from RFC 6762 §17. */
 const maxMessageBytes = 9_000;
 /** A message with more questions is not from an agent. */
 const maxQuestions = 32;
@@ -47,7 +47,7 @@ export function queryFor(serviceName: string): Buffer {
 }
 
 /**
- * The answer to a query in Serf's form: without the question, and with the query's id only for unicast
+ * Builds a response as Serf does: it omits the question, and echoes the query ID only for unicast
  * (protocol/agent §9).
  */
 export function replyTo(query: Query, answers: readonly Answer[]): Buffer {
@@ -90,7 +90,7 @@ function foundHost(records: readonly Answer[], instance: string): FoundHost | un
   return undefined;
 }
 
-/** `dns-packet` throws errors of many kinds for invalid messages. */
+/** `dns-packet` throws many different errors for malformed messages. */
 function read(bytes: Buffer): Packet | undefined {
   if (bytes.length > maxMessageBytes) return undefined;
   try {

@@ -26,8 +26,9 @@ export interface MulticastEvents {
 }
 
 /**
- * Receives messages to the multicast group, on the named interface or the one that the system chooses. Other programs on
- * this machine may receive them, too. Rejects when the IP family, the interface or the port cannot be used.
+ * Listens to the multicast group on the named interface, or on the system default. Other processes
+ * on this machine can listen at the same time. Rejects if the IP family, interface or port is
+ * unavailable.
  */
 export async function listenToGroup(
   family: Family,
@@ -36,8 +37,8 @@ export async function listenToGroup(
 ): Promise<Socket> {
   const isV6 = family.type === 'udp6';
   const socket = createSocket({ type: family.type, reuseAddr: true, ipv6Only: isV6 });
-  // Bound to the group's address, the socket gets no unicast messages for other programs. This works only with IPv4, and
-  // not on Windows.
+  // Binding to the group address keeps the socket from receiving unicast messages meant for other
+  // processes. This works only with IPv4, and not on Windows.
   const address = isV6 || platform() === 'win32' ? undefined : family.group;
   return opened(socket, events, { port: mdnsPort, address }, () => {
     socket.addMembership(family.group, multicastInterface(family, interfaceName));
@@ -67,16 +68,19 @@ export async function queryGroup(
   });
 }
 
-/** The addresses of this machine are read again after this time. */
-const linksLastMs = 10_000;
+/** How long the machine's addresses are cached. */
+const linksCacheMs = 10_000;
 
-/** The networks to which this machine is connected. Messages from elsewhere are not valid in multicast DNS. */
+/**
+ * The networks that this machine is directly connected to. mDNS messages from any other source are
+ * invalid.
+ */
 export class LocalLinks {
   #networks = new BlockList();
   #readAtMs = Number.NEGATIVE_INFINITY;
 
   include(address: string): boolean {
-    if (performance.now() - this.#readAtMs > linksLastMs) this.#read();
+    if (performance.now() - this.#readAtMs > linksCacheMs) this.#read();
     const host = address.replace(/%.*$/, '');
     return this.#networks.check(host, host.includes(':') ? 'ipv6' : 'ipv4');
   }
@@ -109,7 +113,7 @@ async function opened(
   return socket.on('error', events.error).on('message', events.message);
 }
 
-/** The interface in the form that Node needs: its address for IPv4, its scope for IPv6. */
+/** Identifies the interface as Node.js expects: by address for IPv4, and by scope for IPv6. */
 function multicastInterface({ type }: Family, name: string | undefined): string | undefined {
   if (name === undefined) return undefined;
   const wanted = type === 'udp6' ? 'IPv6' : 'IPv4';

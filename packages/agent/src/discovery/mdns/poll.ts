@@ -4,30 +4,36 @@ import type { FoundHost } from '../host-joiner.js';
 import { queryFor, readFoundHosts } from './message.js';
 import { type Family, LocalLinks, queryGroup } from './multicast.js';
 
-/** How long to wait for answers to a query, and how long after the last new one (protocol/agent §9). */
+/** How long to wait for responses in total, and after the last new host (protocol/agent §9). */
 const listenMs = 1_000;
 const quietMs = 100;
-/** How many hosts one poll keeps. The next poll finds the rest. */
+/** Maximum number of hosts per poll. The next poll finds the rest. */
 const foundLimit = 1_024;
 
 export interface PollOptions {
   readonly families: readonly Family[];
   readonly interface: string | undefined;
   readonly serviceName: string;
-  /** Whether a host is not yet a member. The poll then ends soon, so that it can be joined. */
-  readonly isNews: (host: FoundHost) => boolean;
-  /** Ends it early. */
+  /**
+   * Whether a host is not a member yet. Finding one shortens the poll so that it can be joined
+   * sooner.
+   */
+  readonly isNew: (host: FoundHost) => boolean;
+  /** Cancels the poll. */
   readonly signal: AbortSignal;
 }
 
 export interface PollResult {
-  /** Each host once. */
+  /** Deduplicated. */
   readonly found: readonly FoundHost[];
   /** One error for each IP family that could not send a query. */
   readonly failures: readonly Error[];
 }
 
-/** Sends one query over each IP family and collects the answers. A family that fails does not stop the other. */
+/**
+ * Sends one query per IP family and collects the responses. A failure in one family does not affect
+ * the other.
+ */
 export async function poll(options: PollOptions): Promise<PollResult> {
   const { serviceName, signal } = options;
   const links = new LocalLinks();
@@ -40,7 +46,7 @@ export async function poll(options: PollOptions): Promise<PollResult> {
     const key = `${host.host} ${host.port}`;
     if (found.has(key) || found.size >= foundLimit) return;
     found.set(key, host);
-    if (!options.isNews(host)) return;
+    if (!options.isNew(host)) return;
     quiet?.cancel();
     quiet = after(quietMs, () => enough.abort());
   };

@@ -4,21 +4,25 @@ import { readQuery, replyTo } from './message.js';
 import { families, LocalLinks, listenToGroup } from './multicast.js';
 import { answersTo, DiscoveryError, type Service } from './service.js';
 
-/** Even a large cluster that starts sends fewer queries. More may be an attack with a forged source address. */
+/**
+ * Even a large cluster sends fewer queries while starting. A higher rate may be a reflection
+ * attack.
+ */
 const repliesPerSecond = 200;
 
 export interface ResponderOptions {
   readonly service: Service;
-  /** Default: the system chooses. */
+  /** If undefined, the system picks the interface. */
   readonly interface: string | undefined;
-  /** Called for errors that do not end the service. */
+  /** Called for non-fatal errors. */
   readonly onError: (what: string, error: Error) => void;
 }
 
 /**
- * Answers mDNS queries for this agent's cluster (protocol/agent §9), on every IP family that works.
+ * Responds to mDNS queries for this agent's cluster (protocol/agent §9) on every available IP
+ * family.
  *
- * @throws {DiscoveryError} when none works
+ * @throws {DiscoveryError} If no IP family is available.
  */
 export async function startResponder(options: ResponderOptions): Promise<{ stop(): void }> {
   const { service, onError } = options;
@@ -64,12 +68,12 @@ export async function startResponder(options: ResponderOptions): Promise<{ stop(
     throw withRemedy(
       new DiscoveryError(reasons, { cause: failures[0] }),
       isTaken
-        ? 'another process does not share UDP port 5353: stop it, or remove -discover'
+        ? 'another process has exclusive use of UDP port 5353: stop it, or remove -discover'
         : 'choose a network interface that supports multicast with -mdns-iface, or remove -discover',
     );
   }
   return {
-    /** Safe to call twice. */
+    /** Idempotent. */
     stop() {
       for (const socket of sockets.splice(0)) socket.close();
     },

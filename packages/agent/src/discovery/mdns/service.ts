@@ -21,36 +21,39 @@ export interface ServiceFacts {
   readonly port: number;
 }
 
-/** How many seconds an answer may be cached. */
+/** How long a record may be cached, in seconds. */
 const ttl = 120;
 const maxLabelBytes = 63;
 const maxNameBytes = 253;
 const allServices = '_services._dns-sd._udp.local';
 
-/** Discovery cannot start: no network interface works, or the cluster's name does not fit into a DNS record. */
+/**
+ * Discovery cannot start, because no network interface is usable or the cluster name does not fit
+ * in a DNS record.
+ */
 export class DiscoveryError extends Error {
   override readonly name = 'DiscoveryError';
 }
 
-/** @throws {DiscoveryError} when the cluster's name does not fit */
+/** @throws {DiscoveryError} If the cluster name does not fit in a DNS name. */
 export function serviceName(cluster: string): string {
   const name = `_serf_${cluster}._tcp.local`;
   const labels = name.split('.');
   if (labels.includes('') || labels.some((label) => Buffer.byteLength(label) > maxLabelBytes)) {
     throw new DiscoveryError(
-      `the cluster name '${cluster}' does not fit into a DNS name: use at most ${maxLabelBytes - '_serf_'.length} bytes, without dots`,
+      `the cluster name '${cluster}' does not fit in a DNS name: use at most ${maxLabelBytes - '_serf_'.length} bytes, without dots`,
     );
   }
   return name;
 }
 
-/** @throws {DiscoveryError} when the cluster's name does not fit */
+/** @throws {DiscoveryError} If the cluster name does not fit in a DNS name. */
 export function service({ cluster, node, machine, host, port }: ServiceFacts): Service {
   const name = serviceName(cluster);
   return {
     name,
-    instance: `${fitting(node, maxNameBytes - name.length - 1)}.${name}`,
-    hostName: fitting(machine, maxNameBytes),
+    instance: `${sanitize(node, maxNameBytes - name.length - 1)}.${name}`,
+    hostName: sanitize(machine, maxNameBytes),
     host,
     port,
     description: `Serf '${cluster}' cluster`,
@@ -60,7 +63,7 @@ export function service({ cluster, node, machine, host, port }: ServiceFacts): S
 /** Returns the answers to a question; none if it is about another service (see the table in protocol/agent §9). */
 export function answersTo(question: Question, service: Service): Answer[] {
   const { name } = question;
-  // `ANY` is missing in the library's types, but its decoder returns it.
+  // The library's types omit `ANY`, but its decoder returns it.
   const type: string = question.type;
   const asks = (...types: readonly string[]) => type === 'ANY' || types.includes(type);
   if (isSameName(name, service.name)) {
@@ -79,7 +82,7 @@ export function answersTo(question: Question, service: Service): Answer[] {
     : [];
 }
 
-/** Case does not matter in DNS names, and the final dot is optional. */
+/** DNS names are case-insensitive, and the trailing dot is optional. */
 export function isSameName(a: string, b: string): boolean {
   return canonical(a) === canonical(b);
 }
@@ -109,14 +112,14 @@ function text({ instance: name, description }: Service): Answer {
 }
 
 /**
- * Makes any text valid in a DNS name: cuts long labels and removes empty ones. Serf answers no query when the name of its
- * node is not valid.
+ * Sanitizes a string for use in a DNS name by truncating long labels and dropping empty ones. (Serf
+ * stops responding to queries if its node name is not a valid DNS name.)
  */
-function fitting(text: string, maxBytes: number): string {
+function sanitize(text: string, maxBytes: number): string {
   const labels: string[] = [];
   let usedBytes = 0;
   for (const label of text.split('.')) {
-    const fits = cut(label, Math.min(maxLabelBytes, maxBytes - usedBytes));
+    const fits = truncate(label, Math.min(maxLabelBytes, maxBytes - usedBytes));
     if (fits === '') continue;
     labels.push(fits);
     usedBytes += Buffer.byteLength(fits) + 1;
@@ -124,7 +127,7 @@ function fitting(text: string, maxBytes: number): string {
   return labels.length === 0 ? 'node' : labels.join('.');
 }
 
-function cut(text: string, maxBytes: number): string {
+function truncate(text: string, maxBytes: number): string {
   let kept = '';
   for (const character of text) {
     if (Buffer.byteLength(kept) + Buffer.byteLength(character) > maxBytes) break;

@@ -6,13 +6,13 @@ import type { JoinProvider } from '../../node/provider-address.js';
 
 const options = z.strictObject({
   name: z.string('is missing').min(1, 'is empty'),
-  /** Asks this name server: `IP` or `IP:PORT`. */
+  /** Name server to query, as `IP` or `IP:PORT`. */
   server: z.string().optional(),
 });
 
 /**
- * Finds members by name: the addresses of a host, or hosts and ports of a service, whose name begins with an underscore
- * (`_serf._tcp.example.com`).
+ * Finds members in DNS. A name that starts with an underscore (`_serf._tcp.example.com`) is looked
+ * up as an SRV record, and any other name as a host.
  */
 export const dnsProvider: JoinProvider<z.output<typeof options>> = {
   options,
@@ -22,7 +22,7 @@ export const dnsProvider: JoinProvider<z.output<typeof options>> = {
     const stop = () => resolver.cancel();
     signal.addEventListener('abort', stop);
     try {
-      // The system also knows the hosts file, but cannot ask another name server.
+      // The system resolver also reads the hosts file, but cannot use a custom name server.
       const addressesOf = (host: string) =>
         server === undefined ? askSystem(host) : askServer(host, resolver);
       if (!name.startsWith('_')) return await addressesOf(name);
@@ -48,7 +48,7 @@ function askServer(host: string, resolver: Resolver): Promise<string[]> {
   return anyOf([resolver.resolve4(host), resolver.resolve6(host)]);
 }
 
-/** Joins the lists of all questions that were answered. Rejects if none was. */
+/** Concatenates the results of the successful lookups. Rejects if they all failed. */
 async function anyOf(questions: readonly Promise<readonly string[]>[]): Promise<string[]> {
   const answers = await Promise.allSettled(questions);
   const found = answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []));
@@ -57,10 +57,10 @@ async function anyOf(questions: readonly Promise<readonly string[]>[]): Promise<
   return found;
 }
 
-/** Node.js names its own functions instead: `queryA ENOTFOUND seeds.example.com`. */
+/** Replaces Node.js's cryptic messages, such as `queryA ENOTFOUND seeds.example.com`. */
 function problemOf(error: unknown): string {
   const { code = '', hostname, message } = error as NodeJS.ErrnoException & { hostname?: string };
-  if (['ENOTFOUND', 'ENODATA'].includes(code)) return `there is no address for '${hostname}'`;
-  if (['EAI_AGAIN', 'ETIMEOUT', 'ECONNREFUSED'].includes(code)) return 'no name server answers';
+  if (['ENOTFOUND', 'ENODATA'].includes(code)) return `no address found for '${hostname}'`;
+  if (['EAI_AGAIN', 'ETIMEOUT', 'ECONNREFUSED'].includes(code)) return 'no name server responded';
   return message;
 }

@@ -3,24 +3,29 @@ import { isSecretKey, ProviderError, parseProviderAddress } from '../../node/pro
 import { loadProvider } from './provider.js';
 import { reasonWithRemedy } from './tools.js';
 
-/** A provider may repeat requests that fail, but must not keep the agent from trying again. */
+/**
+ * A provider may retry internally, but must not block the agent's own retries for longer than this.
+ */
 const limitMs = 30_000;
 
 export interface FindOptions {
   readonly signal?: AbortSignal | undefined;
-  /** Where packages and files of other providers are looked up. Default: the working directory. */
+  /** Directory from which third-party providers are resolved. Default: the working directory. */
   readonly dir?: string;
 }
 
 /**
- * Finds members by a provider, such as `provider=aws tag_key=cluster tag_value=web`. Resolves to their sorted addresses, which
- * have a port only if the provider knows it.
+ * Discovers members with a provider, such as `provider=aws tag_key=cluster tag_value=web`. The
+ * lookup times out after 30 seconds.
  *
+ * @returns Sorted addresses, which include a port only if the provider knows it.
+ * @throws {ProviderError} If the provider cannot be loaded, rejects its options or fails. The
+ *   message contains no secrets.
+ * @example
  * ```ts
- * const cluster = await Cluster.start({ join: await findAddresses('provider=dns name=seeds.example.com') });
+ * const join = await findAddresses('provider=dns name=seeds.example.com');
+ * const cluster = await Cluster.start({ join });
  * ```
- *
- * @throws {ProviderError} without secrets in its message
  */
 export async function findAddresses(text: string, options: FindOptions = {}): Promise<string[]> {
   const address = parseProviderAddress(text);
@@ -28,12 +33,13 @@ export async function findAddresses(text: string, options: FindOptions = {}): Pr
   let found: unknown;
   try {
     const { signal } = options;
-    // Also ends a provider that ignores its signal.
+    // `abortable` enforces the timeout even if the provider ignores its signal.
     found = await withSignal(signal ? [signal] : [], limitMs, (limited) =>
       abortable(limited, async () => find(limited)),
     );
   } catch (error) {
-    // A provider's message may repeat what it was given. So may the error itself, which is no cause here for that reason.
+    // The provider's error may echo its options, so redact secrets and don't attach it as the
+    // cause.
     const secrets = Object.entries(address.keys).filter(
       ([key, value]) => isSecretKey(key) && value,
     );
@@ -50,7 +56,10 @@ export async function findAddresses(text: string, options: FindOptions = {}): Pr
   return [...new Set(found.filter(isAddress))].sort();
 }
 
-/** Machines that are just starting may have no address yet, and `${undefined}` is a text. */
+/**
+ * Machines that are still starting may have no address yet, which a provider may stringify as
+ * "undefined".
+ */
 function isAddress(found: unknown): found is string {
   if (typeof found !== 'string') return false;
   try {

@@ -3,12 +3,12 @@ import type { Agent } from '../../node/agent.js';
 import { type FoundHost, isItself } from '../host-joiner.js';
 import { findAddresses } from './find-addresses.js';
 
-/** How many of the found hosts are contacted. They know the others. */
+/** Maximum number of discovered hosts to contact. Gossip supplies the rest. */
 const hostLimit = 16;
 
 /**
- * Finds other members by a provider. An address without a port gets the one of this node, because a cluster usually shares
- * one port.
+ * Discovers other members with a provider. Addresses without a port get this node's port, because a
+ * cluster usually uses the same port throughout.
  *
  * @throws {ProviderError}
  */
@@ -24,7 +24,7 @@ export async function findHosts(
   return found.filter((host) => !isItself(host, agent));
 }
 
-/** Picks some hosts to contact. At random, so that not all members contact the same ones. */
+/** Picks hosts to contact at random, so that members don't all contact the same ones. */
 export function someOf(hosts: readonly FoundHost[]): FoundHost[] {
   const rest = [...hosts];
   const some: FoundHost[] = [];

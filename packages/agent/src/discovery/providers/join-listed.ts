@@ -3,7 +3,7 @@ import { joinHostPort } from '@tserf/core/internal';
 import type { Agent } from '../../node/agent.js';
 import { isProviderAddress, maskSecrets, ProviderError } from '../../node/provider-address.js';
 
-/** The part of an agent that joins others. */
+/** The parts of an agent that joining needs. */
 export type JoiningAgent = Pick<Agent, 'join' | 'log' | 'local' | 'bindAddress'>;
 
 interface JoinListedOptions {
@@ -12,10 +12,11 @@ interface JoinListedOptions {
 }
 
 /**
- * Joins the entries of `start_join` or `retry_join`, and asks the providers among them for members first. One that fails does
- * not keep the agent from joining the others. Resolves to the number of addresses that answered.
+ * Joins the entries of `start_join` or `retry_join`, resolving provider entries first. A failing
+ * provider does not prevent joining the other entries. Resolves to the number of addresses that
+ * responded.
  *
- * @throws {JoinError} when none answered
+ * @throws {JoinError} If none responded.
  */
 export async function joinListed(
   agent: JoiningAgent,
@@ -25,7 +26,7 @@ export async function joinListed(
   const problems: string[] = [];
   const found = entries.map(async (entry) => {
     if (!isProviderAddress(entry)) return [entry];
-    // Loaded here, because few agents need it.
+    // Imported lazily, because most agents don't need it.
     const { findHosts, someOf } = await import('./find-hosts.js');
     try {
       const hosts = await findHosts(agent, entry, signal);

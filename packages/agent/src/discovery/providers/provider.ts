@@ -9,7 +9,7 @@ import {
 import { checkOptions, importDefault, moduleUrl, PluginError } from '../../plugins/load-plugin.js';
 import { importTools } from './tools.js';
 
-/** Providers in packages of tserf that not everybody needs. */
+/** Providers that ship in optional tserf packages. */
 const packages: ReadonlyMap<string, string> = new Map([
   ['aws', '@tserf/aws-tools'],
   ['docker', '@tserf/docker-tools'],
@@ -18,7 +18,7 @@ const packages: ReadonlyMap<string, string> = new Map([
 const shortNames = ['dns', ...packages.keys()];
 
 /**
- * Loads the provider of an address and lets it check the keys. Returns the function that finds members.
+ * Loads an address's provider and validates its options. Returns a function that discovers members.
  *
  * @throws {ProviderError}
  */
@@ -59,24 +59,27 @@ async function defaultOf(provider: string, dir: string): Promise<unknown> {
     : (await importTools(tools, `provider=${provider}`))['default'];
 }
 
-/** Finds a provider that is not part of tserf, as plugins are found. */
+/** Resolves a third-party provider in the same way as a plugin. */
 function urlOf(provider: string, dir: string): string {
   try {
     return moduleUrl(provider, dir);
   } catch (cause) {
-    // There may be a package of this name that has nothing to do with tserf, so it is not recommended.
+    // Don't suggest installing a package of this name, which may have nothing to do with tserf.
     if (!(cause instanceof PluginError) || !/^\w+$/.test(provider)) throw cause;
     const meant = nearestWord(provider, shortNames);
     const remedy =
       meant === undefined ? `known: ${shortNames.join(', ')}` : `did you mean ${meant}?`;
-    throw new ProviderError(`there is no provider '${provider}' (${remedy})`, {
+    throw new ProviderError(`unknown provider '${provider}' (${remedy})`, {
       cause,
       isNotInstalled: meant === undefined,
     });
   }
 }
 
-/** The path of a provider's module; `undefined` for those of tserf, which have the same name in every directory. */
+/**
+ * Returns the path of a provider's module, or `undefined` for built-in providers, whose names don't
+ * depend on the directory.
+ */
 export function modulePath(provider: string, dir: string): string | undefined {
   return shortNames.includes(provider) ? undefined : fileURLToPath(urlOf(provider, dir));
 }

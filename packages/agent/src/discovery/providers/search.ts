@@ -7,15 +7,18 @@ import { HostJoiner, joinerParts } from '../host-joiner.js';
 import type { DiscoveryConfig } from '../settings.js';
 import { findHosts, someOf } from './find-hosts.js';
 
-/** Not more often: clouds limit requests. */
-const longestIntervalMs = 30_000;
+/** Caps `reconnect_interval` for searches. It is no shorter because cloud APIs are rate-limited. */
+const maxIntervalMs = 30_000;
 
-/** About this many members of a cluster search in each round. One might not reach the members that are missing. */
+/**
+ * Expected number of members that search in each round. A single one might be unable to reach the
+ * missing members.
+ */
 const searchersPerRound = 2;
 
 /**
- * Asks the providers of `start_join` and `retry_join` again and again, and joins what is no member yet. So a cluster becomes one
- * again when its parts have lost each other, even if all have new addresses.
+ * Periodically polls the providers in `start_join` and `retry_join`, and joins any hosts that are
+ * not members. This heals a split cluster even if every node's address has changed.
  */
 export function startSearch(agent: Agent<DiscoveryConfig>): Service {
   void search(agent);
@@ -26,14 +29,14 @@ async function search(agent: Agent<DiscoveryConfig>): Promise<void> {
   const { leaving: signal, config } = agent;
   const { startJoin, retryJoin, reconnectIntervalMs } = config;
   const providers = [...new Set([...startJoin, ...retryJoin])].filter(isProviderAddress);
-  const troubles = new RareLog(agent.log);
+  const rareLog = new RareLog(agent.log);
   const parts = joinerParts(agent);
   const component = 'agent.search';
   const replay = config.replayOnJoin;
   const joiner = new HostJoiner({ ...parts, component, replay, signal });
   for (;;) {
-    // Nodes that were started together must not search together.
-    const intervalMs = Math.min(reconnectIntervalMs || longestIntervalMs, longestIntervalMs);
+    // Add jitter so that nodes that started together don't search in lockstep.
+    const intervalMs = Math.min(reconnectIntervalMs || maxIntervalMs, maxIntervalMs);
     await pause(intervalMs * (0.5 + Math.random()), signal);
     if (signal.aborted) return;
     if (Math.random() > searchersPerRound / parts.alive().length) continue;
@@ -43,7 +46,7 @@ async function search(agent: Agent<DiscoveryConfig>): Promise<void> {
         await joiner.joinAll(someOf(hosts.filter((host) => !joiner.isKnown(host))));
       } catch (error) {
         if (!(error instanceof ProviderError)) throw error;
-        if (!signal.aborted) troubles.write('WARN', `${component}: ${error.message}`);
+        if (!signal.aborted) rareLog.write('WARN', `${component}: ${error.message}`);
       }
     }
   }

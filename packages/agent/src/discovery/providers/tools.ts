@@ -3,20 +3,20 @@ import { ProviderError } from '../../node/provider-address.js';
 import { reasonOf } from '../../system/reason-of.js';
 
 /**
- * Loads the provider of a package of tserf that only those install who need it.
+ * Imports the provider from an optional tserf package.
  *
- * @throws {ProviderError} that says what to install
+ * @throws {ProviderError} With installation instructions if the package is missing.
  */
 export async function importTools(
   name: string,
   neededBy: string,
 ): Promise<Readonly<Record<string, unknown>>> {
   try {
-    // Not a literal: bundlers would want to find it.
+    // The specifier is computed so that bundlers don't try to resolve it.
     return await import([name, 'provider'].join('/'));
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException;
-    // A module that is missing inside the package is another error.
+    // Distinguish a missing package from a missing module inside it.
     const isMissing = code === 'ERR_MODULE_NOT_FOUND' && message.includes(`'${name}'`);
     const problem = isMissing
       ? `${neededBy} needs the package ${name} (install it beside tserf: see docs/guides/install.md)`
@@ -25,7 +25,10 @@ export async function importTools(
   }
 }
 
-/** What went wrong, in one line. The errors of tserf's packages are complete without their causes, which may be long answers. */
+/**
+ * Describes an error in one line. Causes of tserf's own errors are omitted, because they add
+ * nothing and may be long API responses.
+ */
 export function reasonWithRemedy(error: unknown): string {
   if (!isOperationError(error)) return reasonOf(error);
   const { message, remedy } = error;

@@ -1,19 +1,22 @@
 import { errorText } from '@tserf/core/internal';
 
-/** When a handler runs: `every` or `cron` of its entry. */
+/** When a handler runs, from its `every` or `cron` setting. */
 export type ScheduleConfig =
   | { readonly type: 'every'; readonly intervalMs: number }
   | { readonly type: 'cron'; readonly expression: string; readonly timezone: string };
 
-/** The times of a schedule, in milliseconds since the epoch. They don't depend on when an agent started, so all members agree on them. */
+/**
+ * The occurrences of a schedule, in milliseconds since the epoch. They don't depend on when an
+ * agent started, so all members agree on them.
+ */
 export interface Schedule {
-  /** The first time after `afterMs`; `Infinity` if there is none. */
+  /** Returns the first occurrence after `afterMs`, or `Infinity` if there is none. */
   next(afterMs: number): number;
-  /** The last time up to and including `untilMs`; `-Infinity` if there is none. */
+  /** Returns the last occurrence at or before `untilMs`, or `-Infinity` if there is none. */
   latest(untilMs: number): number;
 }
 
-/** A schedule that cannot be used. `key` is the key of the entry that is wrong. */
+/** An invalid schedule. `key` identifies the offending setting. */
 export class ScheduleError extends Error {
   override readonly name = 'ScheduleError';
   readonly key: 'cron' | 'timezone';
@@ -36,7 +39,7 @@ const example = 'example: "30 3 * * mon-fri"';
 
 async function cronSchedule(expression: string, timezone: string): Promise<Schedule> {
   checkTimezone(timezone);
-  // Loaded here, because few agents need it.
+  // Imported lazily, because most agents don't need it.
   const { Cron } = await import('croner');
   let cron: InstanceType<typeof Cron>;
   try {
@@ -45,7 +48,7 @@ async function cronSchedule(expression: string, timezone: string): Promise<Sched
     const reason = errorText(cause).replace(/^Cron\w+: /, '');
     throw new ScheduleError('cron', `${reason} (${example})`, { cause });
   }
-  // The library also takes a date in place of an expression.
+  // The library also accepts a date instead of an expression.
   if (cron.getOnce() !== null)
     throw new ScheduleError('cron', `is not a cron expression (${example})`);
   if (cron.nextRun() === null) throw new ScheduleError('cron', 'matches no date in the future');

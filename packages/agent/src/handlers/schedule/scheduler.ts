@@ -19,7 +19,10 @@ import type { Schedule } from './schedule.js';
 
 /** What a member knows about the runs of a handler. Times are milliseconds since the epoch. */
 export interface Progress {
-  /** The earliest time at which any member is known to have had this schedule. Earlier times are not made up for. */
+  /**
+   * The earliest time at which any member is known to have had this schedule. Earlier occurrences
+   * are not backfilled.
+   */
   readonly sinceMs: number;
   /** The scheduled time of the latest run that any member is known to have finished; 0 if there is none. */
   readonly finishedMs: number;
@@ -27,7 +30,10 @@ export interface Progress {
   readonly isRunning: boolean;
 }
 
-/** Another member's progress; `absent` if it doesn't have this handler with this schedule, `silent` if it didn't respond. */
+/**
+ * Another member's progress. `absent` means that it doesn't have this handler with this schedule,
+ * and `silent` that it didn't respond.
+ */
 export type PeerReply = Progress | 'absent' | 'silent';
 
 export interface SchedulerHost {
@@ -35,25 +41,39 @@ export interface SchedulerHost {
   readonly name: string;
   /** The name of this node. */
   self(): string;
-  /** The members that may run the handler, in the order in which they take over. Without `single`, at most this node. */
+  /**
+   * The members that may run the handler, in failover order. Without `single`, this is at most the
+   * local node.
+   */
   candidates(): readonly string[];
   /** Sends this node's progress to a member, and resolves to that member's. Never rejects. */
   exchange(member: string, own: Progress): Promise<PeerReply>;
-  /** Resolves to true when the handler has succeeded or failed for good, and to false if the run was dropped or interrupted. */
+  /**
+   * Resolves to true once the handler has succeeded or exhausted its retries, and to false if the
+   * run was dropped or interrupted.
+   */
   run(event: ScheduleEvent): Promise<boolean>;
   readonly log: Log;
 }
 
-/** The longest sleep. Timers follow neither changes of the wall clock nor those of members. */
+/**
+ * Maximum sleep time, because timers don't react to changes in the wall clock or the membership.
+ */
 const tickMs = 1_000;
 
-/** A standby waits this long for each member ahead of it before it asks about an overdue run, which spreads the questions out. */
+/**
+ * Before asking about an overdue run, a standby waits this long for each member ahead of it, which
+ * staggers the requests.
+ */
 const standbyMs = 5_000;
 
-/** How many members are asked before a run, and told after it. */
+/** Number of members that are consulted before a run and notified after it. */
 const witnesses = 3;
 
-/** A run that finished further in the future comes from a wrong clock, and must not suspend the schedule until then. */
+/**
+ * A finish time further in the future than this comes from a skewed clock, and must not suspend the
+ * schedule.
+ */
 const clockSkewLimitMs = 60_000;
 
 export class Scheduler {
@@ -64,9 +84,11 @@ export class Scheduler {
   #sinceMs = Date.now();
   #finishedMs = 0;
   #isRunning = false;
-  /** When this node, as a standby, last asked those ahead of it. */
+  /** When this node, as a standby, last polled the members ahead of it. */
   #askedMs = 0;
-  /** Evaluating a cron expression in a time zone is too slow to repeat at each tick. */
+  /**
+   * Cached, because evaluating a cron expression in a time zone is too slow to do on every tick.
+   */
   #due: { readonly cursorMs: number; readonly atMs: number } | undefined;
 
   constructor(schedule: Schedule, host: SchedulerHost) {
@@ -80,7 +102,7 @@ export class Scheduler {
     return this.#schedule.next(Date.now());
   }
 
-  /** Resolves after `stop`, when the run in progress has finished. */
+  /** Resolves after `stop`, once any run in progress has finished. */
   async start(): Promise<void> {
     const { signal } = this.#stopping;
     await pause(this.#sleepMs(), signal);
@@ -97,7 +119,7 @@ export class Scheduler {
     this.#stopping.abort();
   }
 
-  /** Takes the progress of another member, and returns this node's. */
+  /** Merges another member's progress and returns this node's. */
   merge({ sinceMs, finishedMs }: Progress): Progress {
     this.#sinceMs = Math.min(this.#sinceMs, sinceMs);
     if (finishedMs <= Date.now() + clockSkewLimitMs)
@@ -122,7 +144,10 @@ export class Scheduler {
     return leftMs > 0 ? Math.min(leftMs, tickMs) : tickMs;
   }
 
-  /** Runs the handler if a run is due and it is this node's turn. Resolves to whether one has finished. */
+  /**
+   * Runs the handler if a run is due and it is this node's turn. Resolves to whether a run
+   * finished.
+   */
   async #reconcile(): Promise<boolean> {
     const nowMs = Date.now();
     this.#followClock(nowMs);
@@ -130,12 +155,12 @@ export class Scheduler {
     const candidates = this.#host.candidates();
     const rank = candidates.indexOf(this.#host.self());
     if (rank === -1) {
-      // A node that `where` doesn't select owes nothing.
+      // A node that `where` doesn't match accumulates no missed runs.
       this.#sinceMs = nowMs;
       return false;
     }
     if (rank > 0 && !(await this.#areAllAbsent(candidates.slice(0, rank)))) return false;
-    // After a change of members, the previous owner is among the successors.
+    // After a membership change, the previous owner is among the successors.
     const replies = await this.#exchangeWith(candidates.slice(rank + 1));
     const isRunningElsewhere = replies.some(
       (reply) => typeof reply === 'object' && reply.isRunning,
@@ -145,32 +170,35 @@ export class Scheduler {
     return this.#run();
   }
 
-  /** The clock may have been set back. */
+  /** Clamps stored times in case the clock was set back. */
   #followClock(nowMs: number): void {
     this.#sinceMs = Math.min(this.#sinceMs, nowMs);
     this.#askedMs = Math.min(this.#askedMs, nowMs);
     if (this.#finishedMs > nowMs + clockSkewLimitMs) this.#finishedMs = nowMs;
   }
 
-  /** Whether none of the members ahead of this node has the handler. A silent one keeps its turn until it is declared failed. */
+  /**
+   * Whether none of the members ahead of this node has the handler. An unresponsive member keeps
+   * its turn until it is declared failed.
+   */
   async #areAllAbsent(ahead: readonly string[]): Promise<boolean> {
     if (Date.now() < Math.max(this.#dueMs, this.#askedMs) + ahead.length * standbyMs) return false;
     this.#askedMs = Date.now();
     for (const member of ahead) {
       const reply = await this.#exchange(member);
       if (reply === 'silent')
-        this.#warn(`waits for '${member}', which doesn't respond (it is down, or runs Serf)`);
+        this.#warn(`is waiting for '${member}', which is not responding (it is down or runs Serf)`);
       if (reply !== 'absent') return false;
     }
     const remedy = "all members that 'where' selects need the same entry";
-    this.#warn(`runs late, because its owner '${ahead[0]}' doesn't have it (${remedy})`);
+    this.#warn(`is running late because its owner '${ahead[0]}' doesn't have it (${remedy})`);
     return true;
   }
 
   async #run(): Promise<boolean> {
     const dueMs = this.#dueMs;
     const scheduledAt = Math.max(dueMs, this.#schedule.latest(Date.now()));
-    if (scheduledAt > dueMs) this.#warn('is behind its schedule, and runs once for several times');
+    if (scheduledAt > dueMs) this.#warn('is behind schedule; missed runs are combined into one');
     this.#isRunning = true;
     const isFinished = await this.#host.run({ type: 'schedule', scheduledAt });
     this.#isRunning = false;

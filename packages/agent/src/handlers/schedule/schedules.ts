@@ -4,7 +4,10 @@ import type { Log } from '../../system/log/log-record.js';
 import type { Schedule, ScheduleConfig } from './schedule.js';
 import { type PeerReply, type Progress, Scheduler } from './scheduler.js';
 
-/** The request with which agents exchange their progress. Its payload is `{ key, progress }`; the response is a `Progress`, or nothing. */
+/**
+ * The request that agents use to exchange progress. The payload is `{ key, progress }`, and the
+ * response is a `Progress` or empty.
+ */
 export const progressRequest = '_tserf_schedule';
 
 const exchangeTimeoutMs = 2_000;
@@ -33,11 +36,11 @@ interface Active {
   readonly stopped: Promise<void>;
 }
 
-/** The schedulers of an agent, and their connection to those of other members. */
+/** Manages an agent's schedulers and connects them to their counterparts on other members. */
 export class Schedules {
   readonly #host: SchedulesHost;
   #byKey = new Map<string, Active>();
-  /** Schedulers that a reload has removed, until their last run has finished. */
+  /** Schedulers removed by a reload whose last run has not finished yet. */
   readonly #removed = new Set<Active>();
 
   constructor(host: SchedulesHost) {
@@ -46,17 +49,18 @@ export class Schedules {
 
   /** A handler with the same name and schedule as before keeps its progress, so a reload neither repeats nor loses a run. */
   configure(handlers: readonly ScheduledHandler[]): void {
-    const wanted = new Map<string, ScheduledHandler>();
+    const desired = new Map<string, ScheduledHandler>();
     for (const handler of handlers) {
       let key = keyOf(handler);
-      // Without `single`, several entries may have one name, such as a script with different `where`.
-      while (wanted.has(key)) key += '+';
-      wanted.set(key, handler);
+      // Without `single`, several entries may share a name, such as one script with different
+      // `where` conditions.
+      while (desired.has(key)) key += '+';
+      desired.set(key, handler);
     }
     const before = this.#byKey;
-    for (const [key, active] of before) if (!wanted.has(key)) this.#remove(active);
+    for (const [key, active] of before) if (!desired.has(key)) this.#remove(active);
     this.#byKey = new Map();
-    for (const [key, handler] of wanted) {
+    for (const [key, handler] of desired) {
       const active = before.get(key) ?? this.#start(key, handler);
       active.handler = handler;
       this.#byKey.set(key, active);
@@ -73,7 +77,7 @@ export class Schedules {
     return { at: next.at, member: next.member };
   }
 
-  /** Answers `progressRequest`. */
+  /** Handles `progressRequest`. */
   respond(request: IncomingRequest): Progress | undefined {
     const { key, progress } = Object(request.json());
     const active = this.#byKey.get(key);
@@ -117,13 +121,16 @@ export class Schedules {
       const theirs = response.json();
       return isProgress(theirs) ? theirs : 'silent';
     } catch (error) {
-      // A program that embeds the library has no responder.
+      // An application that embeds the library has no responder.
       return error instanceof ClusterError && error.code === 'NO_RESPONDER' ? 'absent' : 'silent';
     }
   }
 }
 
-/** Members share progress only for the same schedule: the times of an old one say nothing about a new one. */
+/**
+ * Members share progress only for identical schedules, because an old schedule's times don't apply
+ * to a new one.
+ */
 function keyOf({ name, config, isSingle }: ScheduledHandler): string {
   const when = config.type === 'every' ? [config.intervalMs] : [config.expression, config.timezone];
   return JSON.stringify([name, isSingle, ...when]);

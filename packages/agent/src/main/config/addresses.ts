@@ -23,10 +23,10 @@ export function* interfaceProblems(settings: Settings): Generator<ConfigError> {
 }
 
 /**
- * Resolves the addresses to bind and to advertise (protocol/agent §6.1, §6.3). `notice` gets the address that was taken
- * from an interface.
+ * Resolves the bind and advertise addresses (protocol/agent §6.1, §6.3). `notice` is told if an
+ * address was picked from an interface.
  *
- * @throws {ConfigError} in Serf's words, with what to write instead
+ * @throws {ConfigError} With Serf's wording and a suggested fix.
  */
 export async function resolveAddresses(
   settings: Settings,
@@ -48,7 +48,7 @@ async function resolveAddress(key: 'bind' | 'advertise', { [key]: text }: Settin
   return text ? resolving(key, () => resolveBindAddress(text, key)) : undefined;
 }
 
-/** Makes an error about the address a ConfigError. */
+/** Wraps an address resolution error in a ConfigError. */
 export async function resolving<T>(key: SettingKey, resolve: () => T | Promise<T>): Promise<T> {
   try {
     return await resolve();

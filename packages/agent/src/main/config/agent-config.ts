@@ -9,17 +9,17 @@ import { settings } from './settings.js';
 type Table = typeof settings;
 export type SettingKey = keyof Table;
 
-/** The rows of the other features, which have no entries of their own type. */
+/** The rows of all features that have no `entries` setting. */
 type PlainRows = Omit<Table, keyof AccessSettings | keyof HandlersSettings>;
 
-/** The settings of one file, of the command line, or of several sources merged. */
+/** The settings from one file, from the command line, or from several merged sources. */
 export interface Settings extends SettingsOf<PlainRows>, AccessSettings, HandlersSettings {}
 
 export type SettingsLayer = Layer<Settings>;
 
 /**
- * The complete configuration of a node: every field is present and validated. Times are milliseconds. Each field has a
- * row in the `settings.ts` of its feature.
+ * A node's complete configuration, in which every field is present and validated. Times are in
+ * milliseconds. Each field corresponds to a setting in the configuration reference.
  */
 export interface AgentConfig
   extends ConfigOf<PlainRows>,
@@ -29,7 +29,7 @@ export interface AgentConfig
   readonly node: string;
 }
 
-/** The table with its rows as plain settings, for code that treats all of them alike. */
+/** The table's rows with a uniform type, for code that treats all settings alike. */
 export const settingRows = Object.entries<Setting>(settings) as readonly [
   key: SettingKey,
   setting: Setting,
@@ -37,7 +37,7 @@ export const settingRows = Object.entries<Setting>(settings) as readonly [
 
 export const settingsByKey: ReadonlyMap<string, Setting> = new Map(settingRows);
 
-/** Picks the fields that an agent applies at a reload. */
+/** Picks the fields that take effect on reload. */
 export function reloadableOf(config: object): Partial<AgentConfig> {
   const fields = settingRows.flatMap(([, { isReloadable, field }]) =>
     isReloadable ? [field] : [],
@@ -45,7 +45,7 @@ export function reloadableOf(config: object): Partial<AgentConfig> {
   return Object.fromEntries(Object.entries(config).filter(([field]) => fields.includes(field)));
 }
 
-/** Serf's defaults (protocol/agent §3), by field. A node name has none. */
+/** Default values by field, matching Serf's (protocol/agent §3). The node name has no default. */
 export const defaultConfig = Object.fromEntries(
   settingRows.flatMap(([, setting]) =>
     setting.field === undefined ? [] : [[setting.field, defaultOf(setting)]],

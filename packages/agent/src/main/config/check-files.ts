@@ -17,26 +17,29 @@ import { exposedSecrets } from './exposed-secrets.js';
 import { joinLists } from './make-config.js';
 import { agentFormat } from './read-layers.js';
 
-/** The result for one file. Each entry is one line that begins with its place. */
+/** The result for one file. Each entry is a single line that starts with its location. */
 export interface FileReport {
   readonly file: string;
-  /** An agent would not start, or could not use the setting. */
+  /** Problems that would prevent the agent from starting or from using a setting. */
   readonly problems: readonly string[];
-  /** An agent would start nevertheless. */
+  /** Problems that would not prevent the agent from starting. */
   readonly warnings: readonly string[];
   /** With `isElsewhere`: plugins and providers whose options were not checked, because they are not installed here. */
   readonly unchecked: readonly string[];
 }
 
 export interface CheckFilesOptions {
-  /** The files are for another machine: interfaces, addresses, host names and other files are not checked. */
+  /**
+   * The configuration is for another machine, so interfaces, addresses, host names and referenced
+   * files are not checked.
+   */
   readonly isElsewhere?: boolean;
   /**
-   * That machine has further configuration files, so a setting that they may provide, such as `operators`, is only a
-   * warning when it is missing. Default: `isElsewhere`.
+   * The target machine has additional configuration files, so a missing setting that they may
+   * provide, such as `operators`, is only a warning. Default: `isElsewhere`.
    */
   readonly hasOtherFiles?: boolean;
-  /** A file to check as if it had been copied among the others. */
+  /** A file to check as if it had been copied in with the others. */
   readonly newFile?: string | undefined;
 }
 
@@ -48,10 +51,11 @@ interface Finding {
 }
 
 /**
- * Checks configuration files as an agent does, without starting one, and continues after a mistake. Each file is checked
- * alone, and all of them together as one configuration. Plugins are loaded, each in a thread, to validate their options.
+ * Validates configuration files as an agent would, without starting one, and reports all errors.
+ * Files are checked individually and then together as one configuration. Each plugin is loaded in a
+ * worker thread to validate its options.
  *
- * @param paths Files, and directories of files.
+ * @param paths Configuration files and directories.
  * @returns A report for each file, in the order in which an agent reads them.
  */
 export async function checkConfigFiles(
@@ -62,7 +66,8 @@ export async function checkConfigFiles(
   const files = newFile ? await withFile(present, newFile) : present;
   const layers = files.flatMap(({ layer }) => layer ?? []);
   const findings: Finding[] = [];
-  // A later file may override a wrong value, which is a mistake all the same.
+  // Check each file on its own, because an invalid value is an error even if a later file overrides
+  // it.
   for (const layer of layers.length > 1 ? layers : []) {
     const own = await findingsOf([layer], { isElsewhere, isPartial: true });
     findings.push(...own.filter(({ code }) => code !== 'MISSING_SETTING'));
@@ -87,7 +92,7 @@ export async function checkConfigFiles(
   const reports: FileReport[] = [];
   for (const { file, layer, error } of files) {
     const own = findings.filter((finding) => (finding.file ?? files.at(-1)?.file) === file);
-    // Some are found by two checks.
+    // Deduplicate, because some problems are found by two checks.
     const textsOf = (kind: ReturnType<typeof kindOf>) => [
       ...new Set(own.filter((finding) => kindOf(finding) === kind).map(({ text }) => text)),
     ];
@@ -106,7 +111,10 @@ export async function checkConfigFiles(
   return reports;
 }
 
-/** Puts a file where its name belongs, in place of one with the same name. A temporary copy stands for its target. */
+/**
+ * Inserts a file in sorted position, replacing any with the same name. A temporary copy takes its
+ * target's position.
+ */
 async function withFile(
   files: readonly ReadFile<Settings>[],
   path: string,
@@ -125,7 +133,7 @@ async function fileWarnings(file: string, layer: SettingsLayer, isElsewhere: boo
   return warnings.map((text) => `${file}: ${text}`);
 }
 
-/** All problems of these layers as one configuration. */
+/** Finds all problems in the configuration that these layers add up to. */
 async function findingsOf(
   given: readonly SettingsLayer[],
   options: CheckOptions,

@@ -25,11 +25,11 @@ import { defaultConfig, type SettingKey, type Settings, settingRows } from './ag
 import { instanceLayer } from './instance-layer.js';
 
 /*
- * Checks that only `tserf config check` makes before a start. Without them, an agent finds these problems while it starts,
- * or logs them again and again.
+ * Checks that only `tserf config check` runs. An agent would otherwise discover these problems
+ * during startup, or log them repeatedly.
  */
 
-/** Checks the form of addresses, without asking this host for names and interfaces. */
+/** Validates address syntax without resolving names or interfaces. */
 export async function addressProblems(settings: Settings): Promise<ConfigError[]> {
   const { start_join = [], retry_join = [] } = settings;
   const joins = Object.entries({ start_join, retry_join }).flatMap(([key, addresses]) =>
@@ -57,10 +57,10 @@ async function checkServer(text: string, usualPort: number): Promise<{ host: str
   return { host };
 }
 
-/** Checks what depends on this host: its interfaces and addresses, the names that it can resolve, and its files. */
+/** Runs the host-specific checks: interfaces, addresses, name resolution and files. */
 export async function hostProblems(settings: Settings): Promise<ConfigError[]> {
   const { rpc_addr, rpc_socket, keyring_file, tags_file, enable_syslog } = settings;
-  // There, `settingsProblems` has refused the socket and syslog.
+  // On Windows, `settingsProblems` has already rejected the socket and syslog.
   const isWindows = process.platform === 'win32';
   const checks: readonly (readonly [SettingKey, unknown, () => unknown])[] = [
     [
@@ -95,7 +95,10 @@ async function instanceProblems(settings: Settings): Promise<ConfigError[]> {
   }
 }
 
-/** Checks scripts with an absolute path; another one depends on the directory in which the agent is started. */
+/**
+ * Checks only scripts with absolute paths, because relative ones depend on the agent's working
+ * directory.
+ */
 function scriptProblems({ event_handlers = [], handlers = [] }: Settings) {
   const scripts = {
     event_handlers: event_handlers.map((text) => text.slice(text.indexOf('=') + 1)),
@@ -111,7 +114,10 @@ function scriptProblems({ event_handlers = [], handlers = [] }: Settings) {
   );
 }
 
-/** Whether a listener can have this address, on any free port: an agent may be using the configured one. */
+/**
+ * Checks that the address can be bound. It uses an ephemeral port because a running agent may hold
+ * the configured one.
+ */
 async function checkListen({ host }: { readonly host: string }): Promise<void> {
   if (host === '') return;
   const { address } = await lookup(host).catch((cause: unknown) => {
@@ -124,7 +130,10 @@ async function checkListen({ host }: { readonly host: string }): Promise<void> {
   server.close();
 }
 
-/** The agent replaces such a file as a whole, or creates it. */
+/**
+ * Checks that the parent directory is writable, because the agent creates or atomically replaces
+ * the file.
+ */
 async function checkDir(path: string): Promise<void> {
   const dir = dirname(path);
   await access(dir, constants.W_OK).catch((cause: unknown) => {

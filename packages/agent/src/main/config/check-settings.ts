@@ -27,17 +27,24 @@ import { defaultConfig, type SettingKey, type Settings, settingRows } from './ag
 import { handlersOf } from './make-config.js';
 
 export interface CheckOptions {
-  /** The files are for another machine: interfaces, addresses, host names and other files are not checked. */
+  /**
+   * The configuration is for another machine, so interfaces, addresses, host names and referenced
+   * files are not checked.
+   */
   readonly isElsewhere?: boolean;
-  /** The layers are only a part of the configuration, so plugins may lack options and are not loaded. */
+  /**
+   * The layers are only part of the configuration, so plugins are not loaded: their options may be
+   * incomplete.
+   */
   readonly isPartial?: boolean;
-  /** Loads plugins in threads of their own, so that none can block this one. */
+  /** Loads each plugin in its own thread so that it cannot block the main thread. */
   readonly isolatesPlugins?: boolean;
 }
 
 /**
- * All problems of merged settings (protocol/agent §5). A start and `tserf config check` report them all, a reload only the first.
- * Each feature checks its own settings: a new check belongs into its `check-settings.ts`.
+ * Yields every problem in the merged settings (protocol/agent §5). Startup and `tserf config check`
+ * report all of them; a reload reports only the first. Each feature validates its own settings, so
+ * add new checks to its `check-settings.ts`.
  */
 export async function* settingsProblems(
   layers: readonly SettingsLayer[],
@@ -60,7 +67,10 @@ export async function* settingsProblems(
   yield* limitProblems(settings);
 }
 
-/** As in Serf, these are raised to a minimum, or mean "no limit" or "not set". */
+/**
+ * As in Serf, negative values of these settings are raised to a minimum, or mean "no limit" or "not
+ * set".
+ */
 const mayBeNegative: ReadonlySet<SettingKey> = new Set([
   'retry_interval',
   'broadcast_timeout',
@@ -68,7 +78,7 @@ const mayBeNegative: ReadonlySet<SettingKey> = new Set([
   'protocol',
 ]);
 
-/** What the table of settings says about their values. */
+/** Validates values against the constraints in the settings table. */
 function* valueProblems(settings: Settings): Problems {
   for (const [key, { type, choices = [], isAnyCase }] of settingRows) {
     const value = settings[key];
@@ -82,7 +92,8 @@ function* valueProblems(settings: Settings): Problems {
           : `Unknown ${key}: ${chosen} (choose ${choices.slice(0, -1).join(', ')} or ${choices.at(-1)})`,
       );
     }
-    // Serf accepts others too, and then reconnects without a pause, forgets members at once or sends nothing.
+    // Serf accepts negative values, and then reconnects in a tight loop, reaps members immediately
+    // or sends nothing.
     if (typeof value === 'number' && value < 0 && !mayBeNegative.has(key)) {
       const shown = type === 'duration' ? formatGoDuration(value) : value;
       yield badValue([key], `'${key}' must not be negative: ${shown}`);
@@ -109,7 +120,7 @@ function* keyProblems({ encrypt_key: text, keyring_file }: Settings): Problems {
   }
 }
 
-/** The limits of the protocol, in bytes. */
+/** Protocol limits, in bytes. */
 const byteLimits = {
   cluster: 255,
   user_event_size_limit: 9_216,
@@ -131,16 +142,16 @@ function* limitProblems(settings: Settings): Problems {
   }
   if (version === 1 || version > 5) {
     const range = `too ${version < 2 ? 'low' : 'high'}. Must be in range: [2, 5]`;
-    const remedy = 'leave it out to use the newest';
+    const remedy = 'omit it to use the latest version';
     yield badStart(['protocol'], `Protocol version '${version}' ${range} (${remedy})`);
   }
 }
 
 /**
- * Describes settings that an agent starts with although they are probably mistakes (§5.1, 12 to 15; the last three are
- * tserf's own).
+ * Returns warnings for settings that don't prevent startup but are probably unintended (§5.1, 12 to
+ * 15; the last three are specific to tserf).
  */
-export function warningsOf(layers: readonly SettingsLayer[], ofFlags?: SettingsLayer): string[] {
+export function warningsOf(layers: readonly SettingsLayer[], fromFlags?: SettingsLayer): string[] {
   const settings = mergeLayers(layers);
   const { role, retry_interval: retry, broadcast_timeout: broadcast } = settings;
   const warnings: string[] = [];
@@ -154,22 +165,22 @@ export function warningsOf(layers: readonly SettingsLayer[], ofFlags?: SettingsL
   }
   const repeated = repeatedPlugin(settings);
   if (repeated !== undefined) {
-    const reason = `two entries of 'handlers' are called '${repeated}'; give each a 'name'`;
+    const reason = `two entries in 'handlers' are named '${repeated}'; give each a 'name'`;
     warnings.push(`Warning: ${reason}`);
   }
-  if (mergeLayers(layers.filter((layer) => layer !== ofFlags)).enable_compression === false) {
+  if (mergeLayers(layers.filter((layer) => layer !== fromFlags)).enable_compression === false) {
     const reason = "'enable_compression' has no effect in a file; use -disable-compression";
     warnings.push(`Warning: ${reason}`);
   }
   const joins = [...(settings.start_join ?? []), ...(settings.retry_join ?? [])];
   for (const key of new Set(joins.flatMap(secretKeysIn))) {
-    const remedy = 'a role of the instance or a file of credentials is safer';
-    warnings.push(`Warning: an address to join contains '${key}' (${remedy})`);
+    const remedy = 'an instance role or a credentials file is safer';
+    warnings.push(`Warning: a join address contains '${key}' (${remedy})`);
   }
   return warnings;
 }
 
-/** Consequences of the plugins' options that the user should know. */
+/** Returns notes about consequences of the plugins' options that the user should know about. */
 export function notesOf(layers: readonly SettingsLayer[], isElsewhere: boolean): Promise<string[]> {
   return pluginNotes(handlersOf(layers), isElsewhere);
 }

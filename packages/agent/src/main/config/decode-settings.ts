@@ -31,8 +31,8 @@ export function decodeFile(
 }
 
 /**
- * Checks a file against the schema (protocol/agent §2.2) and reports every problem, in the order of the file. Keys may
- * have any case. In JSON `null` means absent, as in Serf.
+ * Validates a file against the schema (protocol/agent §2.2) and reports every problem in file
+ * order. Keys are case-insensitive. In JSON, `null` means absent, as in Serf.
  */
 export function decodeSettings(
   source: SourceValue,
@@ -59,23 +59,26 @@ export function decodeSettings(
   const problems = issues.flatMap((issue) => describeIssue(issue, context));
   problems.push(...forbiddenTags(childOf(root, 'tags')?.value));
   return {
-    settings: flat(data ?? fileSchema.parse(withoutMistakes(file, issues))),
+    settings: flat(data ?? fileSchema.parse(withoutInvalidKeys(file, issues))),
     placeOf: (path) => placeIn(root, path),
     problems: problems.sort(byPlace),
   };
 }
 
-/** What remains of a file without the keys that have an issue. */
-function withoutMistakes(file: object, issues: readonly z.core.$ZodIssue[]): object {
-  const wrong = new Set(
+/** Returns the file without its invalid keys. */
+function withoutInvalidKeys(file: object, issues: readonly z.core.$ZodIssue[]): object {
+  const invalid = new Set(
     issues.flatMap((issue) =>
       issue.path.length === 0 && issue.code === 'unrecognized_keys' ? issue.keys : issue.path[0],
     ),
   );
-  return Object.fromEntries(Object.entries(file).filter(([key]) => !wrong.has(key)));
+  return Object.fromEntries(Object.entries(file).filter(([key]) => !invalid.has(key)));
 }
 
-/** Settings by their keys in the table: `{ mdns: { interface: 'lo' } }` becomes `{ 'mdns.interface': 'lo' }`. */
+/**
+ * Flattens nested keys to match the settings table: `{ mdns: { interface: 'lo' } }` becomes `{
+ * 'mdns.interface': 'lo' }`.
+ */
 function flat(file: object): Settings {
   return Object.fromEntries(
     settingRows.flatMap(([key, setting]) => {
@@ -88,8 +91,8 @@ function flat(file: object): Settings {
 }
 
 /**
- * Changes keys to the spelling of the schema. If a key is there in two spellings, the exact one counts, and the other is
- * reported as unknown.
+ * Normalizes the case of keys to match the schema. If a key appears in two spellings, the exact
+ * match wins and the other is reported as unknown.
  */
 function canonical(entries: readonly SourceEntry[], keys: readonly string[]): SourceEntry[] {
   const byLowerCase = new Map(keys.map((key) => [key.toLowerCase(), key]));
@@ -105,7 +108,10 @@ function canonical(entries: readonly SourceEntry[], keys: readonly string[]): So
   });
 }
 
-/** Removes the places. In JSON a `null` in a list or in tags is the empty text, as in Serf. */
+/**
+ * Strips source positions. In JSON, a `null` in a list or in tags becomes an empty string, as in
+ * Serf.
+ */
 function plainOf(value: SourceValue, isYaml: boolean, path: readonly string[]): unknown {
   if (value.type === 'list') {
     return value.items.map((item, index) => plainOf(item, isYaml, [...path, String(index)]));
@@ -137,7 +143,7 @@ function hintFor(path: readonly (string | number)[], parent: SourceValue | undef
   const meant = nearestKey(String(path.at(-1)), keysAt(path.slice(0, -1)));
   if (meant !== undefined) return `, did you mean '${meant}'?`;
   const isOfPlugin = path[0] === 'handlers' && path.length === 3 && childOf(parent, 'use');
-  return isOfPlugin ? " (options of a plugin belong under 'with')" : '';
+  return isOfPlugin ? " (plugin options belong under 'with')" : '';
 }
 
 function placeIn(root: SourceValue, path: SettingPath): Position {
@@ -146,14 +152,14 @@ function placeIn(root: SourceValue, path: SettingPath): Position {
   const [key, ...rest] = path;
   for (const step of [...key.split('.'), ...rest]) {
     const next = childOf(found, step);
-    // An entry of an object has the place of its key; an item of a list has no key.
+    // Use the key's position for an object entry. List items have no key.
     at = next?.keyAt ?? next?.value.at ?? at;
     found = next?.value;
   }
   return at;
 }
 
-/** An assignment to this key would change the object's prototype instead. */
+/** Assigning to `__proto__` would change the object's prototype instead of setting a tag. */
 function forbiddenTags(tags: SourceValue | undefined): Problem[] {
   const entries = tags?.type === 'map' ? tags.entries : [];
   return entries

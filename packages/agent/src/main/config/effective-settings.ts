@@ -3,7 +3,7 @@ import type { Setting } from '../../config/setting.js';
 import { type HandlerConfig, isPlugin } from '../../handlers/handler-config.js';
 import { type AgentConfig, type SettingKey, settingRows } from './agent-config.js';
 
-/** A value as a file would give it. */
+/** A value as it would be written in a configuration file. */
 export type SettingValue =
   | string
   | number
@@ -12,14 +12,14 @@ export type SettingValue =
   | { readonly [name: string]: SettingValue };
 
 /**
- * The settings that a configuration stands for: an agent that is started with them has this configuration. Settings that
- * have become part of others, or have no effect, are left out. An absent value is the empty text.
+ * Converts a configuration back to settings that would reproduce it. Settings that were folded into
+ * others or have no effect are omitted. Absent values become empty strings.
  */
 export function effectiveSettings(config: AgentConfig): ReadonlyMap<SettingKey, SettingValue> {
   const values = config as unknown as Readonly<Record<string, unknown>>;
   const effective = new Map<SettingKey, SettingValue>();
   for (const [key, { field, type }] of settingRows) {
-    // Without `discover`, an agent refuses an interface for mDNS.
+    // The agent rejects an mDNS interface unless `discover` is set.
     if (key === 'mdns.interface' && config.discover === '') continue;
     if (field !== undefined)
       effective.set(
@@ -38,7 +38,7 @@ function fileValue(type: Setting['type'], value: unknown): SettingValue {
   return joinHostPort(host, port);
 }
 
-/** An entry of `handlers:` with all its defaults. */
+/** Converts a handler back to a `handlers:` entry, with defaults filled in. */
 export function handlerEntry(handler: HandlerConfig): SettingValue {
   const { name, runs, on, schedule, retry, timeoutMs } = handler;
   return {
@@ -60,7 +60,7 @@ export function handlerEntry(handler: HandlerConfig): SettingValue {
     retry: {
       attempts: retry.attempts,
       delay: formatGoDuration(retry.delayMs),
-      max_delay: formatGoDuration(retry.longestDelayMs),
+      max_delay: formatGoDuration(retry.maxDelayMs),
     },
     output_limit: handler.outputLimitBytes,
   };

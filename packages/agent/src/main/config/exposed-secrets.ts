@@ -3,11 +3,11 @@ import { dirname } from 'node:path';
 import { secretKeysIn } from '../../node/provider-address.js';
 import { type Settings, settingRows } from './agent-config.js';
 
-/** Plugins do not mark their secrets, so these are recognised by the names of the options. */
+/** Plugins do not mark their secrets, so they are recognized by option name. */
 const secretOption = /token|secret|password|authorization|api.?key|webhook|slack|discord|ntfy/i;
 const urlWithPassword = /:\/\/[^/@\s]*:[^/@\s]+@/;
 
-/** Warnings for a configuration file, and its keyring file, if they have secrets that every user of this machine can read. */
+/** Warns if a configuration file or its keyring file contains secrets and is world-readable. */
 export async function exposedSecrets(file: string, settings: Settings): Promise<string[]> {
   const files = new Map([[file, secretsIn(settings).join(', ')]]);
   if (settings.keyring_file) files.set(settings.keyring_file, 'the keys');
@@ -30,14 +30,14 @@ function secretsIn(settings: Settings): string[] {
 function secretOptions(value: unknown, path: string): string[] {
   if (typeof value === 'string') return urlWithPassword.test(value) ? [path] : [];
   return Object.entries(value ?? {}).flatMap(([key, inner]) =>
-    // Keys may be paths of files, as in config-push.
+    // Keys may be file paths, as in config-push.
     secretOption.test(key) && !key.includes('/') && typeof inner !== 'boolean'
       ? [`${path}.${key}`]
       : secretOptions(inner, `${path}.${key}`),
   );
 }
 
-/** Others need the permission to read the file, and to enter each directory above it. */
+/** A file is world-readable only if others can also traverse every parent directory. */
 async function isPublic(file: string): Promise<boolean> {
   let path = await realpath(file);
   if (process.platform === 'win32' || !((await stat(path)).mode & 0o004)) return false;

@@ -5,7 +5,7 @@ import type { SettingKey, Settings } from './agent-config.js';
 import { settingRows } from './agent-config.js';
 import type { settings } from './settings.js';
 
-/** What the flag parser makes of a flag, by the type of its setting. */
+/** The parsed type of a flag for each setting type. */
 interface FlagValues {
   readonly text: string;
   readonly file: string;
@@ -24,15 +24,17 @@ type Flagged = {
 type NameOf<F extends string> = F extends `${infer Name}=${string}` ? Name : F;
 
 /**
- * The flags of `tserf agent`, by their names on the command line: `{ 'log-level': 'debug', tag: ['role=web'] }`. Values are
- * checked together with the files, so that both have the same rules.
+ * The flags of `tserf agent` by command-line name, such as `{ 'log-level': 'debug', tag:
+ * ['role=web'] }`. Values are validated together with the files, so the same rules apply to both.
  */
 export type AgentFlags = {
   readonly [K in Flagged as NameOf<(typeof settings)[K]['flag']>]?:
     | FlagValues[(typeof settings)[K]['type']]
     | undefined;
 } & {
-  /** Values of `-config-file` and `-config-dir` in one list; each may name a file or a directory. */
+  /**
+   * The values of `-config-file` and `-config-dir`, in one list. Each may be a file or a directory.
+   */
   readonly configPaths?: readonly string[] | undefined;
 };
 
@@ -52,12 +54,12 @@ export function settingsOfFlags(flags: AgentFlags): Settings {
 function settingValue(flag: string, type: string, value: unknown): unknown {
   if (type === 'tags') return tagsOf(value as readonly string[]);
   if (type === 'duration') return durationOf(flag, value as string);
-  // The only flag with the opposite meaning of its key.
+  // This is the only flag that means the opposite of its key.
   if (flag === 'disable-compression') return !value;
   return value;
 }
 
-/** Each flag is split at the first `=`: the value may contain more of them, or be empty. */
+/** Splits each flag at the first `=`. The value may be empty or contain more `=` signs. */
 function tagsOf(flags: readonly string[]): Record<string, string> {
   const tags: Record<string, string> = {};
   for (const flag of flags) {

@@ -5,8 +5,8 @@ import { reasonWithRemedy } from '../../discovery/providers/tools.js';
 import type { Settings, SettingsLayer } from './agent-config.js';
 
 /**
- * What the settings `ec2.…` take from the metadata of this instance, as the values of `node_name`, `advertise` and `tags`.
- * `undefined` if none is set.
+ * Resolves the `ec2.…` settings from instance metadata into `node_name`, `advertise` and `tags`.
+ * Resolves to `undefined` if none is set.
  *
  * @throws {ConfigError}
  */
@@ -45,7 +45,7 @@ export async function instanceLayer(settings: Settings): Promise<SettingsLayer |
   };
 }
 
-/** Members usually reach this node at the port that it is bound to. */
+/** Members usually reach this node on its bind port. */
 function portOf(bind: string | undefined): string {
   try {
     return splitHostPort(bind ?? '').port;

@@ -8,21 +8,22 @@ type JsonSchema = z.core.JSONSchema.JSONSchema;
 type PluginSchemas = Readonly<Record<string, JsonSchema>>;
 
 /**
- * The configuration's JSON Schema (draft 7): editors use it to complete keys, explain them and mark mistakes. It is as
- * strict as the agent, except that verbatim settings may be a number, as in YAML.
+ * Returns the JSON Schema (draft 7) for configuration files, which editors use for completion,
+ * documentation and validation. It is as strict as the agent, except that verbatim settings may be
+ * numbers, as in YAML.
  */
 export function configJsonSchema(plugins: PluginSchemas = {}): object {
   const { $schema, ...schema } = z.toJSONSchema(fileSchema, {
     target: 'draft-7',
     io: 'input',
     override: ({ zodSchema, jsonSchema, path }) => {
-      // The agent cuts a fraction off, as Serf does; an editor marks it as a mistake.
+      // The agent truncates fractions as Serf does, but editors should flag them.
       if (jsonSchema.maximum === Number.MAX_SAFE_INTEGER) {
         jsonSchema.type = 'integer';
         delete jsonSchema.minimum;
         delete jsonSchema.maximum;
       }
-      // The library omits the default where a value is converted.
+      // zod omits the default for transformed values.
       const about = z.globalRegistry.get(zodSchema);
       if (about !== undefined && 'default' in about) jsonSchema.default = about['default'];
       // A rule between keys, which the library cannot express.
@@ -57,12 +58,15 @@ function requiring(...keys: readonly string[]) {
   return { type: 'object' as const, properties, required: [...keys] };
 }
 
-/** `['properties', 'handlers', 'items', 'properties', 'where']` is `['handlers', '0', 'where']`. */
+/**
+ * Converts a schema path such as `['properties', 'handlers', 'items', 'properties', 'where']` to
+ * `['handlers', '0', 'where']`.
+ */
 function settingPath(path: readonly (string | number)[]): string[] {
   const steps: string[] = [];
   for (let at = 0; at < path.length; at++) {
     if (path[at] === 'items') steps.push('0');
-    // The name of a tag is always a text, unlike its value.
+    // A tag's name is always a string, unlike its value.
     else if (path[at] === 'propertyNames') return [];
     else steps.push(String(path[at] === 'properties' ? path[++at] : path[at]));
   }

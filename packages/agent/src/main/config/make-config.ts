@@ -15,7 +15,10 @@ import { configuredTags } from '../../node/tags/check-settings.js';
 import type { SettingsLayer } from './agent-config.js';
 import { type AgentConfig, defaultConfig, settingRows } from './agent-config.js';
 
-/** Makes a configuration of checked settings, with Serf's defaults for what is absent (protocol/agent §3). */
+/**
+ * Builds a configuration from validated settings, using Serf's defaults for missing values
+ * (protocol/agent §3).
+ */
 export function configOf(
   layers: readonly SettingsLayer[],
   { bind, advertise }: Pick<AgentConfig, 'bind' | 'advertise'>,
@@ -37,7 +40,7 @@ export function configOf(
     mdnsInterface: settings['mdns.interface'] || settings.interface || undefined,
     retryIntervalMs: Math.max(1_000, config.retryIntervalMs),
     broadcastTimeoutMs: Math.max(1_000, config.broadcastTimeoutMs),
-    // The container image and the instances of `tserf aws` set this variable.
+    // The container image and the instances that `tserf aws` launches set this variable.
     isEphemeral: settings.ephemeral ?? process.env['TSERF_EPHEMERAL'] === 'true',
     startupGraceMs: settings.startup_grace ?? config.startupGraceMs,
     // Only the flag has an effect, as in Serf (protocol/agent §4, rule C).
@@ -45,22 +48,26 @@ export function configOf(
   };
 }
 
-/** The entries of `handlers:`. Plugins are looked up from the directory of the file that names them. */
+/**
+ * Returns the `handlers:` entries. Plugins are resolved relative to the file that refers to them.
+ */
 export function handlersOf(layers: readonly SettingsLayer[]): HandlerConfig[] {
   return (mergeLayers(layers).handlers ?? []).map((handler, index) =>
     handlerConfig(handler, dirOf(['handlers', String(index)], layers)),
   );
 }
 
-/** The directory of the file that contains a setting; for a flag that of the agent. */
+/**
+ * Returns the directory of the file that contains a setting, or the working directory for a flag.
+ */
 function dirOf(path: SettingPath, layers: readonly SettingsLayer[]): string {
   const origin = originOf(layers, path);
   return origin?.type === 'file' ? dirname(resolve(origin.file)) : process.cwd();
 }
 
 /**
- * Checks the providers among the addresses to join, and names them so that the agent finds them from any directory. `report` gets each
- * problem.
+ * Validates the providers among the join addresses, and rewrites them so that they resolve from any
+ * directory. `report` is called for each problem.
  */
 export async function joinLists(
   layers: readonly SettingsLayer[],
@@ -95,9 +102,9 @@ export async function joinLists(
   };
 }
 
-/** The path of its module, unless the provider has the same name in every directory. */
+/** Validates a provider and returns its module path, or undefined for a built-in provider. */
 async function checkedProvider(address: ProviderAddress, dir: string) {
-  // Loaded here, because few agents need it.
+  // Imported lazily, because most agents don't need it.
   const { loadProvider, modulePath } = await import('../../discovery/providers/provider.js');
   await loadProvider(address, dir);
   return modulePath(address.provider, dir);

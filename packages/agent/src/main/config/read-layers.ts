@@ -16,25 +16,27 @@ export const agentFormat: ConfigFormat<Settings> = {
 };
 
 /**
- * Reads all sources of a configuration: the files in their order, then the flags (protocol/agent §4). Flags are checked
- * first, so that a mistake in them is reported before any file is opened. What the settings `ec2.…` ask for comes before
- * the files, so that these have priority.
+ * Reads all configuration sources: the files in order, then the flags (protocol/agent §4). Flags
+ * are validated first so that errors in them are reported before any file is opened. Values from
+ * `ec2.…` metadata form the lowest layer, so files override them.
  *
- * @param options.runsThem The caller is an agent, which runs the scripts that the files name.
- * @throws {ConfigError} with the problems of all files
+ * @param options.runsScripts Whether the caller is an agent, which will run the scripts that the files
+ *   refer to.
+ * @throws {ConfigError} With the problems in all files.
  */
 export async function readLayers(
   flags: AgentFlags,
-  { runsThem = false } = {},
+  { runsScripts = false } = {},
 ): Promise<SettingsLayer[]> {
-  const ofFlags: SettingsLayer = { settings: settingsOfFlags(flags), origin: flagOrigin };
-  const files = await readConfigFiles(flags.configPaths ?? [], agentFormat, ofFlags.settings);
+  const fromFlags: SettingsLayer = { settings: settingsOfFlags(flags), origin: flagOrigin };
+  const files = await readConfigFiles(flags.configPaths ?? [], agentFormat, fromFlags.settings);
   throwAll(files.flatMap(({ error }) => error ?? []));
-  if (runsThem) refuseUntrusted([...(flags.configPaths ?? []), ...files.map(({ file }) => file)]);
+  if (runsScripts)
+    refuseUntrusted([...(flags.configPaths ?? []), ...files.map(({ file }) => file)]);
   const ofFiles = files.flatMap(({ layer }) => layer ?? []);
   const { layers, conflicts } = mergeHandlerEntries(ofFiles);
   throwAll(conflicts.map((conflict) => located(conflict, ofFiles)));
-  const given = [...layers, ofFlags];
+  const given = [...layers, fromFlags];
   try {
     const instance = await instanceLayer(mergeLayers(given));
     return instance === undefined ? given : [instance, ...given];

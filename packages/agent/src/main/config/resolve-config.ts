@@ -8,9 +8,11 @@ import { configOf, joinLists } from './make-config.js';
 import { readLayers } from './read-layers.js';
 
 /**
- * Makes a checked configuration from defaults, files and flags (protocol/agent §4). `notice` gets a line for each warning.
+ * Builds a validated configuration from defaults, files and flags (protocol/agent §4). `notice` is
+ * called with each warning.
  *
- * @throws {ConfigError} with all wrong values, or for the first later check that fails
+ * @throws {ConfigError} With all invalid values, or for the first address or provider that cannot
+ *   be resolved.
  */
 export async function resolveConfig(
   flags: AgentFlags,
@@ -19,7 +21,7 @@ export async function resolveConfig(
   return resolveLayers(await readLayers(flags), notice);
 }
 
-/** The same, from sources that have been read. */
+/** Like `resolveConfig`, but for sources that have already been read. */
 export async function resolveLayers(
   layers: readonly SettingsLayer[],
   notice: (line: string) => void,
@@ -27,7 +29,7 @@ export async function resolveLayers(
   for (const warning of warningsOf(layers, layers.at(-1))) notice(warning);
   const problems: ConfigError[] = [];
   for await (const problem of settingsProblems(layers)) {
-    // The start finds the others, and words them as Serf does.
+    // `BAD_START` problems are reported during startup instead, in Serf's wording.
     if (problem.code !== 'BAD_START') problems.push(located(problem, layers));
   }
   throwAll(problems);
@@ -39,18 +41,19 @@ export async function resolveLayers(
 }
 
 /**
- * What the files and flags say, even if an agent could not start with it.
+ * Returns the merged settings from files and flags, even if an agent could not start with them.
  *
- * @throws {ConfigError} when a file cannot be read
+ * @throws {ConfigError} If a file cannot be read.
  */
 export async function readSettings(flags: AgentFlags): Promise<Settings> {
   return mergeLayers(await readLayers(flags));
 }
 
 /**
- * The configuration that the files and flags describe. Unlike `resolveConfig`, it loads no plugin or provider, and so checks little.
+ * Builds the configuration that the files and flags describe. Unlike `resolveConfig`, it loads no
+ * plugins or providers and does little validation.
  *
- * @throws {ConfigError} when a file cannot be read, or an address cannot be resolved
+ * @throws {ConfigError} If a file cannot be read or an address cannot be resolved.
  */
 export async function readConfig(flags: AgentFlags): Promise<AgentConfig> {
   const layers = await readLayers(flags);
@@ -62,15 +65,16 @@ export async function readConfig(flags: AgentFlags): Promise<AgentConfig> {
   }));
 }
 
-/** The configuration in use, and the settings that it was made from. */
+/** The active configuration, and the settings that it was built from. */
 export interface ConfigInUse {
   readonly config: AgentConfig;
   readonly settings: Settings;
 }
 
 /**
- * Makes the configuration that a restart would give, except that addresses are not resolved again. An invalid log level is
- * reported to `rejected` and does not change, as in Serf; any other problem is an error.
+ * Builds the configuration that a restart would produce, except that addresses are not resolved
+ * again. As in Serf, an invalid log level is reported to `rejected` and the current one is kept.
+ * Any other problem is an error.
  *
  * @throws {ConfigError}
  */
@@ -99,7 +103,7 @@ function refuse(problem: ConfigError): never {
   throw problem;
 }
 
-/** Adds the place of the setting to a ConfigError. */
+/** Adds the setting's location to any ConfigError that `work` throws. */
 async function locating<T>(layers: readonly SettingsLayer[], work: () => Promise<T>): Promise<T> {
   try {
     return await work();

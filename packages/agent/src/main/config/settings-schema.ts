@@ -6,15 +6,15 @@ import { handlerSchema } from '../../handlers/handler-schema.js';
 import { settingRows, settingsByKey } from './agent-config.js';
 
 /*
- * The schema of configuration files, made from the table of settings. Nothing is converted: a number in quotes is a text.
- * This module is loaded only when there is a file to check.
+ * The schema for configuration files, derived from the settings table. Values are not coerced, so a
+ * quoted number is a string. This module is loaded only if there is a file to validate.
  */
 
 const schemas: Readonly<Record<Exclude<Setting['type'], 'entries'>, z.ZodType>> = {
   text: z.string(),
   file: z.string(),
   address: z.string(),
-  // A fraction is cut off, as in Serf.
+  // Fractions are truncated, as in Serf.
   integer: z
     .number()
     .min(Number.MIN_SAFE_INTEGER)
@@ -32,7 +32,7 @@ const entrySchemas: Readonly<Record<string, z.ZodType>> = {
   handlers: z.array(handlerSchema),
 };
 
-/** The keys of a file; those of `mdns` and `ec2` are in objects of their own. */
+/** Top-level file keys, each with its nested keys (for `mdns` and `ec2`). */
 export const fileKeys: ReadonlyMap<string, readonly string[]> = new Map(
   settingRows.map(([key]) => {
     const [outer = ''] = key.split('.');
@@ -43,7 +43,10 @@ export const fileKeys: ReadonlyMap<string, readonly string[]> = new Map(
   }),
 );
 
-/** Checks a whole file. Every key may be absent; defaults are set after all sources have been merged. */
+/**
+ * Schema for a whole file. Every key is optional, because defaults are applied after all sources
+ * are merged.
+ */
 export const fileSchema = z.strictObject(
   Object.fromEntries(
     [...fileKeys].map(([key, inner]) => [
@@ -78,7 +81,7 @@ function metaOf({ type, ...setting }: Setting) {
   };
 }
 
-/** Whether a YAML number or boolean at this path is accepted as it is written. */
+/** Whether a YAML number or boolean at this path is taken as a string, exactly as written. */
 export function isVerbatim([key = '', , inner]: readonly string[]): boolean {
   if (key === 'tokens') return inner === 'name' || inner === 'sha256';
   if (key === 'handlers') return ['where', 'from', 'name'].includes(inner ?? '');

@@ -20,9 +20,10 @@ import { telemetrySettings } from '../../telemetry/settings.js';
 export { flagOf, type Setting } from '../../config/setting.js';
 
 /*
- * Assembles the settings of all features. Each setting is one row in the `settings.ts` of its feature. The type
- * `AgentConfig`, the validation of configuration files, the published JSON Schema, the flags of `tserf agent` and their
- * help, `tserf config show`, the reload and the tables of docs/reference/configuration.md all follow from the rows.
+ * Assembles the settings of all features. Each setting is one row in its feature's `settings.ts`.
+ * Everything else is derived from those rows: the `AgentConfig` type, file validation, the
+ * published JSON Schema, the flags and help of `tserf agent`, `tserf config show`, reloading, and
+ * the reference documentation.
  *
  * To add a setting, add a row and run `npm run docs:reference`. Constraints
  * beyond the type belong in the feature's `check-settings.ts`. A `settings.ts` imports only types, because the CLI loads
@@ -75,7 +76,10 @@ const ec2Settings = {
   },
 } as const satisfies SettingTable;
 
-/** Accepted, and without effect: the first one is for editors, the others are in files of Serf. */
+/**
+ * Accepted but ignored. `$schema` is for editors, and the others appear in Serf configuration
+ * files.
+ */
 const ignoredSettings = {
   $schema: { type: 'text', about: 'URL of the JSON Schema, for editors.' },
   validate_node_names: {
@@ -113,7 +117,10 @@ export const settingGroups = {
   'Logs and metrics': logging,
 };
 
-/** All settings, by their keys in a configuration file. A dot stands for an object: `mdns: { interface: eth0 }`. */
+/**
+ * All settings, by configuration file key. A dot denotes nesting, as in `mdns: { interface: eth0
+ * }`.
+ */
 export const settings = {
   ...node,
   ...addresses,

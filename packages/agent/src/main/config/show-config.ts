@@ -15,17 +15,18 @@ import { resolveLayers } from './resolve-config.js';
 
 export interface ShowOptions {
   readonly format: 'yaml' | 'json';
-  /** Otherwise keys, tokens and the options of plugins are hidden. */
+  /** If false, keys, tokens and plugin options are redacted. */
   readonly showsSecrets: boolean;
   /** Called with each warning. */
   readonly notice: (line: string) => void;
 }
 
 /**
- * Writes the configuration that an agent would have with these flags, and the origin of each value: a place in a file, a
- * flag or the default. An agent can read the YAML as its configuration.
+ * Formats the configuration that an agent would use with these flags, annotating each value with
+ * its origin: a file location, a flag or the default. The YAML output is itself a valid
+ * configuration file.
  *
- * @throws {ConfigError} when an agent would not start with them
+ * @throws {ConfigError} If the configuration is invalid.
  */
 export async function showConfig(flags: AgentFlags, options: ShowOptions): Promise<string> {
   const layers = await readLayers(flags);
@@ -54,14 +55,14 @@ function shownHandler(handler: HandlerConfig, showsSecrets: boolean): SettingVal
   if (!isPlugin(runs)) return handlerEntry(handler);
   // The output may be saved in another directory.
   const use = runs.use.startsWith('.') ? resolve(runs.dir, runs.use) : runs.use;
-  // Options may be passwords, or addresses that contain one.
+  // Options may be passwords, or URLs that contain one.
   const options = showsSecrets || runs.with === undefined ? runs.with : hidden;
   return handlerEntry({ ...handler, runs: { ...runs, use, with: options } });
 }
 
 type Effective = ReadonlyMap<SettingKey, SettingValue>;
 
-/** By path: `tags.role`, `start_join.0`. */
+/** Keyed by path, such as `tags.role` or `start_join.0`. */
 type Origins = ReadonlyMap<string, string>;
 
 function originsOf(settings: Effective, layers: readonly SettingsLayer[]): Origins {
@@ -72,7 +73,7 @@ function originsOf(settings: Effective, layers: readonly SettingsLayer[]): Origi
   return origins;
 }
 
-/** Each tag and each item of a list can come from another source. */
+/** Each tag and each list item can come from a different source. */
 function pathsOf(key: SettingKey, value: SettingValue): SettingPath[] {
   if (typeof value !== 'object') return [[key]];
   const steps = Object.keys(value);
@@ -96,7 +97,7 @@ function describe(path: SettingPath, layers: readonly SettingsLayer[]): string {
   return key === 'node_name' ? 'name of this host' : 'default';
 }
 
-/** The settings that a value can come from, in the order in which they take effect. */
+/** Returns the settings that a value can come from, in order of precedence. */
 function sourcesOf(path: SettingPath): readonly SettingPath[] {
   const [key, inner] = path;
   if (key === 'tags' && inner === 'role') return [['role'], path];
@@ -104,7 +105,7 @@ function sourcesOf(path: SettingPath): readonly SettingPath[] {
   return [path];
 }
 
-/** As in a file: the setting `mdns.interface` is in the object `mdns`. */
+/** Nests dotted keys as in a file, so `mdns.interface` goes into the `mdns` object. */
 function fileOf(settings: Effective): Record<string, SettingValue> {
   const file: Record<string, SettingValue> = {};
   for (const [key, value] of settings) {

@@ -7,8 +7,9 @@ interface BoundPorts {
 }
 
 /**
- * The lines below `==> Serf agent running!`, without their indentation. They are Serf's (protocol/agent §7.3), because
- * programs read them. Where port 0 is configured, they show the port that the system chose.
+ * Returns the lines below `==> Serf agent running!`, without indentation. They match Serf's
+ * (protocol/agent §7.3) because scripts parse them. If port 0 is configured, they show the port
+ * that the system picked.
  */
 export function bannerLines(
   config: AgentConfig,
@@ -19,19 +20,19 @@ export function bannerLines(
   const rpc = splitHostPort(config.rpcAddr);
   const isEncrypted = config.encryptionKey !== undefined || config.keyringFile !== undefined;
   return [
-    labelled('Node name', `'${config.node}'`),
-    labelled('Bind addr', `'${addressText(config.bind)}'`),
+    labeled('Node name', `'${config.node}'`),
+    labeled('Bind addr', `'${addressText(config.bind)}'`),
     // Serf does not align this line.
     ...(config.advertise ? [`Advertise addr: '${addressText(config.advertise)}'`] : []),
-    labelled('RPC addr', `'${joinHostPort(rpc.host, Number(rpc.port) || rpcAddress.port)}'`),
-    labelled('Encrypted', String(isEncrypted)),
-    labelled('Snapshot', String(config.snapshotPath !== undefined)),
-    labelled('Profile', config.profile),
-    labelled('Message Compression Enabled', String(config.compression)),
-    ...(config.discover === '' ? [] : [labelled('mDNS cluster', config.discover)]),
+    labeled('RPC addr', `'${joinHostPort(rpc.host, Number(rpc.port) || rpcAddress.port)}'`),
+    labeled('Encrypted', String(isEncrypted)),
+    labeled('Snapshot', String(config.snapshotPath !== undefined)),
+    labeled('Profile', config.profile),
+    labeled('Message Compression Enabled', String(config.compression)),
+    ...(config.discover === '' ? [] : [labeled('mDNS cluster', config.discover)]),
   ];
 }
 
-function labelled(label: string, value: string): string {
+function labeled(label: string, value: string): string {
   return `${label.padStart(27)}: ${value}`;
 }

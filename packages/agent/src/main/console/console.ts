@@ -1,17 +1,19 @@
 import type { LogLevel } from '@tserf/core';
 import { isAtLeast, type LogRecord } from '../../system/log/log-record.js';
 
-/** Where text is written. Node streams have this method. */
+/** A destination for text, such as `process.stdout`. */
 export interface TextSink {
   write(text: string): unknown;
 }
 
-/** How many records may wait for the banner. A normal start writes far fewer. */
+/**
+ * Maximum number of records buffered until the banner is complete. A normal startup logs far fewer.
+ */
 const heldLimit = 4_096;
 
 /**
- * The agent's output: messages, and log records between them (protocol/agent §7.1). Log records wait until
- * `releaseLog`, so that they do not appear within the banner.
+ * The agent's console output, which interleaves messages and log records (protocol/agent §7.1). Log
+ * records are buffered until `releaseLog` so that they don't interrupt the banner.
  */
 export class Console {
   /** The lowest level of the records that are shown. */
@@ -20,7 +22,10 @@ export class Console {
   #held: LogRecord[] | undefined = [];
   #dropped = 0;
   #hasFailed = false;
-  /** Log records of this turn of the event loop, which are written together: a write costs as much as many records. */
+  /**
+   * Log records from the current event loop tick. They are batched because a write costs as much as
+   * formatting many records.
+   */
   #gathered = '';
 
   constructor(sink: TextSink) {
@@ -44,7 +49,7 @@ export class Console {
     else this.#dropped++;
   }
 
-  /** Shows the waiting records. Later ones are shown at once. */
+  /** Prints the buffered records and stops buffering. */
   releaseLog(): void {
     const held = this.#held ?? [];
     this.#held = undefined;
@@ -53,8 +58,8 @@ export class Console {
   }
 
   /**
-   * Reports that the start failed: first the warnings and errors among the waiting records, which Serf does not show, then
-   * `failure`. Records that only repeat `failure` are left out, and later records are not shown.
+   * Reports a failed startup. Unlike Serf, it first prints any buffered warnings and errors, except
+   * those that merely repeat `failure`. Later records are suppressed.
    */
   fail(failure: string): void {
     const reason = failure.trim();
@@ -70,13 +75,13 @@ export class Console {
   #gather(record: LogRecord): void {
     if (this.#gathered === '') {
       process.nextTick(this.flush);
-      // Without it, the last records before a crash would be lost.
+      // Otherwise the last records before a crash would be lost.
       process.once('exit', this.flush);
     }
     this.#gathered += shownRecord(record);
   }
 
-  /** Writes the records that were gathered. */
+  /** Writes the batched records. */
   readonly flush = (): void => {
     if (this.#gathered === '') return;
     const text = this.#gathered;
@@ -99,7 +104,7 @@ function shownRecord({ line }: LogRecord): string {
   return `    ${line.endsWith('\n') ? line.slice(0, -1) : line}\n`;
 }
 
-/** Whether a record contains only what `reason` says, with or without the component at its start. */
+/** Whether a record merely repeats `reason`, with or without its component prefix. */
 function repeats(text: string, reason: string): boolean {
   return text.includes(reason) || reason.includes(text.replace(/^[\w.]+: /, ''));
 }

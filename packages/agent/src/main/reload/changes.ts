@@ -16,7 +16,7 @@ export function changesBetween(before: ConfigInUse, after: ConfigInUse): ConfigC
   const old = effectiveSettings(before.config);
   const reloadable = new Set(settingRows.flatMap(([key, row]) => (row.isReloadable ? [key] : [])));
   const applied: string[] = [];
-  // Addresses are not resolved at a reload, so their texts are compared.
+  // Addresses are not resolved on reload, so compare them as written.
   const needRestart: string[] = (['bind', 'advertise', 'interface'] as const).filter(
     (key) => (before.settings[key] || '') !== (after.settings[key] || ''),
   );
@@ -34,22 +34,22 @@ function plain(value: SettingValue): unknown {
   return JSON.parse(JSON.stringify(value));
 }
 
-function describe(key: string, was: SettingValue, is: SettingValue): string[] {
-  if (isList(was) && isList(is)) return describeList(key, was, is);
-  if (typeof was !== 'object' || typeof is !== 'object') return [`${key}: ${is} (was ${was})`];
-  return describeTags(key, was as StringMap, is as StringMap);
+function describe(key: string, was: SettingValue, now: SettingValue): string[] {
+  if (isList(was) && isList(now)) return describeList(key, was, now);
+  if (typeof was !== 'object' || typeof now !== 'object') return [`${key}: ${now} (was ${was})`];
+  return describeTags(key, was as StringMap, now as StringMap);
 }
 
 type StringMap = Readonly<Record<string, string>>;
 
-function describeTags(key: string, was: StringMap, is: StringMap): string[] {
-  const set = Object.entries(is)
+function describeTags(key: string, was: StringMap, now: StringMap): string[] {
+  const set = Object.entries(now)
     .filter(([name, value]) => was[name] !== value)
     .map(([name, value]) => {
       const before = Object.hasOwn(was, name) ? ` (was ${was[name]})` : '';
       return `${key}: ${name}=${value}${before}`;
     });
-  const gone = Object.keys(was).filter((name) => !Object.hasOwn(is, name));
+  const gone = Object.keys(was).filter((name) => !Object.hasOwn(now, name));
   return [...set, ...gone.map((name) => `${key}: ${name} removed`)];
 }
 
@@ -57,11 +57,11 @@ function describeTags(key: string, was: StringMap, is: StringMap): string[] {
 function describeList(
   key: string,
   was: readonly SettingValue[],
-  is: readonly SettingValue[],
+  now: readonly SettingValue[],
 ): string[] {
-  const added = is.filter((entry) => !was.some((other) => labelOf(other) === labelOf(entry)));
-  const gone = was.filter((entry) => !is.some((other) => labelOf(other) === labelOf(entry)));
-  const changed = is.filter(
+  const added = now.filter((entry) => !was.some((other) => labelOf(other) === labelOf(entry)));
+  const gone = was.filter((entry) => !now.some((other) => labelOf(other) === labelOf(entry)));
+  const changed = now.filter(
     (entry) =>
       !added.includes(entry) && !was.some((other) => isDeepStrictEqual(plain(other), plain(entry))),
   );

@@ -11,10 +11,10 @@ import type { ConfigChanges } from './changes.js';
 
 export interface ReloaderParts {
   readonly agent: Pick<Agent, 'config' | 'reload' | 'log'>;
-  /** Reads the files, and adds the flags of the start. */
+  /** Reads the files and applies the original command-line flags. */
   readLayers(): Promise<SettingsLayer[]>;
   readonly console: Console;
-  /** Aborted when the agent ends; there is no output after that. */
+  /** Aborted when the agent shuts down, after which nothing is printed. */
   readonly ending: AbortSignal;
 }
 
@@ -28,9 +28,9 @@ const interrupted: ReloadReport = {
 };
 
 /**
- * Reads the files again while the agent runs, applies the changes, and prints them together with the settings that need a
- * restart (protocol/agent §11). Reloads run one at a time; a request that arrives while another is waiting is merged
- * with it.
+ * Rereads the configuration while the agent runs, applies the changes, and prints them along with
+ * the settings that require a restart (protocol/agent §11). Reloads run one at a time, and pending
+ * requests are coalesced.
  */
 export class Reloader {
   readonly #parts: ReloaderParts;
@@ -44,7 +44,7 @@ export class Reloader {
     this.#parts = parts;
   }
 
-  /** Resolves when the reload has finished, also when it failed. */
+  /** Resolves when the reload has finished, even if it failed. */
   reload(): Promise<ReloadReport> {
     this.#waiting ??= this.#last.then(() => {
       this.#waiting = undefined;
@@ -77,7 +77,7 @@ export class Reloader {
     const taken = { ...next.config, ...reloadableOf(agent.config) };
     const changes = changesBetween(this.#inUse, { ...next, config: taken });
     this.#report(changes, failure !== undefined);
-    // Keeps the settings of the start, so that every reload names what still needs a restart.
+    // Keep the startup settings so that every reload lists what still requires a restart.
     this.#inUse = { settings: this.#inUse.settings, config: agent.config };
     return { ...changes, ...notes };
   }
@@ -97,7 +97,7 @@ export class Reloader {
     const isSilent = applied.length + needRestart.length === 0;
     if (!isSilent || hasFailed) return;
     const hasPlugins = this.#parts.agent.config.handlers.some(({ runs }) => isPlugin(runs));
-    const hint = hasPlugins ? ' (changed code of plugins needs a restart)' : '';
+    const hint = hasPlugins ? ' (changes to plugin code require a restart)' : '';
     console.info(`Nothing has changed${hint}`);
   }
 
@@ -121,7 +121,7 @@ export class Reloader {
     }
   }
 
-  /** Monitors and syslog get only the log. */
+  /** Also logs a failure, because monitors and syslog don't see console messages. */
   #logFailure(what: string, { message }: Error): void {
     for (const line of message.split('\n')) {
       this.#parts.agent.log('ERR', `agent: ${what}: ${printable(line.trim())}`);

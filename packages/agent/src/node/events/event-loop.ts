@@ -9,9 +9,9 @@ export type EventListener = (event: ClusterEvent) => void;
 const agentPeriods: CoalescePeriods = { quietMs: 1_000, periodMs: 3_000 };
 
 /**
- * Delivers the events of the cluster to all subscribers (protocol/agent §14). Member events, and user events that allow
- * it, are coalesced first. Queries and other user events are delivered at once, so they may overtake coalesced ones. A
- * subscriber must return at once, and keep a queue of its own for slow work.
+ * Delivers cluster events to all subscribers (protocol/agent §14). Member events, and user events
+ * that allow it, are coalesced first. Queries and other user events are delivered immediately, so
+ * they may overtake coalesced ones. Subscribers must not block, and should queue any slow work.
  */
 export class EventLoop {
   readonly #members: MemberCoalescer;
@@ -42,7 +42,7 @@ export class EventLoop {
     }
   }
 
-  /** Drops the events that are still held, as Serf does when it ends. */
+  /** Drops pending events, as Serf does on shutdown. */
   stop(): void {
     this.#flush?.cancel();
     this.#listeners.clear();
@@ -53,7 +53,7 @@ export class EventLoop {
   }
 
   #flushAt(dueMs: number): void {
-    // A timer that fires too early is cheaper than a new one for each event.
+    // Letting the timer fire early is cheaper than rescheduling it for each event.
     if (dueMs >= this.#flushMs) return;
     this.#flush?.cancel();
     this.#flushMs = dueMs;

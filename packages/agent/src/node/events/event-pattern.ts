@@ -2,14 +2,17 @@ import { isMemberEventType, type MemberEventType } from '@tserf/client/protocol'
 import type { ClusterEvent } from '@tserf/core';
 import { printable } from '@tserf/core/internal';
 
-/** A time of a handler's `every` or `cron` has come. */
+/** The event for a run that a handler's `every` or `cron` schedule triggered. */
 export interface ScheduleEvent {
   readonly type: 'schedule';
-  /** The time that this run is for, in milliseconds since the epoch. It is the same for a retry, and on a member that takes over. */
+  /**
+   * The scheduled time of this run, in milliseconds since the epoch. It stays the same across
+   * retries and failover.
+   */
   readonly scheduledAt: number;
 }
 
-/** Whatever makes a handler run. */
+/** Any event that can trigger a handler. */
 export type HandlerEvent = ClusterEvent | ScheduleEvent;
 
 /** One element of a handler's filter (protocol/agent §15.1). */
@@ -19,7 +22,7 @@ export interface EventPattern {
   readonly name: string;
 }
 
-/** An element as it is written in `on:`. */
+/** A filter element as written in `on:`. */
 export type EventForm =
   | MemberEventType
   | '*'
@@ -33,8 +36,8 @@ export const eventForms =
   '*, user, user:NAME, query, query:NAME, member-join, member-leave, member-failed, member-update or member-reap';
 
 /**
- * Parses one element such as `member-join`, `user:deploy` or `*`. Spaces and case count, and a name may hold any
- * character. Returns undefined for an unknown event.
+ * Parses one element such as `member-join`, `user:deploy` or `*`. Whitespace and case are
+ * significant, and a name may contain any character. Returns undefined for an unknown event.
  */
 export function parseEventPattern(element: string): EventPattern | undefined {
   const [, kind, name = ''] = /^(user|query)(?::(.*))?$/s.exec(element) ?? [];
@@ -50,17 +53,17 @@ export interface NamedEvent {
   readonly name?: string;
 }
 
-export function matchesEvent({ event, name }: EventPattern, of: NamedEvent): boolean {
+export function matchesEvent({ event, name }: EventPattern, actual: NamedEvent): boolean {
   if (event === '*') return true;
-  return event === of.type && (name === '' || name === of.name);
+  return event === actual.type && (name === '' || name === actual.name);
 }
 
 /** Whether a stream gets an event. */
 export type EventFilter = (event: ClusterEvent) => boolean;
 
 /**
- * Reads a list such as `member-join,user:deploy,query` (protocol/rpc §8.7). An empty list means `*`. Spaces are not
- * removed. Returns undefined when an entry is invalid.
+ * Parses a list such as `member-join,user:deploy,query` (protocol/rpc §8.7). An empty list means
+ * `*`. Whitespace is not trimmed. Returns undefined if any entry is invalid.
  */
 export function parseEventFilter(list: string): EventFilter | undefined {
   const patterns = [...new Set((list || '*').split(','))].map(parseEventPattern);
@@ -69,8 +72,9 @@ export function parseEventFilter(list: string): EventFilter | undefined {
 }
 
 /**
- * Changes of members and scheduled runs have no sender, and don't arrive again after a restart. So these keys do nothing when a handler is
- * only for them. `events` has `schedule` for a handler with one.
+ * Returns the keys that have no effect on a handler that only handles membership events or
+ * scheduled runs, which have no sender and are not redelivered after a restart. `events` includes
+ * `schedule` if the handler has one.
  */
 export function keysWithoutEffect(
   handler: { readonly from?: unknown; readonly once?: unknown; readonly signed?: unknown },

@@ -9,20 +9,23 @@ export interface CoalescePeriods {
   readonly periodMs: number;
 }
 
-/** How long a change is held that load balancers are waiting for. */
+/** Shorter delay for changes that load balancers are waiting for. */
 const urgentMs = 100;
 
 /**
- * Coalesces member events into one event for each type, with all members whose latest change is of that type
- * (protocol/serf §18.2). A member that ends in the same state as before, such as one that failed and came back, is left
- * out.
+ * Coalesces member events into one event per type, containing every member whose latest change has
+ * that type (protocol/serf §18.2). A member that ends up in its previous state, such as one that
+ * failed and recovered, is omitted.
  *
- * This differs from Serf in four ways. An update is delivered once, not again with each later flush. A join that is
- * followed by an update stays a join, with the newest tags. A member that left and came back with other tags, or at
- * another address, is delivered as an update; Serf delivers nothing. And a change of the `drain` tag, or the
- * recovery of a service, ends the wait early, because rollouts count on load balancers to follow them promptly.
+ * This differs from Serf in four ways:
+ * - An update is delivered once, not again with every later flush.
+ * - A join followed by an update stays a join, with the newest tags.
+ * - A member that left and returned with different tags or a different address is delivered as an
+ *   update. Serf delivers nothing.
+ * - A `drain` tag change or a service recovery flushes early, because rollouts rely on load
+ *   balancers reacting promptly.
  *
- * Memory: one entry for each member, until the member is reaped.
+ * It keeps one entry per member until that member is reaped.
  */
 export class MemberCoalescer {
   readonly #periods: CoalescePeriods;

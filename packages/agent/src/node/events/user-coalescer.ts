@@ -1,33 +1,37 @@
 import type { UserEvent } from '@tserf/core';
 import type { CoalescePeriods } from './member-coalescer.js';
 
-/** When more is held, all events are due at once. None is lost. */
+/** When more than this is buffered, all events are flushed immediately. None is lost. */
 const heldLimitBytes = 16 * 1_024 * 1_024;
 
-/** Counted for each event in addition to its name and payload, so that empty events are limited too. */
+/** Fixed overhead charged per event, so that empty events also count toward the limit. */
 const eventCostBytes = 1_024;
 
-/** How long the first event of a name waits. Events that are replayed to a new member arrive together, and count as one. */
+/**
+ * Delay for the first event of a name, so that events replayed together to a new member are
+ * coalesced.
+ */
 const firstMs = 20;
 
-/** The events of one name that arrive close together. */
+/** Events with the same name that arrive in quick succession. */
 interface Burst {
-  /** The events with the highest Lamport time that were not delivered yet. */
+  /** The undelivered events with the highest Lamport time. */
   events: UserEvent[];
   ltime: number;
-  /** When the first of these events arrived, or the last ones were delivered. */
+  /** When the first of these events arrived, or the previous ones were delivered. */
   sinceMs: number;
-  /** Then the events are delivered. Without any, the burst is over. */
+  /** When to deliver the events. If there are none by then, the burst is discarded. */
   dueMs: number;
   isFirst: boolean;
 }
 
 /**
- * Coalesces user events whose senders allow it: of each name, only the events with the highest Lamport time are delivered.
- * An old event that arrives late with a push/pull does not replace a newer one.
+ * Coalesces user events whose senders allow it. For each name, only the events with the highest
+ * Lamport time are delivered. An old event that arrives late in a push/pull does not replace a
+ * newer one.
  *
- * Serf holds each event until none has arrived for a second (protocol/serf §18.3). Here the first event of a name is
- * delivered at once, and only those that follow it are held.
+ * Serf holds each event until none has arrived for a second (protocol/serf §18.3). Here, the first
+ * event of a name is delivered immediately, and only subsequent ones are held.
  */
 export class UserCoalescer {
   readonly #periods: CoalescePeriods;
@@ -58,7 +62,8 @@ export class UserCoalescer {
       const { quietMs, periodMs } = this.#periods;
       burst.dueMs = Math.min(burst.sinceMs + periodMs, nowMs + quietMs);
     }
-    // Deleted first, so that the name moves to the end: events are delivered in the order of arrival.
+    // Delete first to move the name to the end of the map, so that events are delivered in arrival
+    // order.
     this.#bursts.delete(name);
     this.#bursts.set(name, burst);
     this.#heldBytes += sizeOf([event]);

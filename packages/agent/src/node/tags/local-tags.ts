@@ -18,10 +18,13 @@ type Log = (level: LogLevel, text: string) => void;
 /** Sends changes to the cluster. */
 type Announce = (changes: TagChanges) => Promise<void>;
 
-/** Plugins cause at most one change of the tag `down` in this time, however many services fail or flap: each change reaches all members. */
+/**
+ * Minimum interval between plugin-driven changes of the `down` tag, no matter how many services
+ * fail or flap, because each change is gossiped to all members.
+ */
 const downPauseMs = 10_000;
 
-/** Gets the tags that are being sent to the cluster, and those among them that the operator has set. */
+/** Receives the tags being announced to the cluster, and the subset that the operator set. */
 export type TagsListener = (announced: Tags, operatorTags: Tags) => void;
 
 /** A change was refused because the tags would exceed their size limit. */
@@ -35,30 +38,30 @@ export interface PluginTag {
 }
 
 /**
- * The tags of this node: those of the configuration or of the tags file, with the changes made at run time
- * (protocol/agent §17). Changes are applied one after another. Each is written to the file before it is sent to the
+ * This node's tags, from the configuration or the tags file plus runtime changes (protocol/agent
+ * §17). Changes are applied serially, and each is written to the file before it is sent to the
  * cluster.
  */
 export class LocalTags {
   readonly #settings: TagSettings;
   readonly #log: Log;
   #tags: Tags;
-  /** They are not in the file, because only a running plugin can keep them current. */
+  /** Not persisted, because only a running plugin can keep them current. */
   #pluginTags: readonly PluginTag[] = [];
-  /** Resolves when all changes so far have been written and sent. */
+  /** Serializes changes. */
   readonly #inTurn = oneAtATime();
-  /** The tag `down` as the cluster knows it. */
+  /** The last announced value of the `down` tag. */
   #sentDown: string | undefined;
-  /** Keeps what the plugins have said in it over a restart. */
+  /** Persists the plugins' `down` tag across restarts. */
   #downFile: string | undefined;
-  /** Runs after each change of it. */
+  /** Rate-limit timer that starts after each `down` tag change. */
   #downPause: NodeJS.Timeout | undefined;
   #listener: TagsListener | undefined;
 
   /**
    * Reads the tags file, if there is one.
    *
-   * @throws {TagsFileError} in Serf's words
+   * @throws {TagsFileError} With Serf's wording.
    */
   static async open(settings: TagSettings, log: Log): Promise<LocalTags> {
     const { tags, tagsFile } = settings;
@@ -81,13 +84,16 @@ export class LocalTags {
     return visibleTags(this.#tags, this.#pluginTags);
   }
 
-  /** Calls `listener` now, and whenever a change is sent. There is one listener. */
+  /** Calls `listener` now and whenever a change is sent. It replaces any previous listener. */
   listen(listener: TagsListener): void {
     this.#listener = listener;
     this.#notify();
   }
 
-  /** Sends a change of the tag `down` without waiting for its pause to end. Resolves after all earlier changes were handed to `announce`. */
+  /**
+   * Sends a pending `down` tag change immediately, bypassing the rate limit. Resolves after all
+   * earlier changes have been passed to `announce`.
+   */
   flush(announce: Announce): Promise<void> {
     return this.#change(announce, async () => {
       if (this.current[downTag] === this.#sentDown) return [];
@@ -98,8 +104,9 @@ export class LocalTags {
   }
 
   /**
-   * Keeps the tag `down` in a file, and begins with its last value: the node joins before the first checks have run, and a dead service would
-   * seem to be up meanwhile. After ten seconds, only what the plugins say counts.
+   * Persists the `down` tag in a file and restores its last value. The node joins before the first
+   * checks have run, so a dead service would otherwise appear to be up. The restored value is
+   * dropped after ten seconds.
    */
   async restoreDown(file: string, announce: Announce): Promise<void> {
     this.#downFile = file;
@@ -113,18 +120,24 @@ export class LocalTags {
     setTimeout(forget, downPauseMs).unref();
   }
 
-  /** Applies changes of a client. Rejects with Serf's text; the tags have changed only if `announce` timed out. */
+  /**
+   * Applies a client's changes. Rejects with Serf's wording, in which case the tags are unchanged
+   * unless `announce` timed out.
+   */
   update(changes: TagChanges, announce: Announce): Promise<void> {
     return this.#change(announce, async () => {
       const tags = changeTags(this.#tags, changes);
       this.#checkSize(tags, this.#pluginTags);
-      await this.#keep(tags);
+      await this.#save(tags);
       this.#tags = tags;
       return [...Object.keys(changes.set ?? {}), ...(changes.delete ?? [])];
     });
   }
 
-  /** Sets a tag for a plugin; without a value, removes what the plugin has set. A change of the tag `down` may be sent later. */
+  /**
+   * Sets a tag on behalf of a plugin, or removes it if `value` is undefined. Changes to the `down`
+   * tag may be delayed.
+   */
   setForPlugin(
     plugin: object,
     name: string,
@@ -137,14 +150,14 @@ export class LocalTags {
       this.#checkSize(this.#tags, changed);
       const before = visibleTags(this.#tags, this.#pluginTags)[name];
       this.#pluginTags = changed;
-      if (name === downTag) return this.#keepDown().then(() => []);
+      if (name === downTag) return this.#saveDown().then(() => []);
       return visibleTags(this.#tags, changed)[name] === before ? [] : [name];
     });
   }
 
   /**
-   * Applies the difference between the tags of the old and the new configuration. Tags that were set at run time do not
-   * change. (Serf removes them, and empties the tags file.)
+   * Applies the difference between the old and new configured tags. Tags that were set at runtime
+   * are kept, whereas Serf removes them and empties the tags file.
    */
   async reload(before: Tags, after: Tags, announce: Announce): Promise<void> {
     const changed = Object.entries(after).filter(
@@ -155,12 +168,13 @@ export class LocalTags {
     await this.update({ set: Object.fromEntries(changed), delete: gone }, announce);
   }
 
-  /** Makes one change after another, and announces the tags that it returns. */
+  /** Runs a change after all earlier ones, and announces the tags whose names it returns. */
   async #change(announce: Announce, change: () => Promise<readonly string[]>): Promise<void> {
     const { announced } = await this.#inTurn(async () => {
       const names = [...(await change())];
       const tags = visibleTags(this.#tags, this.#pluginTags);
-      // A change that waits goes along with any other: this costs no message, and the other tags may need its room.
+      // Piggyback a pending `down` change on any other change. It costs no extra message, and the
+      // other tags may need the space that it frees.
       if (tags[downTag] !== this.#sentDown && (names.length > 0 || this.#downPause === undefined)) {
         names.push(downTag);
         this.#sentDown = tags[downTag];
@@ -180,8 +194,8 @@ export class LocalTags {
     this.#listener?.(this.current, this.#tags);
   }
 
-  /** A full disk must not keep the tag from the cluster. */
-  async #keepDown(): Promise<void> {
+  /** Ignores errors, because a full disk must not keep the tag from being announced. */
+  async #saveDown(): Promise<void> {
     const file = this.#downFile;
     const value = visibleTags({}, this.#pluginTags)[downTag];
     if (file !== undefined) await (value ? writeFile(file, value) : rm(file)).catch(() => {});
@@ -197,13 +211,16 @@ export class LocalTags {
     }, downPauseMs).unref();
   }
 
-  /** Called before the tags are written; Serf writes first, and then cannot start with the file. */
+  /**
+   * Called before the tags are written. Serf writes first, and then cannot start with the resulting
+   * file.
+   */
   #checkSize(tags: Tags, pluginTags: readonly PluginTag[]): void {
     const problem = tagsProblem(visibleTags(tags, pluginTags), this.#settings.protocol);
     if (problem !== undefined) throw new TagsSizeError(problem);
   }
 
-  async #keep(tags: Tags): Promise<void> {
+  async #save(tags: Tags): Promise<void> {
     const { tagsFile } = this.#settings;
     if (tagsFile === undefined) return;
     try {
@@ -215,7 +232,10 @@ export class LocalTags {
   }
 }
 
-/** The tags for the cluster. One that several plugins have set has the values of all. Those of the operator take precedence, except for `drain`. */
+/**
+ * Merges the tags to announce. A tag that several plugins set gets all of their values. Operator
+ * tags take precedence, except for `drain`.
+ */
 export function visibleTags(tags: Tags, pluginTags: readonly PluginTag[]): Tags {
   const values = new Map<string, string>();
   for (const { name, value } of pluginTags) {
@@ -229,7 +249,7 @@ export function visibleTags(tags: Tags, pluginTags: readonly PluginTag[]): Tags 
   return { ...visible, [drainTag]: mergedDrain(tags[drainTag], drained) };
 }
 
-/** @throws {TagsFileError} if the configuration has both tags and a tags file */
+/** @throws {TagsFileError} If the configuration has both tags and a tags file. */
 function refuseTagsTwice({ tags, tagsFile }: TagSettings): void {
   if (tagsFile === undefined || Object.keys(tags).length === 0) return;
   throw withRemedy(

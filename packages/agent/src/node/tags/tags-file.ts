@@ -8,22 +8,29 @@ export class TagsFileError extends Error {
   override readonly name = 'TagsFileError';
 }
 
-/** Tags have at most 512 bytes, so a larger file is not a tags file. */
+/** Tags are limited to 512 bytes, so a file this large is not a tags file. */
 const sizeLimitBytes = 1024 * 1024;
 
 /** Only the owner can read a new file, as tags may be confidential. */
 const newFileMode = 0o600;
 
-/** Reads a tags file, a JSON object of strings. Undefined if there is no file yet. Rejects with a TagsFileError. */
+/**
+ * Reads a tags file, which is a JSON object of strings. Resolves to undefined if it doesn't exist
+ * yet. Rejects with a TagsFileError.
+ */
 export async function readTagsFile(path: string): Promise<Tags | undefined> {
   const text = await textOf(path);
   return text === undefined ? undefined : decode(text);
 }
 
-/** Replaces the file, in Serf's format. Rejects with a TagsFileError; the file has not changed then. */
+/**
+ * Atomically replaces the file, in Serf's format. On failure, it rejects with a TagsFileError and
+ * leaves the file unchanged.
+ */
 export async function writeTagsFile(path: string, tags: Tags): Promise<void> {
   try {
-    // All changes of tags wait for this one, also those of plugins.
+    // Fail fast on a hung disk, because all other tag changes, including those of plugins, wait for
+    // this one.
     await fromDisk(path);
     await replaceFile(path, formatTags(tags), newFileMode);
   } catch (cause) {
@@ -64,17 +71,18 @@ function parse(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    // The platform's error quotes the file, which may be a keyring that was named by mistake.
+    // The built-in error quotes the file's content, and the file could be a keyring that was
+    // specified by mistake.
     const isTorn = /end of JSON|Unterminated/.test(String(error));
     const reason = isTorn ? 'unexpected end of JSON input' : 'it is not valid JSON';
     throw unusable(`Failed to decode tags file: ${reason}`);
   }
 }
 
-function wrongKind(value: unknown, wanted: string): TagsFileError {
+function wrongKind(value: unknown, expected: string): TagsFileError {
   const name = Array.isArray(value) ? 'array' : typeof value === 'boolean' ? 'bool' : typeof value;
   return unusable(
-    `Failed to decode tags file: json: cannot unmarshal ${name} into Go value of type ${wanted}`,
+    `Failed to decode tags file: json: cannot unmarshal ${name} into Go value of type ${expected}`,
   );
 }
 

@@ -1,10 +1,16 @@
 import type { Tags } from '@tserf/core';
 import { namedServices } from './down-tag.js';
 
-/** The tag in which a member names its warnings: `warn=disk,shop`. Unlike `down`, it takes the member out of no pool. */
+/**
+ * The tag in which a member lists its warnings, such as `warn=disk,shop`. Unlike `down`, it doesn't
+ * remove the member from any pool.
+ */
 export const warnTag = 'warn';
 
-/** The names of a member's warnings, sorted. The tag comes from another node, so invalid names are left out. */
+/**
+ * Returns the names of a member's warnings, sorted. Invalid names are skipped, because the tag
+ * comes from another node.
+ */
 export function warningNames(tags: Tags): readonly string[] {
   return namedServices(tags, warnTag);
 }

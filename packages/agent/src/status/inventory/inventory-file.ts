@@ -9,10 +9,16 @@ import { type InventoryTable, tombstoneMs } from './table.js';
 
 const fileSchema = z.object({ savedMs: z.number(), entries: z.array(sharedEntrySchema) });
 
-/** An unchanged table is saved again after this time, so that the file tells how long the agent was away. */
+/**
+ * An unchanged table is saved again after this long, so that the file's timestamp shows how long
+ * the agent was down.
+ */
 const refreshMs = 3_600_000;
 
-/** Keeps an inventory across restarts. Nothing here rejects: without the file, an agent learns the inventory from its peers. */
+/**
+ * Persists an inventory across restarts. No method rejects, because without the file the agent can
+ * relearn the inventory from its peers.
+ */
 export class InventoryFile {
   readonly #path: string;
   readonly #table: InventoryTable;
@@ -32,9 +38,10 @@ export class InventoryFile {
   async restore(): Promise<void> {
     try {
       const saved = readJson(fileSchema, await readFile(this.#path));
-      if (saved === undefined) throw new Error('the file is damaged');
+      if (saved === undefined) throw new Error('the file is corrupt');
       const nowMs = Date.now();
-      // The others have forgotten which nodes were removed meanwhile, so this agent would bring them back.
+      // Peers may have expired the tombstones of nodes removed since then, so this file would
+      // resurrect those nodes.
       if (nowMs - saved.savedMs > tombstoneMs) return;
       for (const entry of saved.entries) this.#table.merge(entry, Math.min(saved.savedMs, nowMs));
     } catch (error) {
@@ -42,7 +49,7 @@ export class InventoryFile {
     }
   }
 
-  /** Writes the table if it has changed. On a disk that hangs, one write waits at most. */
+  /** Writes the table if it has changed. At most one write is queued, in case the disk hangs. */
   async save(): Promise<void> {
     if (this.#isSaveQueued) return;
     this.#isSaveQueued = true;
@@ -52,7 +59,7 @@ export class InventoryFile {
     });
   }
 
-  /** For a node that has left its cluster for good, and may join another. */
+  /** Deletes the file when this node has permanently left its cluster and may join another. */
   async delete(): Promise<void> {
     this.#isDeleted = true;
     await this.#inTurn(() => rm(this.#path, { force: true })).catch((error) =>

@@ -12,41 +12,51 @@ import { Replicator, type ReplicatorHost } from './replicator.js';
 import { InventoryTable, releasesOf } from './table.js';
 
 export interface InventoryHost extends Omit<ReplicatorHost, 'merged'> {
-  /** Aborted when this node begins to leave. Its plugins stop then, which removes no service. */
+  /**
+   * Aborted when this node starts leaving. Its plugins then stop, which must not remove their
+   * services.
+   */
   readonly leaving: AbortSignal;
   config(): StatusConfig;
   records(): readonly NodeRecord[];
   services(): readonly LocalService[];
-  /** Whether every plugin is running. Otherwise, a service that none of them lists may belong to one that is starting or has crashed. */
+  /**
+   * Whether every plugin is running. If not, an unlisted service may belong to a plugin that is
+   * starting or has crashed.
+   */
   arePluginsRunning(): boolean;
   /** Raises the warning about services that no plugin checks, or resolves it if there is no message. */
   warn(message: string | undefined): void;
 }
 
-/** Time between two rounds of anti-entropy. */
+/** Interval between anti-entropy rounds. */
 const roundMs = 30_000;
 
 /** Changes that arrive within this time are handled together. */
 const batchMs = 100;
 
-/** How often the plugins are looked at while one of them is not running. */
+/** Polling interval for plugins while any of them is not running. */
 const pluginPollMs = 1_000;
 
-/** How long a plugin may take to start or restart before the services that it checked cause a warning. */
+/**
+ * How long a plugin may take to start or restart before its unchecked services trigger a warning.
+ */
 const uncheckedMs = 60_000;
 
-/** How long an agent that has heard from no peer may still be joining. */
+/** How long an agent that hasn't heard from any peer is assumed to be still joining. */
 const settleMs = 15_000;
 
 /** The file is written at most this often. */
 const saveMs = 2_000;
 
-/** For how long after it has dropped a service this agent waits for the other live nodes to do the same. */
+/** After dropping a service, how long this agent waits for the other live nodes to do the same. */
 const removalMs = 3_600_000;
 
 type Input<Name extends 'announce' | 'sync'> = InputOf<(typeof inventoryProtocol.queries)[Name]>;
 
-/** The answers to `inventoryProtocol`. The first query opens the inventory of an agent that has no plugin. */
+/**
+ * Implements `inventoryProtocol`. On an agent without plugins, the first query opens the inventory.
+ */
 export function inventoryQueries(open: () => Promise<Inventory>) {
   return {
     announce: async (input: Input<'announce'>, { from }: { readonly from: string }) =>
@@ -56,7 +66,10 @@ export function inventoryQueries(open: () => Promise<Inventory>) {
   };
 }
 
-/** The inventory of a running agent: it keeps this node's entry current, and replicates and saves the table. */
+/**
+ * A running agent's inventory. It keeps this node's entry current, and replicates and saves the
+ * table.
+ */
 export class Inventory {
   readonly replicator: Replicator;
   readonly #host: InventoryHost;
@@ -92,13 +105,13 @@ export class Inventory {
     return this.#table.missing().length === 0;
   }
 
-  /** All nodes, as of now. */
+  /** Returns the current state of all nodes. */
   nodes(): KnownNode[] {
     this.#update();
     return this.#table.nodes;
   }
 
-  /** Call it when the members or this node's services may have changed. */
+  /** Call this when the members or this node's services may have changed. */
   changed(delayMs = batchMs): void {
     if (this.#host.signal.aborted) return;
     this.#updateTimer ??= after(delayMs, () => {
@@ -107,15 +120,18 @@ export class Inventory {
     });
   }
 
-  /** Tells all agents that a node, which may be this one, is gone for good. A node that is alive refutes it. Never rejects. */
+  /**
+   * Announces that a node, possibly this one, is permanently gone. If the node is alive, it refutes
+   * this. Never rejects.
+   */
   async remove(node: string): Promise<void> {
     if (this.#table.remove(node)) this.replicator.announce([node]);
-    // Not awaited: a disk that hangs must not hold up the leave. `stop` waits for it.
+    // Not awaited, because a hung disk must not delay the leave. `stop` waits for it.
     void (node === this.#host.self ? this.#file.delete() : this.#file.save());
     await this.replicator.flush();
   }
 
-  /** Call it after the host's `signal` was aborted. */
+  /** Call this after aborting the host's `signal`. */
   async stop(): Promise<void> {
     this.#updateTimer?.cancel();
     this.#saveTimer?.cancel();
@@ -139,7 +155,8 @@ export class Inventory {
     const host = this.#host;
     const table = this.#table;
     const records = new Map(host.records().map(({ node, type }) => [node, type]));
-    // Every agent has these facts and makes the same tombstones, so they need no announcement.
+    // Every agent derives the same tombstones from the same facts, so they don't need to be
+    // announced.
     for (const { node } of table.missing()) if (records.get(node) === 'retired') table.remove(node);
     table.removeEphemeral(nowMs - host.config().shutdownGraceMs, (node) => records.has(node));
     for (const [service, droppedMs] of this.#dropped)
@@ -160,7 +177,8 @@ export class Inventory {
       .sort((a, b) => (a.name < b.name ? -1 : 1))
       .slice(0, serviceLimit);
     const content = { isEphemeral: host.config().isEphemeral, isRemoved: false, services };
-    // Each start has a revision of its own, which tells agents that were away that this node has been back.
+    // Bump the revision at every start, so that agents that were offline learn that this node came
+    // back in the meantime.
     if (this.#isAnnounced && isDeepStrictEqual({ ...before, ...content }, before)) return;
     this.#isAnnounced = true;
     this.#table.setOwn(content);
@@ -173,7 +191,10 @@ export class Inventory {
     for (const service of releases) this.#dropped.delete(service);
   }
 
-  /** Without their plugin, services have no `down` tag, so they count as serving whatever happens to them. */
+  /**
+   * Without their plugin, services never get a `down` tag, so they would count as serving no matter
+   * what happens.
+   */
   #warnOfUnchecked(kept: readonly LocalService[], current: readonly LocalService[]): void {
     const checked = new Set(current.map(({ name }) => name));
     const [first, ...others] = releasesOf({ services: kept }).filter((name) => !checked.has(name));
@@ -181,7 +202,7 @@ export class Inventory {
     this.#uncheckedSinceMs = first === undefined ? undefined : (this.#uncheckedSinceMs ?? nowMs);
     const isLasting = nowMs - (this.#uncheckedSinceMs ?? nowMs) >= uncheckedMs;
     const names = others.length === 0 ? first : `${first} and ${others.length} more`;
-    const message = `nothing checks ${names}, because a plugin is not running: see "tserf handlers"`;
+    const message = `no health checks are running for ${names} because a plugin is not running: see "tserf handlers"`;
     this.#host.warn(isLasting ? message : undefined);
   }
 

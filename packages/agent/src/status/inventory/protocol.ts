@@ -6,7 +6,7 @@ import { versionLimit } from '../../health/service-report.js';
 import { agentPlugin } from '../../node/declared-queries.js';
 import { serviceNamePattern } from '../../node/tags/down-tag.js';
 
-/** Maximum number of nodes in an inventory, and of services on all of them together. */
+/** Maximum number of nodes in an inventory, and of services across all nodes. */
 export const inventoryLimits = { nodes: 20_000, services: 100_000 };
 
 /** The number of hashes in a digest. */
@@ -36,10 +36,16 @@ const entrySchema = z.object({
     .readonly(),
 });
 
-/** What an agent says about itself. Others change it only to remove the node, or a service of a node that is away. */
+/**
+ * An agent's description of itself. Other agents change it only to remove the node, or a service
+ * from an absent node.
+ */
 export type Entry = Readonly<z.output<typeof entrySchema>>;
 
-/** An entry, and for how long its sender has missed the node. A duration doesn't depend on the sender's clock being right. */
+/**
+ * An entry, plus how long the sender has seen the node as absent. A duration is used so that clock
+ * skew doesn't matter.
+ */
 export const sharedEntrySchema = z.object({
   entry: entrySchema,
   absence: z
@@ -59,7 +65,10 @@ export type SharedEntry = Readonly<z.output<typeof sharedEntrySchema>>;
 export const inventoryProtocol = defineProtocol({
   plugin: agentPlugin,
   queries: {
-    /** Gossips a changed entry. Without one, it was too large for gossip, and the receivers sync with the sender. */
+    /**
+     * Gossips a changed entry. If the entry is omitted because it is too large for gossip,
+     * receivers sync with the sender.
+     */
     announce: {
       permission: 'member',
       input: z.object({ changed: sharedEntrySchema.optional() }),
@@ -69,7 +78,9 @@ export const inventoryProtocol = defineProtocol({
       permission: 'member',
       input: z.object({
         digest: z.array(z.int32()).length(bucketCount),
-        /** Also asks for the entries of all missing nodes, to learn since when they are away. */
+        /**
+         * Also requests the entries of all missing nodes, to learn how long they have been absent.
+         */
         wantsMissing: z.boolean(),
         isFollowUp: z.boolean(),
       }),

@@ -12,26 +12,34 @@ export interface ReplicatorHost extends Asker {
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
   members(): readonly StatusMember[];
-  /** Called after entries of peers were merged. */
+  /** Called after entries from peers have been merged. */
   merged(): void;
 }
 
 const { announce, sync } = inventoryProtocol.queries;
 
-/** On average, this many agents sync with a member that joins, and it syncs with as many. */
+/** Expected number of agents that sync with a joining member, and that it syncs with. */
 const greeterCount = 4;
 
-/** Maximum number of syncs that this agent has started and not finished. The next round makes up for those that are skipped. */
+/**
+ * Maximum number of concurrent outgoing syncs. The next round catches up on any that are skipped.
+ */
 const syncLimit = 16;
 
 /** Maximum size of the entries in one reply, as JSON. */
 const replyLimitBytes = 500_000;
 
-/** What all members may do at the same time is spread over this time per member, up to `spreadLimitMs`. */
+/**
+ * Jitter per cluster member, up to `spreadLimitMs`, for actions that all members might take at
+ * once.
+ */
 const spreadPerMemberMs = 10;
 const spreadLimitMs = 30_000;
 
-/** Exchanges the entries of an inventory with other agents: changes by gossip, and what gossip has missed by anti-entropy. */
+/**
+ * Replicates inventory entries between agents. Changes spread by gossip, and anti-entropy repairs
+ * whatever gossip misses.
+ */
 export class Replicator {
   readonly #table: InventoryTable;
   readonly #host: ReplicatorHost;
@@ -48,12 +56,12 @@ export class Replicator {
     this.#host = host;
   }
 
-  /** Whether a peer has answered a sync since this agent started. */
+  /** Whether any peer has responded to a sync since this agent started. */
   get hasSynced(): boolean {
     return this.#hasSynced;
   }
 
-  /** Announces the entries of these nodes soon, or when there is a peer to hear it. */
+  /** Schedules these nodes' entries to be announced shortly, or as soon as there is a peer. */
   announce(nodes: readonly string[]): void {
     for (const node of nodes) this.#unannounced.add(node);
     if (this.#isAnnounceScheduled || this.#unannounced.size === 0) return;
@@ -64,7 +72,7 @@ export class Replicator {
     });
   }
 
-  /** Sends the announcements that are waiting. Never rejects. */
+  /** Sends pending announcements. Never rejects. */
   async flush(): Promise<void> {
     if (this.#host.signal.aborted || this.#peers().length === 0) return;
     const entries = this.#table.share(Date.now(), this.#unannounced);
@@ -86,7 +94,10 @@ export class Replicator {
       if (peer !== this.#host.self && Math.random() < chance) void this.#syncWith(peer, false);
   }
 
-  /** One round of anti-entropy, with a peer that has an entry and one that has none: that may be an agent that has heard nothing yet. */
+  /**
+   * Runs one anti-entropy round with one peer that has an entry and one that doesn't, since the
+   * latter may be an agent that hasn't received anything yet.
+   */
   round(): void {
     this.announce([]);
     const peers = this.#peers();
@@ -136,7 +147,7 @@ export class Replicator {
     this.#syncCount -= 1;
   }
 
-  /** Resolves to whether the peer has more to tell. */
+  /** Resolves to whether the peer has more entries. */
   async #pull(peer: string, isFollowUp: boolean): Promise<boolean> {
     const { ask, signal } = this.#host;
     const input = { digest: this.#table.digest, wantsMissing: !this.#hasSynced, isFollowUp };

@@ -2,11 +2,16 @@ import { createHash } from 'node:crypto';
 import { type Absence, absenceOf, type KnownNode, type StatusMember } from '../facts.js';
 import { bucketCount, type Entry, inventoryLimits, type SharedEntry } from './protocol.js';
 
-/** How long a removed node is remembered, so that an agent that was away doesn't bring it back. */
+/**
+ * How long a removed node is remembered, so that an agent that was offline doesn't resurrect it.
+ */
 export const tombstoneMs = 7 * 24 * 3_600_000;
 
-/** A tombstone skips this many revisions, to win against changes that its author has not seen yet. */
-const removalLeap = 1_000;
+/**
+ * A tombstone skips this many revisions so that it wins over changes that its author has not seen
+ * yet.
+ */
+const tombstoneRevisionGap = 1_000;
 
 interface Row {
   readonly entry: Entry;
@@ -16,8 +21,8 @@ interface Row {
 }
 
 /**
- * Which services each agent runs, and since when it is away. It has no I/O or clock of its own; times are milliseconds since the epoch.
- * See docs/internals/protocol/inventory.md.
+ * Tracks which services each agent runs, and how long it has been absent. It has no I/O or clock of
+ * its own. Times are in milliseconds since the epoch. See docs/internals/protocol/inventory.md.
  */
 export class InventoryTable {
   /** Counts the changes, so that the owner can tell when to save. */
@@ -49,9 +54,12 @@ export class InventoryTable {
     this.#put({ node: this.#self, revision, ...content }, undefined);
   }
 
-  /** Applies a peer's entry. `refuted`: it was about this node, which has given its own entry a higher revision and must announce it. */
+  /**
+   * Applies a peer's entry. `refuted` means that it was about this node, which has bumped its own
+   * revision and must announce it.
+   */
   merge({ entry, absence }: SharedEntry, nowMs: number): 'applied' | 'refuted' | 'ignored' {
-    // No counter gets that far, and a node must always be able to go one higher.
+    // Reject implausibly high revisions, because a node must always be able to exceed them.
     if (entry.revision > Math.max(nowMs, 2 ** 32)) return 'ignored';
     const row = this.#rows.get(entry.node);
     const order = row === undefined ? 1 : compare(entry, row);
@@ -61,14 +69,15 @@ export class InventoryTable {
       this.#put({ ...row.entry, revision: entry.revision + 1 }, undefined);
       return 'refuted';
     }
-    const told = absence && { cause: absence.cause, sinceMs: nowMs - absence.forMs };
-    if (order > 0) return this.#hasRoomFor(entry) ? this.#put(entry, told) : 'ignored';
-    // The agent that has missed the node for longer saw it go.
-    if (row?.absence && told && told.sinceMs < row.absence.sinceMs) this.#setAbsence(row, told);
+    const reported = absence && { cause: absence.cause, sinceMs: nowMs - absence.forMs };
+    if (order > 0) return this.#hasRoomFor(entry) ? this.#put(entry, reported) : 'ignored';
+    // Prefer the earliest absence time, which comes from an agent that saw the node go.
+    if (row?.absence && reported && reported.sinceMs < row.absence.sinceMs)
+      this.#setAbsence(row, reported);
     return 'ignored';
   }
 
-  /** The entries of these nodes, or of all, for a peer or a file. */
+  /** Exports the entries of these nodes, or of all nodes, for a peer or a file. */
   share(nowMs: number, nodes: Iterable<string> = this.#rows.keys()): SharedEntry[] {
     return [...nodes].flatMap((node) => {
       const row = this.#rows.get(node);
@@ -89,7 +98,7 @@ export class InventoryTable {
       .map(({ entry }) => entry.node);
   }
 
-  /** The nodes that are away, and were not removed. */
+  /** Returns the nodes that are absent but have not been removed. */
   missing(): KnownNode[] {
     return this.nodes.filter(({ absence, isRemoved }) => absence !== undefined && !isRemoved);
   }
@@ -110,14 +119,15 @@ export class InventoryTable {
   remove(node: string): boolean {
     const row = this.#rows.get(node);
     if (row === undefined || row.entry.isRemoved) return false;
-    const revision = row.entry.revision + removalLeap;
+    const revision = row.entry.revision + tombstoneRevisionGap;
     this.#put({ ...row.entry, revision, isRemoved: true, services: [] }, row.absence);
     return true;
   }
 
   /**
-   * Finishes the removal of a service, once no live node has a release of it: nodes that were already away at `removedMs` couldn't take
-   * part, and would keep it in an outage. Returns the nodes whose entries have changed.
+   * Completes the removal of a service once no live node has a release of it. Nodes that were
+   * already absent at `removedMs` couldn't take part, and would otherwise keep it in an outage.
+   * Returns the nodes whose entries changed.
    */
   removeService(service: string, removedMs: number): string[] {
     const rows = [...this.#rows.values()].filter(({ entry }) =>
@@ -133,8 +143,9 @@ export class InventoryTable {
   }
 
   /**
-   * Removes the ephemeral nodes that went away by `goneMs`, but leaves one node for each service, which is in an outage if that one is gone,
-   * too. It is the first by name, so that all agents keep the same.
+   * Removes ephemeral nodes that have been absent since `goneMs` or earlier, but keeps one node per
+   * service so that losing all of them still shows as an outage. It keeps the first by name, so
+   * that all agents agree.
    */
   removeEphemeral(goneMs: number, isSpared: (node: string) => boolean): void {
     const isGone = ({ entry, absence }: Row) => entry.isEphemeral && absence !== undefined;
@@ -150,7 +161,9 @@ export class InventoryTable {
     }
   }
 
-  /** A full table gives up a tombstone for a new node, and otherwise refuses. */
+  /**
+   * A full table evicts a tombstone to make room for a new node, and otherwise rejects the entry.
+   */
   #hasRoomFor({ node, services }: Entry): boolean {
     const known = this.entryOf(node);
     const added = services.length - (known?.services.length ?? 0);
@@ -192,12 +205,12 @@ export class InventoryTable {
   }
 }
 
-/** The services of which a node has something to serve. */
+/** Returns the services for which a node has a release. */
 export function releasesOf({ services }: Pick<Entry, 'services'>): string[] {
   return services.filter(({ condition }) => condition !== 'empty').map(({ name }) => name);
 }
 
-/** Positive if `entry` wins. The hash settles a tie in the same way on all agents. */
+/** Positive if `entry` wins. The hash breaks ties deterministically across agents. */
 function compare(entry: Entry, row: Row): number {
   return entry.revision - row.entry.revision || hashOfEntry(entry) - row.hash;
 }

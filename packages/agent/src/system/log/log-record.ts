@@ -3,7 +3,10 @@ import type { LogLevel } from '@tserf/core';
 /** Writes a log record. */
 export type Log = (level: LogLevel, text: string) => void;
 
-/** One log record. `text` begins with its component (`agent: …`, `serf: …`) and may contain line breaks. */
+/**
+ * One log record. `text` starts with a component prefix (`agent: …`, `serf: …`) and may contain
+ * line breaks.
+ */
 export interface LogRecord {
   readonly level: LogLevel;
   readonly text: string;
@@ -11,19 +14,22 @@ export interface LogRecord {
   readonly line: string;
 }
 
-/** Twice the limit for the output of a script. Records are kept in memory, and some contain data of other members. */
+/**
+ * Twice the limit for script output. A limit is needed because records are kept in memory, and some
+ * contain data from other members.
+ */
 const textLimit = 16_384;
 
-/** Creates a record. A text that is too long is cut, with a note. */
+/** Creates a record. Overlong text is truncated, with a note. */
 export function logRecord(level: LogLevel, whole: string, when: Date): LogRecord {
-  const text = whole.length > textLimit ? cut(whole) : whole;
+  const text = whole.length > textLimit ? truncate(whole) : whole;
   return { level, text, line: `${timestamp(when)} [${level}] ${text}` };
 }
 
-function cut(text: string): string {
-  // The copy by way of bytes is needed: a slice of a string keeps the whole string in memory.
+function truncate(text: string): string {
+  // Copy through a buffer, because a string slice would keep the whole string in memory.
   const start = Buffer.from(text.slice(0, textLimit)).toString();
-  return `${start}… (${text.length} characters in all)`;
+  return `${start}… (${text.length} characters total)`;
 }
 
 let latest = { second: Number.NaN, text: '' };

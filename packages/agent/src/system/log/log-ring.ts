@@ -3,13 +3,13 @@ import { isAtLeast, type LogRecord } from './log-record.js';
 
 const recent = { lines: 100, characters: 500 };
 
-/** As many as Serf keeps. */
+/** Matches Serf's buffer size. */
 const capacity = 512;
 
 export interface Following {
-  /** The records kept so far that have at least the follower's level, oldest first. */
+  /** The buffered records at or above the follower's level, oldest first. */
   readonly replay: readonly LogRecord[];
-  /** Safe to call twice. */
+  /** Idempotent. */
   stop(): void;
 }
 
@@ -19,8 +19,8 @@ interface Follower {
 }
 
 /**
- * Keeps the last 512 log records of every level, for monitors that connect later (protocol/agent §12.4). The log level
- * of the console does not matter here.
+ * Keeps the last 512 log records for monitors that connect later (protocol/agent §12.4), regardless
+ * of the console's log level.
  */
 export class LogRing {
   readonly #records: LogRecord[] = [];
@@ -35,8 +35,8 @@ export class LogRing {
   }
 
   /**
-   * Returns the records kept so far and calls `listener` for each new one, so a follower misses none and gets none twice.
-   * A listener must return at once, and must not write to the log.
+   * Returns the buffered records and calls `listener` for each new one, without gaps or duplicates.
+   * The listener must not block or write to the log.
    */
   follow(minimum: LogLevel, listener: (record: LogRecord) => void): Following {
     const follower = { minimum, listener };
@@ -47,7 +47,10 @@ export class LogRing {
     };
   }
 
-  /** The last lines at level INFO and above, truncated. Lower levels contain payloads and the output of scripts, so they are not shown. */
+  /**
+   * Returns the most recent lines at INFO level and above, truncated. Lower levels are excluded
+   * because they contain payloads and script output.
+   */
   recentLines(): string[] {
     const { replay, stop } = this.follow('INFO', () => {});
     stop();

@@ -1,11 +1,14 @@
 import type { Log } from './log-record.js';
 
-/** The same text is written at most once in this time. */
+/** Minimum interval between identical messages. */
 const intervalMs = 60_000;
-/** How many texts are remembered. There are a few in practice: they consist of fixed words and system errors. */
+/**
+ * Maximum number of distinct messages to track. In practice there are only a few, because they
+ * consist of fixed text and system errors.
+ */
 const textLimit = 64;
 
-/** Logs problems that happen again and again: each at most once a minute. */
+/** Rate-limits recurring log messages to once a minute each. */
 export class RareLog {
   readonly #log: Log;
   readonly #writtenAtMs = new Map<string, number>();
@@ -24,7 +27,7 @@ export class RareLog {
   }
 }
 
-/** A log that writes at most `limit` lines in a minute, and then `notice`. */
+/** Returns a log that writes at most `limit` lines per minute, followed by `notice`. */
 export function limitedLog(log: Log, limit: number, notice: string): Log {
   let endMs = 0;
   let count = 0;

@@ -6,12 +6,12 @@ import { shareInstallation } from '../installation.js';
 
 export interface JobTask {
   readonly url: string;
-  /** Of the exported function. */
+  /** The name of the exported function. */
   readonly name: string;
   readonly input: unknown;
 }
 
-/** Cloning an error would drop its `code`. */
+/** Errors are passed as plain data, because cloning one would drop its `code`. */
 export type JobOutcome =
   | { readonly result: unknown }
   | { readonly error: { readonly message: string; readonly code: string | undefined } };

@@ -1,7 +1,7 @@
-/** More chunks are joined, because a small one needs more memory than its bytes. */
+/** Beyond this many chunks they are concatenated, because each small chunk has memory overhead. */
 const chunkLimit = 1_000;
 
-/** Keeps the last bytes of an output of any length. */
+/** Keeps the tail of an arbitrarily long output. */
 export class OutputTail {
   readonly #limitBytes: number;
   #chunks: Uint8Array[] = [];
@@ -22,7 +22,7 @@ export class OutputTail {
     this.#keptBytes = Math.min(this.#keptBytes, this.#limitBytes);
   }
 
-  /** At most `limitBytes`. */
+  /** Returns the last `limitBytes` bytes, or fewer. */
   bytes(): Uint8Array {
     const kept = Buffer.concat(this.#chunks);
     return new Uint8Array(kept.subarray(Math.max(0, kept.length - this.#limitBytes)));

@@ -1,29 +1,29 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { pause, within } from '@tserf/core/internal';
 
-/** Delay before the first check whether a group has ended. It doubles with each check. */
+/** Delay before first checking whether a group has exited. It doubles after each check. */
 const firstCheckMs = 10;
 
-/** Only a process that is stuck in a system call survives SIGKILL longer. */
+/** Only a process that is stuck in a system call survives SIGKILL for longer than this. */
 const killLimitMs = 1_000;
 
 /**
- * Ends every process of a group: SIGTERM, and SIGKILL after `graceMs`. Resolves when the group has ended, or when even
- * SIGKILL did not help. For Windows, see `killTree`.
+ * Terminates a process group with SIGTERM, followed by SIGKILL after `graceMs`. Resolves once the
+ * group has exited, or SIGKILL has had no effect. For Windows, see `killTree`.
  */
-export async function endGroup(leader: number, graceMs: number): Promise<void> {
+export async function terminateGroup(leader: number, graceMs: number): Promise<void> {
   signalGroup(leader, 'SIGTERM');
-  if (await hasEndedWithin(leader, graceMs)) return;
+  if (await hasExitedWithin(leader, graceMs)) return;
   signalGroup(leader, 'SIGKILL');
-  await hasEndedWithin(leader, killLimitMs);
+  await hasExitedWithin(leader, killLimitMs);
 }
 
-async function hasEndedWithin(leader: number, limitMs: number): Promise<boolean> {
+async function hasExitedWithin(leader: number, limitMs: number): Promise<boolean> {
   const limit = performance.now() + limitMs;
   for (let checkMs = firstCheckMs; signalGroup(leader, 0); checkMs *= 2) {
-    // On a busy machine, one look at all processes can take a minute.
+    // On a busy machine, scanning all processes can take a minute.
     if (await within(Math.max(0, limit - performance.now()), isDead(leader, limit), false)) {
-      // For a process that was started during the check.
+      // Kill any process that was spawned during the scan.
       signalGroup(leader, 'SIGKILL');
       return true;
     }
@@ -44,8 +44,8 @@ function signalGroup(leader: number, signal: NodeJS.Signals | 0): boolean {
 }
 
 /**
- * Whether only zombies are left of a group. Process 1 must collect orphaned zombies, and in a container it often does not.
- * The scan stops at `deadlineMs`, so that it doesn't delay the exit of the agent.
+ * Whether a group contains only zombies. PID 1 is supposed to reap orphans, but in a container it
+ * often doesn't. The scan stops at `deadlineMs` so that it doesn't delay the agent's exit.
  */
 async function isDead(group: number, deadlineMs: number): Promise<boolean> {
   if (process.platform !== 'linux') return false;
@@ -66,7 +66,8 @@ async function isDead(group: number, deadlineMs: number): Promise<boolean> {
 async function isAliveIn(group: number, pid: string): Promise<boolean> {
   try {
     const stat = await readFile(`/proc/${pid}/stat`, 'latin1');
-    // The name is in brackets and may hold any character. After it come state, parent and group.
+    // The name is in parentheses and may contain any character. It is followed by the state, parent
+    // and group.
     const [state, , itsGroup] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
     return Number(itsGroup) === group && state !== 'Z' && state !== 'X';
   } catch {

@@ -9,39 +9,48 @@ import { failureText, type ProcessOptions, runProcess, shellProgram } from './ru
 import { windowsProgram } from './windows.js';
 
 export interface CommandOptions extends Pick<ProcessOptions, 'onOutput'> {
-  /** When aborted, the command and everything that it started are ended. */
+  /** When aborted, the command's process group is killed. */
   readonly signal: AbortSignal;
-  /** The command and everything that it started are ended after this time. */
+  /** Time in milliseconds after which the command's process group is killed. */
   readonly timeoutMs: number;
-  /** What errors call the command, such as `the hook 'after'`. Default: its first line, in quotes. */
+  /**
+   * The command's name in error messages, such as `the hook 'after'`. Default: its first line, in
+   * quotes.
+   */
   readonly name?: string | undefined;
-  /** Replaces each `{}` in the command: the path of a file. It is quoted where necessary. */
+  /** A file path to substitute for each `{}` in the command. It is quoted if necessary. */
   readonly file?: string;
-  /** The directory in which the command runs. Default: that of the agent. */
+  /** The working directory. Default: the agent's. */
   readonly dir?: string;
-  /** Variables in addition to those of the agent. */
+  /** Environment variables to add to the agent's. */
   readonly environment?: Readonly<Record<string, string>>;
-  /** Its standard input. Default: empty. */
+  /** The command's standard input. Default: empty. */
   readonly input?: Uint8Array;
-  /** Whether background processes go on after a success, such as a server that the command started. Default: false. */
+  /**
+   * Whether to leave background processes running after a success, such as a server that the
+   * command started. Default: false.
+   */
   readonly leavesGroup?: boolean;
 }
 
-/** A command that failed, did not start, or took too long. The message contains the end of its output. */
+/**
+ * A command failed, could not be started, or timed out. The message includes the tail of its
+ * output.
+ */
 export class ShellCommandError extends Error {
   override readonly name = 'ShellCommandError';
   /** The message without the output. */
   readonly summary: string;
   /** The message without the command, which may contain passwords. */
   readonly reason: string;
-  /** How it ended, such as `exit status 1`. */
+  /** The cause of the failure, such as `exit status 1`. */
   readonly failure: string;
-  /** The end of what the command printed. */
+  /** The tail of the command's output. */
   readonly output: string;
-  /** It was killed, by its time limit or a signal, and did not get to report a result. */
+  /** Whether the command was killed by its timeout or a signal before it could report a result. */
   readonly wasKilled: boolean;
 
-  /** @param name What the message calls the command. */
+  /** @param name The command's name in the message. */
   constructor(name: string, failure: string, output: string, { wasKilled = false } = {}) {
     const summary = `${name} failed (${failure})`;
     super(`${summary}${quotation(output)}`);
@@ -53,20 +62,23 @@ export class ShellCommandError extends Error {
   }
 }
 
-/** How many of the last bytes of the output are kept. */
+/** Number of trailing output bytes to keep. */
 const outputLimitBytes = 64 * 1024;
 
-/** Error messages are single lines of the log. */
+/** Limits the output quoted in an error message, which is logged as a single line. */
 const quotedCharacters = 1_000;
 
 /**
- * Runs a command from the options of a plugin, such as `nginx -t`, in the system's shell. Resolves to the last 64 KiB of its
- * output and errors when it exits with status 0. Background processes that it leaves behind are ended, except daemons,
- * unless `leavesGroup` is set.
+ * Runs a command from a plugin's options, such as `nginx -t`, in the system shell. If it exits with
+ * status 0, this resolves to the last 64 KiB of its combined standard output and error. Unless
+ * `leavesGroup` is set, any background processes other than daemons are then killed.
  *
- * @param command A line for `/bin/sh`, or for cmd.exe on Windows; or an executable and its arguments, which arrive unchanged.
- * @throws {Error} On Windows, if cmd.exe would change the command, such as one of several lines.
- * @throws {ShellCommandError} with a message such as `'nginx -t' failed (exit status 1): unknown directive "sever"`
+ * @param command A line for `/bin/sh` (cmd.exe on Windows), or an executable and its arguments,
+ *   which are passed unchanged.
+ * @throws {Error} On Windows, if cmd.exe would alter the command, for example because it has
+ *   several lines.
+ * @throws {ShellCommandError} With a message such as `'nginx -t' failed (exit status 1): unknown
+ *   directive "sever"`.
  */
 export async function runCommand(
   command: string | readonly string[],
@@ -90,16 +102,16 @@ export async function runCommand(
       ? `timed out after ${formatGoDuration(timeoutMs)}`
       : failureText(result.end, program.file);
     if (failure === undefined) return output;
-    // A command that handles SIGTERM exits with a status, although it has not finished.
+    // A command that traps SIGTERM exits with a status even though it was interrupted.
     const wasKilled = limited.aborted || result.end.type === 'signalled';
     throw new ShellCommandError(name ?? quotedName(script), failure, output, { wasKilled });
   });
 }
 
-/** `script` is the command as a line, for messages. */
+/** The returned `script` is the command as a single string, for messages. */
 function prepare(command: string | readonly string[], file?: string, dir?: string) {
   if (typeof command === 'string') {
-    // Simple paths stay as they are, so that a command may have its own quotes around `{}`.
+    // Simple paths are not quoted, so a command can put its own quotes around `{}`.
     const script = file === undefined ? command : command.replaceAll('{}', () => shellPath(file));
     return { script, program: shellProgram(script, dir) };
   }

@@ -3,20 +3,26 @@ import type { Piscina } from 'piscina';
 import type { JobOutcome, JobTask } from './job-thread.js';
 
 export interface JobOptions {
-  /** When aborted, the thread of the job is ended. Pass the `signal` of the plugin's context. */
+  /** When aborted, the job's thread is terminated. Pass the `signal` from the plugin's context. */
   readonly signal: AbortSignal;
-  /** Jobs that take longer are ended. Time in the queue counts, too. Default: no limit. */
+  /**
+   * Time in milliseconds after which the job is terminated, including time spent queued. Default:
+   * no limit.
+   */
   readonly timeoutMs?: number;
 }
 
-/** A job without end must leave a thread for the others. */
+/** Two threads, so that one runaway job doesn't block all others. */
 const maxThreads = 2;
 const maxQueue = 1_000;
-/** Without a job, the threads end after this time. */
+/** Idle threads exit after this long. */
 const idleMs = 10_000;
-/** What JavaScript may keep in the memory of one thread. */
+/** Heap limit per thread. */
 const memoryLimitMb = 512;
-/** For short-lived objects. With more, V8 keeps the buffers of files that are being copied for longer, and is not faster. */
+/**
+ * Size of the young generation. A larger one is no faster, and makes V8 hold on to file copy
+ * buffers for longer.
+ */
 const youngMb = 3;
 
 let pool: Promise<Piscina> | undefined;
@@ -24,17 +30,22 @@ let openJobs = 0;
 let idle: NodeJS.Timeout | undefined;
 
 /**
- * Runs a function of a module in another thread, so that a long computation does not block the agent. All plugins share a few threads.
- * Input and result are cloned, except that a result of many bytes is moved, so the job must not keep it. Of an error only the message and the `code` are left. Each thread loads its own copy of what the module imports, so
- * prefer `@tserf/agent/job` to `@tserf/agent/plugin` there.
+ * Runs a module's exported function in a worker thread, so that a long computation does not block
+ * the agent. All plugins share a small thread pool.
  *
+ * The input and result are cloned, except that a large `Uint8Array` result is transferred, so the
+ * job must not keep it. Errors keep only their message and `code`. Each thread loads its own copy
+ * of the module's imports, so prefer `@tserf/agent/job` to `@tserf/agent/plugin` there.
+ *
+ * @throws {Error} If the function throws or the job times out.
+ * @example
  * ```ts
  * import type { compress } from './compress.js';
- * const url = new URL('./compress.js', import.meta.url);
- * const bytes = await runJob<typeof compress>(url, 'compress', { path }, { signal, timeoutMs: 60_000 });
- * ```
  *
- * @throws {Error} when the function throws, and at the timeout
+ * const url = new URL('./compress.js', import.meta.url);
+ * const options = { signal, timeoutMs: 60_000 };
+ * const bytes = await runJob<typeof compress>(url, 'compress', { path }, options);
+ * ```
  */
 export async function runJob<Job extends (input: never) => unknown = (input: unknown) => unknown>(
   module: URL,
@@ -49,7 +60,8 @@ export async function runJob<Job extends (input: never) => unknown = (input: unk
   return await withSignal([signal], timeoutMs, async (limited) => {
     try {
       const threads = await opening;
-      // Piscina replaces the thread of an aborted job only up to the minimum. With a lower one, waiting jobs could wait for ever.
+      // Piscina replaces an aborted job's thread only up to `minThreads`. If that were lower,
+      // queued jobs could wait forever.
       threads.options.minThreads = Math.min(openJobs, maxThreads);
       const task: JobTask = { url: module.href, name, input };
       const outcome: JobOutcome = await threads.run(task, { signal: limited });
@@ -68,20 +80,21 @@ export async function runJob<Job extends (input: never) => unknown = (input: unk
 }
 
 async function openPool(): Promise<Piscina> {
-  // Loaded on first use: most agents have no such jobs.
+  // Imported lazily, because most agents never run a job.
   const { Piscina } = await import('piscina');
   const opened = new Piscina({
     filename: new URL('./job-thread.js', import.meta.url).href,
     name: 'run',
-    // Each thread needs 10 MB, so the second one starts with a second job.
+    // Each thread takes 10 MB, so the second one starts only when there is a second job.
     minThreads: 1,
     maxThreads,
     maxQueue,
-    // Otherwise it exits whenever it is idle, and the next job has to load its modules and fill its caches again.
+    // Otherwise the thread exits whenever it is idle, and the next job has to reload its modules
+    // and warm its caches.
     idleTimeout: idleMs,
     resourceLimits: { maxOldGenerationSizeMb: memoryLimitMb, maxYoungGenerationSizeMb: youngMb },
   });
-  // A thread that fails without a job is replaced.
+  // A thread that fails while idle is simply replaced.
   return opened.on('error', () => {});
 }
 

@@ -7,34 +7,41 @@ import { fromDisk } from '../disk.js';
 import { isExecutable } from './is-executable.js';
 import { OutputTail } from './output-tail.js';
 import { makePipes, type StandardPipes, shell } from './pipes.js';
-import { endGroup } from './process-group.js';
+import { terminateGroup } from './process-group.js';
 import type { Program } from './program.js';
 import { cmdProgram, killTree } from './windows.js';
 
 export interface ProcessOptions {
   readonly program: Program;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Everything that the process can read. */
+  /** The process's entire standard input. */
   readonly input: Uint8Array;
-  /** How many of the last bytes of standard output and standard error, taken together, are kept. */
+  /** Number of trailing bytes to keep from the combined standard output and error. */
   readonly outputLimitBytes: number;
   /**
-   * With a process group of its own, an abort ends the whole group. Without, the process belongs to the agent's group: a
-   * terminal's Ctrl-C reaches it, and after an abort it goes on by itself.
+   * If true, the process gets its own process group, and an abort kills the whole group. Otherwise
+   * it shares the agent's group, so it receives a terminal's Ctrl-C and keeps running after an
+   * abort.
    */
   readonly hasOwnGroup: boolean;
   /**
-   * Whether the process is done only when all processes that hold its output have closed it. Otherwise it is done when it
-   * exits, and the rest of its group is ended.
+   * If true, the run is complete only once every process that holds its output has closed it.
+   * Otherwise it is complete when the process exits, and the rest of its group is killed.
    */
   readonly waitsForOutput: boolean;
-  /** Whether the rest of its group goes on after a success, such as a server that it started. */
+  /**
+   * Whether to leave the rest of the group running after a success, such as a server that the
+   * process started.
+   */
   readonly leavesGroup?: boolean | undefined;
-  /** Gets the output as it arrives. While a promise that it returns is pending, no more is read, unless the process has exited. */
+  /**
+   * Receives output as it arrives. Returning a promise pauses reading until it resolves, unless the
+   * process has exited.
+   */
   readonly onOutput?: ((chunk: Uint8Array) => Promise<void> | undefined) | undefined;
 }
 
-/** How a process ended. */
+/** How a process terminated. */
 export type ProcessEnd =
   | { readonly type: 'exited'; readonly code: number }
   | { readonly type: 'signalled'; readonly signal: NodeJS.Signals }
@@ -47,22 +54,25 @@ export interface ProcessResult {
   readonly output: Uint8Array;
   /** The size of the whole output. */
   readonly writtenBytes: number;
-  /** Why the input could not be written, such as `broken pipe`: the process ended, or closed it, without reading. */
+  /**
+   * Why the input could not be written, such as `broken pipe` if the process exited or closed it
+   * without reading.
+   */
   readonly inputError: string | undefined;
 }
 
-/** How long output is still read after the exit while another process keeps it open. */
+/** How long to keep reading after the exit if another process holds the output open. */
 const drainMs = 250;
 
 /** The capacity of a pipe on Linux. */
 const pipeBufferBytes = 65_536;
 
-/** Between SIGTERM and SIGKILL. */
+/** Grace period between SIGTERM and SIGKILL. */
 const graceMs = 2_000;
 
 /**
- * Runs a child process until it is done or `signal` is aborted. Never rejects. The agent starts all its child processes
- * here, except those that it writes to for as long as it runs (`FedProcess`).
+ * Runs a child process until it completes or `signal` is aborted. Never rejects. Handler scripts
+ * and plugin commands all run through this function.
  */
 export function runProcess(options: ProcessOptions, signal: AbortSignal): Promise<ProcessResult> {
   return new Promise((resolve) => {
@@ -70,10 +80,11 @@ export function runProcess(options: ProcessOptions, signal: AbortSignal): Promis
     if (signal.aborted) run.abort();
     signal.addEventListener('abort', () => run.abort());
     const { file } = options.program;
-    // `spawn` blocks the agent until the system has read the program.
+    // Check the disk first, because `spawn` blocks the agent until the system has read the
+    // executable.
     const found = file !== shell && file.includes('/') ? fromDisk(file) : Promise.resolve();
     found.then(makePipes).then(
-      (made) => run.start(made),
+      (pipes) => run.start(pipes),
       (error) => run.failed(error),
     );
   });
@@ -124,7 +135,7 @@ class ProcessRun {
       void this.#stopGroup().then(() => this.#finishSoon({ type: 'aborted' }));
       return;
     }
-    // The child must not keep the agent's process from ending.
+    // The child must not keep the agent from exiting.
     this.#child?.unref();
     this.#finish({ type: 'aborted' });
   }
@@ -132,7 +143,7 @@ class ProcessRun {
   async #stopGroup(): Promise<void> {
     const child = this.#child;
     if (child?.pid === undefined) return;
-    await (process.platform === 'win32' ? killTree(child) : endGroup(child.pid, graceMs));
+    await (process.platform === 'win32' ? killTree(child) : terminateGroup(child.pid, graceMs));
   }
 
   #spawnWithPipes(pipes: StandardPipes): ChildProcess {
@@ -154,8 +165,9 @@ class ProcessRun {
 
   #spawnWithSockets(): ChildProcess {
     const { program, environment } = this.#options;
-    // Windows, and images without a shell, have no way to join the two outputs: there they lose their order.
-    // A program that cannot start gets no shell either, which would turn the system's reason into an exit code.
+    // Windows and shell-less images cannot merge the two output streams, so their relative order is
+    // lost. Also skip the shell for an executable that cannot start, because it would turn the
+    // system error into an exit code.
     const child =
       process.platform !== 'win32' &&
       existsSync(shell) &&
@@ -211,7 +223,8 @@ class ProcessRun {
   }
 
   failed(error: unknown): void {
-    // The event also reports a signal that could not be sent; then the process runs, and its exit will be reported.
+    // The `error` event also fires if a signal cannot be sent. The process is then still running,
+    // and its exit will be reported.
     if (this.#child?.pid !== undefined) return;
     const reason = hasZeroByte(this.#options.environment)
       ? 'environment variable contains NUL'
@@ -224,7 +237,8 @@ class ProcessRun {
   }
 
   #finishSoon(end: ProcessEnd): void {
-    // `setImmediate` allows a read after the delay: when the event loop was busy, the timer may fire first.
+    // `setImmediate` allows one more read, because the timer may fire first if the event loop was
+    // busy.
     this.#drain ??= after(drainMs, () => setImmediate(() => this.#finish(end)));
   }
 
@@ -247,17 +261,20 @@ class ProcessRun {
   }
 }
 
-/** No system accepts such a text. Node's own message would show the value. */
+/**
+ * No system accepts NUL bytes in the environment, and Node.js's own error message would reveal the
+ * value.
+ */
 function hasZeroByte(environment: ProcessOptions['environment']): boolean {
   return Object.values(environment).some((value) => value?.includes('\0') === true);
 }
 
 /**
- * Runs a command in the system's shell, without positional arguments.
+ * Builds a program that runs a command in the system shell, without positional arguments.
  *
- * @param directory where it runs; by default in that of the agent. The shell goes there, because Node.js would wait for ever for a directory on a
- *   disk that hangs
- * @throws {CmdSyntaxError} On Windows, for a command of several lines.
+ * @param dir The working directory, by default the agent's. The shell changes into it, because
+ *   Node.js would block forever if it were on a hung disk.
+ * @throws {CmdSyntaxError} On Windows, for a multi-line command.
  */
 export function shellProgram(script: string, dir?: string): Program {
   if (process.platform === 'win32') return cmdProgram(script, dir);
@@ -266,14 +283,14 @@ export function shellProgram(script: string, dir?: string): Program {
 }
 
 /**
- * The same program with its standard error sent to its standard output, which keeps both in order. `exec` keeps process id
- * and exit status.
+ * Wraps a program to redirect its standard error to its standard output, which keeps both in order.
+ * `exec` preserves the process ID and exit status.
  */
 function withOneOutput({ file, args }: Program): Program {
   return { file: shell, args: ['-c', 'exec "$0" "$@" 2>&1', file, ...args] };
 }
 
-/** Go's words for signals, which operators of Serf search their logs for. */
+/** Go's names for signals, which Serf operators search for in their logs. */
 const signalWords: Partial<Record<NodeJS.Signals, string>> = {
   SIGHUP: 'hangup',
   SIGINT: 'interrupt',
@@ -292,7 +309,10 @@ const signalWords: Partial<Record<NodeJS.Signals, string>> = {
   SIGTERM: 'terminated',
 };
 
-/** Why a process failed, as Serf writes it (protocol/agent §15.7); undefined when it succeeded. */
+/**
+ * Describes a process failure in Serf's wording (protocol/agent §15.7). Returns undefined on
+ * success.
+ */
 export function failureText(end: ProcessEnd, program: string): string | undefined {
   switch (end.type) {
     case 'exited':

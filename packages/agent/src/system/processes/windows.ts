@@ -38,14 +38,15 @@ export function windowsProgram(words: readonly string[], dir?: string): Program 
   if (executable !== undefined) return { file: executable, args, dir };
   if (words.some((word) => /["%\r\n]/.test(word)))
     throw new CmdSyntaxError(
-      `'${file}' is not an .exe file, and cmd.exe cannot pass on an argument with a quote, a percent sign or a line break`,
+      `'${file}' is not an .exe file, and cmd.exe cannot pass an argument that contains a quote, a percent sign or a line break`,
     );
   return cmdProgram([file.replaceAll('/', '\\'), ...args].map(shellPath).join(' '), dir);
 }
 
 /**
- * Kills a child process and its descendants. Windows has no process groups, and no signal that asks a process to exit. Once the child
- * has exited, its descendants cannot be found, and its process id may belong to another process.
+ * Kills a child process and its descendants. Windows has no process groups and no graceful
+ * termination signal. Once the child has exited, its descendants cannot be found, and its process
+ * ID may have been reused.
  */
 export async function killTree(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;

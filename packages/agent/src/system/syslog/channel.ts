@@ -5,23 +5,23 @@ import { errorCode } from '@tserf/core/internal';
 import { facilities } from './check-settings.js';
 import { LoggerProcess } from './logger-process.js';
 
-/** Serf's tag, so that existing rules of log servers apply. */
+/** Use Serf's tag so that existing log server rules still apply. */
 const tag = 'serf';
 
-/** By number (RFC 3164 §4.1.1). */
+/** Indexed by severity number (RFC 3164 §4.1.1). */
 const severityNames = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug'];
 
-/** Daemons cut or drop longer records. */
+/** Daemons truncate or drop longer records. */
 const maxTextBytes = 8_000;
 
-/** A way to the syslog daemon. */
+/** A connection to the syslog daemon. */
 export interface Channel {
-  /** Resolves to the reason when the connection ends. */
+  /** Resolves to the reason when the connection closes. */
   readonly closed: Promise<string>;
-  /** Bytes that wait in this process for the daemon. */
+  /** Bytes buffered in this process. */
   readonly waitingBytes: number;
   write(priority: number, text: string): void;
-  /** Writes the rest, for up to a second. */
+  /** Flushes for up to a second, then closes. */
   close(): Promise<void>;
 }
 
@@ -46,7 +46,10 @@ function utilLinuxChannel(path: string): Channel {
   };
 }
 
-/** The `logger` of macOS and of BusyBox takes one priority as an argument, so each priority in use has a process. */
+/**
+ * The macOS and BusyBox `logger` takes a single priority as an argument, so each priority needs its
+ * own process.
+ */
 function posixChannel(): Channel {
   const loggers = new Map<number, LoggerProcess>();
   const close = async () => {
@@ -83,8 +86,8 @@ function priorityName(priority: number): string {
 }
 
 /**
- * Puts a record on one line, because a line break ends a syslog record. Control characters are written as in rsyslog, for
- * example `#012` for a line break. A text that is too long is cut.
+ * Escapes a record to fit on one line, because a line break terminates a syslog record. Control
+ * characters are escaped as in rsyslog, such as `#012` for a newline. Overlong text is truncated.
  */
 export function oneLine(text: string): string {
   const escaped = text.replace(
@@ -94,7 +97,7 @@ export function oneLine(text: string): string {
   );
   const bytes = Buffer.from(escaped);
   if (bytes.length <= maxTextBytes) return escaped;
-  // A character that was cut in two decodes to the replacement character, which is removed.
+  // Drop the replacement character that results from splitting a multi-byte character.
   const start = bytes.subarray(0, maxTextBytes).toString();
   return `${start.replace(/\ufffd+$/, '')}…`;
 }
@@ -115,12 +118,12 @@ function checkDaemon(path: string): Promise<void> {
 async function isLoggerOfUtilLinux(): Promise<boolean> {
   try {
     const version = promisify(execFile)('logger', ['--version']);
-    // A `logger` that ignores the option would wait for lines.
+    // A `logger` that ignores the option would wait for input.
     version.child.stdin?.end();
     return (await version).stdout.includes('util-linux');
   } catch (cause) {
-    // The others refuse the option.
+    // Other implementations reject the option.
     if (errorCode(cause) !== 'ENOENT') return false;
-    throw new Error('the program logger is needed to reach the daemon', { cause });
+    throw new Error('the logger command is required to reach the daemon', { cause });
   }
 }

@@ -5,13 +5,14 @@ import { after } from '@tserf/core/internal';
 /** How long the process may take to exit after its input was closed. */
 const exitLimitMs = 1_000;
 
-/** How many of the last characters of its output are kept. */
+/** Number of trailing output characters to keep. */
 const outputLimit = 200;
 
 /**
- * A running `logger`, which passes lines on to the syslog daemon. Most daemons expect datagrams, which Node.js cannot send to a
- * Unix socket. It has a process group of its own, so a terminal's Ctrl-C does not stop it before it has read everything. It does
- * not keep the agent's process running.
+ * A running `logger` process that forwards lines to the syslog daemon. It is needed because most
+ * daemons expect datagrams, which Node.js cannot send to a Unix socket. It has its own process
+ * group so that Ctrl-C does not stop it before it has read everything, and it does not keep the
+ * agent alive.
  */
 export class LoggerProcess {
   /** Resolves to the reason when the process has exited. */
@@ -45,7 +46,7 @@ export class LoggerProcess {
     if (this.#child.stdin?.writable) this.#child.stdin.write(`${line}\n`);
   }
 
-  /** Writes the rest, for up to a second. */
+  /** Flushes for up to a second, then kills the process. */
   async close(): Promise<void> {
     this.#child.stdin?.end();
     const limit = after(exitLimitMs, () => this.#child.kill('SIGKILL'));

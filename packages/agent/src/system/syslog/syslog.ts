@@ -11,34 +11,37 @@ const socketPaths = ['/dev/log', '/var/run/syslog', '/var/run/log'];
 /** Time between attempts to reach a daemon that has stopped. */
 const retryMs = 5_000;
 
-/** How much may wait for a daemon that reads nothing. Further records are dropped and counted. */
+/**
+ * Maximum number of bytes buffered for a stalled daemon. Additional records are dropped and
+ * counted.
+ */
 const waitingLimitBytes = 1_048_576;
 
 export interface SyslogOptions {
-  /** The name of a syslog facility, in upper case. */
+  /** The syslog facility name, in uppercase. */
   readonly facility: string;
   /** Default: the usual sockets of syslog daemons. */
   readonly paths?: readonly string[];
-  /** Called when records are lost. Its record may be passed to `write` again. */
+  /** Called when records are lost. It is safe to pass the resulting record back to `write`. */
   readonly log: Log;
 }
 
 /** Writes log records to the syslog daemon of this machine, without waiting for the daemon. */
 export class Syslog {
   readonly #options: SyslogOptions;
-  readonly #ended = new AbortController();
+  readonly #closed = new AbortController();
   #channel: Channel | undefined;
   #lost = 0;
 
-  /** @throws {AgentStartError} when no daemon listens, as in Serf */
+  /** @throws {AgentStartError} If no daemon is listening, as in Serf. */
   static async open(options: SyslogOptions): Promise<Syslog> {
     const errors: unknown[] = [];
     const channel = await firstChannel(options.paths ?? socketPaths, errors);
     if (channel === undefined) {
-      const cause = errors.find((error) => !isSilence(error));
+      const cause = errors.find((error) => !isNotListening(error));
       const remedy =
         cause === undefined
-          ? 'no daemon listens at /dev/log, /var/run/syslog or /var/run/log: start one, or remove -syslog'
+          ? 'no daemon is listening at /dev/log, /var/run/syslog or /var/run/log: start one, or remove -syslog'
           : errorText(cause);
       const text = 'Syslog setup failed: Unix syslog delivery error';
       throw new AgentStartError('SYSLOG_FAILED', text, { cause, remedy });
@@ -66,23 +69,23 @@ export class Syslog {
     channel.write(priority(this.#options.facility, level), text);
   }
 
-  /** Writes the last records, for up to a second. Safe to call twice. */
+  /** Flushes for up to a second, then closes. Idempotent. */
   async close(): Promise<void> {
-    this.#ended.abort();
+    this.#closed.abort();
     const channel = this.#channel;
     this.#channel = undefined;
     await channel?.close();
   }
 
   async #keepOpen(first: Channel): Promise<void> {
-    const { signal } = this.#ended;
+    const { signal } = this.#closed;
     for (let channel: Channel | undefined = first; !signal.aborted; ) {
       this.#channel = channel;
       const reason = await channel?.closed;
       if (signal.aborted) break;
       this.#channel = undefined;
       if (reason !== undefined) {
-        this.#options.log('WARN', `agent: syslog is not available, records are lost: ${reason}`);
+        this.#options.log('WARN', `agent: syslog is unavailable, dropping records: ${reason}`);
       }
       await pause(retryMs, signal);
       channel = signal.aborted
@@ -93,8 +96,8 @@ export class Syslog {
   }
 }
 
-/** No daemon listens at a path. */
-function isSilence(error: unknown): boolean {
+/** Whether the error means that no daemon is listening. */
+function isNotListening(error: unknown): boolean {
   return ['ENOENT', 'ECONNREFUSED'].includes(errorCode(error) ?? '');
 }
 
@@ -121,7 +124,7 @@ const severities: { readonly [level in LogLevel]: number } = {
   ERR: 3,
 };
 
-/** The priority of a record. `facility` is one of the names above. */
+/** Computes a record's priority. `facility` is a key of `facilities`. */
 export function priority(facility: string, level: LogLevel): number {
   return (facilities[facility] ?? 0) * 8 + severities[level];
 }

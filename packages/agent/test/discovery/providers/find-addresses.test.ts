@@ -74,8 +74,8 @@ test('a provider in a package is found from the directory of the configuration',
 });
 
 test.each([
-  ['provider=asw tag_key=a', "there is no provider 'asw' (did you mean aws?)"],
-  ['provider=gce', "there is no provider 'gce' (known: dns, aws, docker)"],
+  ['provider=asw tag_key=a', "unknown provider 'asw' (did you mean aws?)"],
+  ['provider=gce', "unknown provider 'gce' (known: dns, aws, docker)"],
   ['provider=./none.mjs', 'there is no file '],
   ['provider=dns nam=x', "'nam': unknown key, did you mean 'name'?"],
   ['provider=dns', "'name' is missing"],
@@ -130,7 +130,7 @@ describe('provider=dns', () => {
   test('says that a name does not exist', async () => {
     const found = findAddresses(`provider=dns name=gone.test server=${address}`);
 
-    await expect(found).rejects.toThrow("provider=dns: there is no address for 'gone.test'");
+    await expect(found).rejects.toThrow("provider=dns: no address found for 'gone.test'");
   });
 
   test('finds names of the hosts file', async () => {

@@ -193,7 +193,7 @@ test('plugins that share a name are a warning', async () => {
   );
 
   expect((await checkConfigFiles([file]))[0]?.warnings).toEqual([
-    `${file}: Warning: two entries of 'handlers' are called 'alarm'; give each a 'name'`,
+    `${file}: Warning: two entries in 'handlers' are named 'alarm'; give each a 'name'`,
   ]);
 });
 
@@ -251,7 +251,7 @@ test('mistakes in the use of a plugin are reported at their places', async () =>
   expect(reports.flatMap(({ problems }) => problems)).toEqual([
     `${event}:3:3: 'handlers[0].on': plugin 'pager' has no onUser function, so it never runs for user:deploy`,
     `${key}:4:5: 'handlers[0].with.grcae': unknown key, did you mean 'grace'?`,
-    `${members}:3:3: 'handlers[0].once' is only for user events and queries, and plugin 'pager' handles none`,
+    `${members}:3:3: 'handlers[0].once' applies only to user events and queries, and plugin 'pager' handles none`,
     `${several}:4:5: 'handlers[0].with.grace' must be a number, got a string`,
     `${several}:5:5: 'handlers[0].with.ulr': unknown key, did you mean 'url'?`,
     `${several}:6:5: 'handlers[0].with.more': unknown key`,
@@ -381,7 +381,7 @@ describe('for another machine', () => {
 
   test('missing operators are a mistake only if the machine has no other files', async () => {
     const text = 'handlers: [{ script: ./x.sh, on: user, signed: true }]';
-    const missing = [expect.stringContaining("needs the setting 'operators'")];
+    const missing = [expect.stringContaining("needs the 'operators' setting")];
 
     expect(await check(text)).toMatchObject({ problems: [], warnings: missing });
     expect(await check(text, { hasOtherFiles: false })).toMatchObject({ problems: missing });
@@ -402,7 +402,7 @@ test("'signed: true' names the queries of a plugin that it would not cover", asy
     expect.stringContaining("would not cover these queries of plugin 'store': 'wipe', 'sync' ("),
   ]);
   expect(await check('handlers:\n- use: ./store.mjs')).toEqual([
-    expect.stringContaining("plugin 'store' needs the setting 'operators'"),
+    expect.stringContaining("plugin 'store' needs the 'operators' setting"),
   ]);
 });
 

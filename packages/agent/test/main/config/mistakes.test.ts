@@ -8,7 +8,7 @@ import { checkConfigFiles } from '../../../src/main/config/check-files.js';
 const mistakes: Readonly<Record<string, string>> = {
   'bare-duration.yaml':
     '1:17: \'retry_interval\' must be a duration such as "30s", got the number 30',
-  'comment.json': '1:1: begin a comment with "#"',
+  'comment.json': '1:1: comments must start with "#"',
   'duration-without-unit.yaml':
     '1:17: \'retry_interval\': time: missing unit in duration "30" (example: 30s)',
   'empty.json': '1:1: the file is empty',
@@ -22,10 +22,11 @@ const mistakes: Readonly<Record<string, string>> = {
     "3:9: 'handlers[0].on': unknown event 'deploy' (expected *, user, user:NAME, query, query:NAME, member-join, member-leave, member-failed, member-update or member-reap)",
   'handler-key.yaml': "4:5: 'handlers[0].time_out' is not a known key, did you mean 'timeout'?",
   'handler-option.yaml':
-    "3:5: 'handlers[0].role' is not a known key (options of a plugin belong under 'with')",
+    "3:5: 'handlers[0].role' is not a known key (plugin options belong under 'with')",
   'handler-pattern.yaml':
     "4:14: 'handlers[0].where': invalid pattern role=web[: error parsing regexp: missing closing ]: `[`",
-  'handler-plugin.yaml': "2:10: 'handlers[0].use': a handler has either a script or a plugin",
+  'handler-plugin.yaml':
+    "2:10: 'handlers[0].use': a handler cannot have both a script and a plugin",
   'key-size.json':
     '1:3: key size must be 16, 24 or 32 bytes, got 3 (a key is base64 of 16, 24 or 32 bytes; "tserf keygen" creates a key)',
   'key-text.yaml':
@@ -37,7 +38,7 @@ const mistakes: Readonly<Record<string, string>> = {
     '1:1: Invalid log level: WARNING. Valid log levels are: [TRACE DEBUG INFO WARN ERR]',
   'list-for-tags.yaml': "1:7: 'tags' must be an object of strings, got a list",
   'list.json': '1:1: the file must contain an object, got a list',
-  'long-discover.yaml': `1:1: the cluster name '${'x'.repeat(58)}' does not fit into a DNS name: use at most 57 bytes, without dots`,
+  'long-discover.yaml': `1:1: the cluster name '${'x'.repeat(58)}' does not fit in a DNS name: use at most 57 bytes, without dots`,
   'long-label.yaml': '2:1: label: 256 bytes, at most 255 fit',
   'long-tags.json':
     '1:3: Encoded length of tags exceeds limit of 512 bytes (use fewer or shorter tags)',
@@ -52,7 +53,7 @@ const mistakes: Readonly<Record<string, string>> = {
   'open-list.yaml': '2:1: "]" is missing above this line',
   'profile.yaml': '1:1: Unknown profile: LAN (choose lan, wan or local)',
   'protocol.yaml':
-    "1:1: Protocol version '6' too high. Must be in range: [2, 5] (leave it out to use the newest)",
+    "1:1: Protocol version '6' too high. Must be in range: [2, 5] (omit it to use the latest version)",
   'tabs.yaml': '2:1: indent with spaces, not with tabs',
   'tags-twice.yaml':
     '2:1: Tags config not allowed while using tag files (the tags file contains the tags: remove tags and role)',

@@ -137,7 +137,7 @@ test('a reload does not load changed code, and says so', async () => {
   await writeFile(join(dir, 'plugin.mjs'), 'export default { name: "a", onUser() {} };');
   await start('handlers: [{ use: ./plugin.mjs }]');
 
-  const hint = '(changed code of plugins needs a restart)';
+  const hint = '(changes to plugin code require a restart)';
   expect(await hangUp()).toBe(`${reloading}    Nothing has changed ${hint}\n`);
 });
 

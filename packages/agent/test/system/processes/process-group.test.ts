@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { endGroup } from '../../../src/system/processes/process-group.js';
+import { terminateGroup } from '../../../src/system/processes/process-group.js';
 
 const { readdir, readFile } = vi.hoisted(() => ({ readdir: vi.fn(), readFile: vi.fn() }));
 vi.mock('node:fs/promises', async (original) => ({
@@ -24,7 +24,7 @@ test('a slow list of processes does not delay SIGKILL', async () => {
   readdir.mockReturnValue(new Promise(() => {}));
   const { leader, exited } = await startGroup();
 
-  await endGroup(leader, 50);
+  await terminateGroup(leader, 50);
 
   expect(await exited).toEqual([null, 'SIGKILL']);
 });
@@ -35,7 +35,7 @@ test('no scan of the processes outlives its time limit', async () => {
   readFile.mockImplementation(() => sleep(5, '1 (init) S 0 1 1'));
   const { leader } = await startGroup();
 
-  await endGroup(leader, 50);
+  await terminateGroup(leader, 50);
   await sleep(50);
   readFile.mockClear();
   await sleep(100);

@@ -157,7 +157,7 @@ describe.skipIf(isMac)('a syslog daemon that expects a stream', () => {
       return next.received.includes('agent: back');
     });
 
-    expect(said[0]).toMatch(/^WARN agent: syslog is not available, records are lost: /);
+    expect(said[0]).toMatch(/^WARN agent: syslog is unavailable, dropping records: /);
     expect(next.received).toMatch(/\d+ log records were lost because the syslog daemon did not/);
     expect(next.received).not.toContain('agent: lost');
   });
@@ -182,7 +182,7 @@ test.skipIf(isMac)("without a daemon, the start fails with Serf's text and a rem
 
   expect(error).toBeInstanceOf(AgentStartError);
   expect(String(error)).toMatch(
-    /Syslog setup failed: Unix syslog delivery error \(no daemon listens at .*: start one/,
+    /Syslog setup failed: Unix syslog delivery error \(no daemon is listening at .*: start one/,
   );
 });
 
@@ -219,6 +219,6 @@ describe('with a logger that has only the options of POSIX, as on macOS and Alpi
 
     await expect
       .poll(() => said)
-      .toEqual(['WARN agent: syslog is not available, records are lost: out of order']);
+      .toEqual(['WARN agent: syslog is unavailable, dropping records: out of order']);
   });
 });

@@ -51,7 +51,7 @@ describe('a message about YAML says what to type', () => {
     ["node_name: 'a\nbind: b", '1:12 the closing quote is missing'],
     ['start_join: [a\nbind: b', '2:1 "]" is missing above this line'],
     ['tags: {a: b\nbind: b', '2:1 "}" is missing above this line'],
-    ['node_name: “web-1”', '1:12 replace the curly quotes by straight ones (")'],
+    ['node_name: “web-1”', '1:12 replace the curly quotes with straight quotes (")'],
 
     ['rpc_auth: a: b', `1:11 ${quoteIt}`],
     ['rpc_auth: @a', `1:11 ${quoteIt}`],
@@ -64,7 +64,7 @@ describe('a message about YAML says what to type', () => {
     ],
 
     ['bind: a\nbind: b', "2:1 'bind' is set twice"],
-    ['bind: a\n---\nbind: b', '2:1 a file may hold one YAML document: remove this line'],
+    ['bind: a\n---\nbind: b', '2:1 a file can contain only one YAML document: remove this line'],
   ])('%j: %s', (text, message) => {
     expect(problemOf(text)).toBe(message);
   });

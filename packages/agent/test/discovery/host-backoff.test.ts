@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { TroubledHosts } from '../../src/discovery/host-joiner.js';
+import { HostBackoff } from '../../src/discovery/host-joiner.js';
 
 const host = { host: '10.0.0.1', port: 7_946 };
 
 /** The polls, by number, in which a host that never answers is tried. */
-function triesIn(polls: number, troubled = new TroubledHosts()): number[] {
+function triesIn(polls: number, troubled = new HostBackoff()): number[] {
   const tried: number[] = [];
   for (let poll = 1; poll <= polls; poll += 1) {
     if (!troubled.isDue(host)) continue;
@@ -19,7 +19,7 @@ test('a host that does not answer is tried at growing intervals, without end', (
 });
 
 test('a successful join resets the interval', () => {
-  const troubled = new TroubledHosts();
+  const troubled = new HostBackoff();
   triesIn(16, troubled);
 
   troubled.joined(host);
@@ -28,7 +28,7 @@ test('a successful join resets the interval', () => {
 });
 
 test('hosts with different ports are distinguished', () => {
-  const troubled = new TroubledHosts();
+  const troubled = new HostBackoff();
   troubled.failed(host);
   troubled.failed(host);
 
@@ -37,7 +37,7 @@ test('hosts with different ports are distinguished', () => {
 });
 
 test('above the limit, the oldest hosts are forgotten first', () => {
-  const troubled = new TroubledHosts();
+  const troubled = new HostBackoff();
   for (let port = 0; port < 1_100; port += 1) {
     troubled.failed({ host: '10.0.0.2', port });
     troubled.failed({ host: '10.0.0.2', port });

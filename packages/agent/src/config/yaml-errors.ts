@@ -4,10 +4,11 @@ import { type Position, SourceSyntaxError } from './source-tree.js';
 export const quoteIt = 'put the value in quotes';
 
 /**
- * Describes a syntax error by what to type. The library's messages are not used: they name grammar rules, and may quote a
- * secret. For the same reason only known keys are quoted here.
+ * Turns a syntax error into advice on what to type instead. The library's messages are not used
+ * because they refer to grammar rules and may quote a secret. For the same reason, only known keys
+ * are quoted.
  */
-export function yamlMistake(
+export function describeYamlError(
   text: string,
   counter: LineCounter,
   problem: YAMLError,
@@ -25,7 +26,7 @@ export function yamlMistake(
     case 'DUPLICATE_KEY':
       return fail(`${quoted(/^[^\s:]*/.exec(here.slice(col - 1))?.[0], knownKeys)} is set twice`);
     case 'MULTIPLE_DOCS':
-      return fail('a file may hold one YAML document: remove this line');
+      return fail('a file can contain only one YAML document: remove this line');
     case 'BAD_DQ_ESCAPE':
       return fail(
         'invalid escape in double quotes: write \\\\ for a backslash, or use single quotes',
@@ -39,7 +40,7 @@ export function yamlMistake(
   const bracket = /end with a ([\]}])/.exec(problem.message)?.[1];
   if (bracket !== undefined) return fail(`"${bracket}" is missing above this line`);
 
-  const separator = keyMistake(here, knownKeys);
+  const separator = separatorProblem(here, knownKeys);
   if (separator !== undefined) return fail(separator);
   const indented = wrongIndentation(lines, line, col, knownKeys);
   if (indented !== undefined) return indented;
@@ -47,11 +48,11 @@ export function yamlMistake(
   return fail('expected KEY: VALUE');
 }
 
-/** A quote that opens a value and is not closed in its line. */
+/** Matches an opening quote that is not closed on the same line. */
 const openQuote = /^((?:.*?[\s[{,])?)(["'])(?:(?!\2).)*$/;
 
-/** What is wrong between the key and the value of a line, if anything is. */
-export function keyMistake(line: string, knownKeys: ReadonlySet<string>): string | undefined {
+/** Describes an invalid separator between a line's key and value, if there is one. */
+export function separatorProblem(line: string, knownKeys: ReadonlySet<string>): string | undefined {
   const [, key, sign] = /^[\s{[]*(?:- )?([\w.$-]+)(:(?=[^ \t\r\n])|\s*=)/.exec(line) ?? [];
   if (sign === undefined) return undefined;
   const name = key !== undefined && knownKeys.has(key) ? `"${key}:"` : 'the colon';
@@ -59,7 +60,7 @@ export function keyMistake(line: string, knownKeys: ReadonlySet<string>): string
   return name === 'the colon' ? 'expected KEY: VALUE' : `write ${name} instead of "${key}${sign}"`;
 }
 
-/** The line of the error, or the one below it, does not start in the column of the line above. */
+/** Detects whether the error's line, or the next one, is misaligned with the line above it. */
 function wrongIndentation(
   lines: readonly string[],
   line: number,
@@ -68,11 +69,11 @@ function wrongIndentation(
 ): SourceSyntaxError | undefined {
   const here = lines[line - 1] ?? '';
   const hasColon = /:(\s|$)/.test(here.slice(column - 1));
-  // The library reports a line that is indented too far at the value above it.
+  // The library reports an over-indented line at the position of the preceding value.
   const wrong = here.slice(0, column - 1).trim() === '' || hasColon ? line : line + 1;
   const above = lines.slice(0, wrong - 1).findLast((text) => /^\s*[^\s#]/.test(text)) ?? '';
   const found = indentOf(lines[wrong - 1] ?? '');
-  // Behind a dash, the other keys of the item start below its first key.
+  // In a list item, subsequent keys must align with the first key after the dash.
   const [, dash = '', key = ''] = /^(\s*- +)([\w.$-]+):(?:\s|$)/.exec(above) ?? [];
   const isInItem = dash !== '' && found > indentOf(above);
   const expected = isInItem ? dash.length : indentOf(above);
