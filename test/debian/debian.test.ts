@@ -199,7 +199,7 @@ describe('the root script', () => {
 
   test('is closed to the group tserf', () => {
     expect(failureOf(one, 'runuser -u nobody -g tserf -- tserf unit log shop')).toContain(
-      'only root and the user tserf may use it',
+      'only root and the tserf user may use it',
     );
   });
 });

@@ -120,7 +120,7 @@ test('HAProxy gets its servers and their states again after a restart without a 
   haproxy = startHaproxy();
 
   await eventually(async () => expect(await get(ports.haproxy)).toMatch(/^web-/), generous);
-  await balancer.process.printed(/Problem with plugin 'load-balancer' is over: haproxy/);
+  await balancer.process.printed(/Problem with plugin 'load-balancer' resolved: haproxy/);
   expect(balancer.process.stdout.match(/'load-balancer': haproxy: cannot reach/g)).toHaveLength(1);
   // One was set to drain before.
   expect(await ask('show servers state web')).toMatch(/ 127\.0\.0\.1 \d 12 /);

@@ -119,7 +119,7 @@ test('each node that fails or refuses is named with its reason', async () => {
   expect(stderr.trim().split('\n').slice(1)).toEqual([
     'b: failed: exit status 3',
     `db: refused: the command is not in the option 'allow': ["sleep *"]`,
-    'laptop: refused: the plugin @tserf/handlers/exec is not running on that node',
+    'laptop: refused: the plugin @tserf/handlers/exec does not run there',
     'Succeeded on 1 of 4 nodes',
   ]);
 });

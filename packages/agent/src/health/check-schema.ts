@@ -2,27 +2,33 @@ import { z } from 'zod';
 import { duration } from '../config/duration-schema.js';
 import { expectedStatusSchema } from './expected-status.js';
 
-/** A text is the short form of a check. Something like `ftp://HOST` is a mistake, not a command. */
+/**
+ * Expands the string shorthand of a check. A string such as `ftp://HOST` is treated as an invalid
+ * URL, not as a command.
+ */
 function expandText(value: unknown): unknown {
   if (typeof value !== 'string') return value;
   if (/^https?:/i.test(value)) return { http: value };
   return /^[a-z][a-z\d+.-]*:\/\/|^tcp:/i.test(value) ? { tcp: value } : { command: value };
 }
 
-/** What a check contacts and expects, in the options and in requests of other members. */
+/**
+ * The target and expectations of a check. Used both in plugin options and in requests from other
+ * members.
+ */
 export const checkTargetShape = {
   http: z
     .string()
     .max(2_048)
     .regex(/^https?:\/\/./, 'must be http://… or https://…')
-    .refine((text) => URL.canParse(text), 'is not a valid address')
+    .refine((text) => URL.canParse(text), 'is not a valid URL')
     .optional()
     .describe('A URL to request. The check passes if the response has the expected `status`.'),
   tcp: z
     .string()
     .max(300)
     .regex(/^tcp:\/\/.+:\d+$/, 'must be http://…, https://…, tcp://HOST:PORT or a command')
-    .refine((text) => URL.canParse(text), 'is not a valid address')
+    .refine((text) => URL.canParse(text), 'is not a valid URL')
     .optional()
     .describe(
       'An address of the form `tcp://HOST:PORT`. The check passes if it accepts a connection.',
@@ -60,7 +66,10 @@ export const checkTargetShape = {
 
 const httpOptions = ['status', 'contains', 'ca', 'insecure', 'certificate_warning_days'] as const;
 
-/** A check of a service: `http://…`, `https://…`, `tcp://HOST:PORT`, a command, or an object with one of them and more settings. */
+/**
+ * Schema for a service check: `http://…`, `https://…`, `tcp://HOST:PORT`, a command, or an object
+ * with one of these plus additional settings.
+ */
 export const checkSchema = z
   .preprocess(
     expandText,
@@ -115,14 +124,14 @@ export const checkSchema = z
         error: "needs one of 'http', 'tcp' and 'command'",
       })
       .refine(({ command, from }) => command === undefined || from === undefined, {
-        error: "'from' needs 'http' or 'tcp': members run no commands for each other",
+        error: "'from' needs 'http' or 'tcp': members do not run commands for each other",
       })
       .superRefine((check, context) => {
         const reject = (option: string, message: string) =>
           context.addIssue({ code: 'custom', path: [option], message });
         for (const option of httpOptions)
           if (check.http === undefined && check[option] !== undefined)
-            reject(option, "is only for 'http' checks");
+            reject(option, "applies only to 'http' checks");
         if (check.ca !== undefined && check.insecure)
           reject('ca', "has no effect with 'insecure'; remove one of them");
         if (check.ca !== undefined && check.from !== undefined)
@@ -132,9 +141,12 @@ export const checkSchema = z
           );
         if (check.max_response_time === undefined) return;
         if (check.command !== undefined)
-          reject('max_response_time', "is only for 'http' and 'tcp' checks; use 'timeout'");
+          reject('max_response_time', "applies only to 'http' and 'tcp' checks; use 'timeout'");
         else if (check.max_response_time > check.timeout)
-          reject('max_response_time', "is longer than 'timeout' (5s by default); raise that, too");
+          reject(
+            'max_response_time',
+            "is longer than 'timeout' (5s by default); increase 'timeout' as well",
+          );
       })
       .transform((check) => ({
         ...check,
@@ -146,13 +158,13 @@ export const checkSchema = z
 
 export type Check = Readonly<z.output<typeof checkSchema>>;
 
-/** What a single run of a check needs. */
+/** The settings needed for a single run of a check. */
 export type CheckSettings = Omit<Check, 'every' | 'failures' | 'recoveries'>;
 
-/** What a check that has passed has found out. */
+/** Details reported by a successful check. */
 export interface CheckDetails {
   /** How long the service took to respond. */
   readonly responseMs?: number | undefined;
-  /** Something that needs attention soon, such as a certificate that expires. The service stays up. */
+  /** Something that needs attention soon, such as an expiring certificate. The service stays up. */
   readonly warning?: string | undefined;
 }

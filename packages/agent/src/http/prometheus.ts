@@ -57,20 +57,20 @@ const losses: Readonly<Record<string, FamilyName>> = {
 
 const gaugeHelp = new Map(Object.entries(healthGauges).map(([name, { help }]) => [name, help]));
 
-/** Figures of Node.js, such as the delay of the event loop. They are measured from the first request on. */
+/** Node.js runtime metrics, such as event loop delay. Collection starts with the first request. */
 let runtime: Registry | undefined;
 
-/** All metrics of an agent in the text format of Prometheus. */
+/** Renders all of an agent's metrics in the Prometheus text format. */
 export async function metricsText(agent: Agent): Promise<string> {
   if (runtime === undefined) {
     runtime = new Registry();
     collectDefaultMetrics({ register: runtime, eventLoopMonitoringPrecision: 100 });
-    // Their names say that they are counters, which they are not.
+    // These gauges have a `_total` suffix, which is reserved for counters.
     for (const what of ['handles', 'requests', 'resources'])
       runtime.removeSingleMetric(`nodejs_active_${what}_total`);
   }
   const page = new Page();
-  // The gauge of the registry is Serf's, which forgets a failed member after half a minute.
+  // Count members here, because the registry's Serf gauge drops a failed member after 30 seconds.
   for (const state of ['alive', 'leaving', 'left', 'failed']) {
     const { length } = agent.members().filter(({ status }) => status === state);
     page.add('members', length, { state });

@@ -250,7 +250,7 @@ export function moduleUrl(use: string, dir: string): string {
   if (/\.[cm]?[jt]s$/.test(use))
     throw new PluginError(`there is no package '${use}' (for a file, write ./${use})`);
   throw notInstalled(
-    `'${use}' is not installed (install the package ${name} beside tserf, or in ${dir})`,
+    `'${use}' is not installed (install the package ${name} next to tserf, or in ${dir})`,
   );
 }
 

@@ -7,8 +7,8 @@ import type { Metrics, MetricTable } from '@tserf/core/internal';
  *
  * The comment above a row is its description in docs/reference/metrics.md.
  *
- * Give it a name without dots: then statsd, statsite, SIGUSR1 and `tserf info` show it. Names with dots are Serf's
- * (protocol/agent §13.2); `tserf info` does not show them.
+ * Use a name without dots so that it appears in statsd, statsite, the SIGUSR1 dump and
+ * `tserf info`. Names with dots are Serf's (protocol/agent §13.2), and `tserf info` omits them.
  */
 export const agentMetrics = {
   /** RPC connections accepted. */

@@ -265,7 +265,7 @@ describe('in a cluster', () => {
     await agents.get('ci').query(name, undefined, { filterTags });
     await cluster.untilLines(1);
     await agents.get('ci').event('deploy', undefined, false);
-    await cluster.untilLogged("user-event: deploy for 'deploy': it does not name its sender");
+    await cluster.untilLogged("user-event: deploy for 'deploy': it does not identify its sender");
     await cluster.stop('a');
     await cluster.untilLines(3);
 

@@ -102,7 +102,7 @@ test('a setup that hangs keeps the node offline for ten seconds only', async () 
   await vi.advanceTimersByTimeAsync(10_000);
   await web.online;
 
-  expect(log).toContain("agent: Going online although the setup of plugin 'app' still runs");
+  expect(log).toContain("agent: Going online although the setup of plugin 'app' is still running");
   vi.useRealTimers();
 });
 

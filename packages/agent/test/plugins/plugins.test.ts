@@ -98,7 +98,7 @@ describe('a plugin', () => {
     });
 
     expect(await callPlugin(handlers, 'probe', 'where')).toMatch(/data.releases$/);
-    await logged("WARN agent: Plugin 'releases' does nothing at user:deploy, member-failed");
+    await logged("WARN agent: Plugin 'releases' does not handle user:deploy, member-failed");
   });
 
   test.each([
@@ -150,8 +150,14 @@ describe('a plugin', () => {
   });
 
   test.each([
-    ["count('tries', -1)", 'invalid change of the counter "tries": -1 (it can only rise)'],
-    ["count('tries', 'x')", 'invalid change of the counter "tries": x (it can only rise)'],
+    [
+      "count('tries', -1)",
+      'invalid increment for counter "tries": -1 (counters can only increase)',
+    ],
+    [
+      "count('tries', 'x')",
+      'invalid increment for counter "tries": x (counters can only increase)',
+    ],
     ["gauge('load', 'x')", 'invalid value for gauge "load": x (expected a number)'],
   ])('cannot report what is no metric: %s', async (call, reason) => {
     await configure('probe.mjs', `onUser(event, { count, gauge }) { ${call}; }`);

@@ -26,7 +26,7 @@ describe('a plugin that cannot be used is refused, and the old configuration sta
     ['export default { onUser() {} };', /^invalid plugin '\.\/bad\.mjs': 'name' is missing$/],
     [
       'throw Object.assign(new Error("no /x.mts"), { code: "ERR_UNKNOWN_FILE_EXTENSION" });',
-      / \(Node\.js runs TypeScript from version 22\.18 on\)$/,
+      / \(running TypeScript requires Node\.js 22\.18 or later\)$/,
     ],
     [
       'throw Object.assign(new Error("no /x.mts"), { code: "ERR_UNSUPPORTED_NODE_MODULES_TYPE_STRIPPING" });',
@@ -85,7 +85,7 @@ describe('a plugin that cannot be used is refused, and the old configuration sta
     ['./', /^'\.\/' is a directory \(specify a module in it, such as \.\/index\.js\)$/],
     [
       '@tserf/none/dns',
-      /^'@tserf\/none\/dns' is not installed \(install the package @tserf\/none beside tserf, or in \//,
+      /^'@tserf\/none\/dns' is not installed \(install the package @tserf\/none next to tserf, or in \//,
     ],
     ['announce.js', /^there is no package 'announce\.js' \(for a file, write \.\/announce\.js\)$/],
     ['node:fs', /^the package node:fs has no plugin 'node:fs'$/],

@@ -201,7 +201,7 @@ describe('a query', () => {
     const { lastQuery } = rpc.host;
     await Promise.all(Array.from({ length: 255 }, () => client.query('load')));
 
-    await expect(client.query('load')).rejects.toThrow('More than 256 queries at once');
+    await expect(client.query('load')).rejects.toThrow('More than 256 concurrent queries');
     lastQuery?.done();
     for await (const update of first) throw new Error(`got ${update.type}`);
     await client.query('load');

@@ -34,7 +34,7 @@ test('the socket is for user and group, needs no token, and is removed at the en
 
 test('the socket of a crashed agent is replaced, but not that of a running one', async () => {
   const first = await open();
-  await expect(open()).rejects.toThrow('another agent uses it');
+  await expect(open()).rejects.toThrow('another agent is using it');
 
   first.server.close();
 

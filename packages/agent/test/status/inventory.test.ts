@@ -214,7 +214,7 @@ test('a live node refutes its removal', async () => {
   expect(services()).toMatchObject([{ serving: 2 }]);
 });
 
-test('a node whose file is damaged says so, and replaces the entry of its last run', async () => {
+test('a node whose file is corrupt says so, and replaces the entry of its last run', async () => {
   await network.change('web-2', { services: [{ ...notes, version: '1.6' }] });
   await network.stop('web-2', 'failed');
   const file = join(network.dir, 'web-2');
@@ -222,7 +222,7 @@ test('a node whose file is damaged says so, and replaces the entry of its last r
 
   await network.start('web-2', [notes]);
 
-  expect(network.warnings).toEqual([expect.stringContaining('the file is damaged')]);
+  expect(network.warnings).toEqual([expect.stringContaining('the file is corrupt')]);
   expect(services()).toMatchObject([{ serving: 2, versions: ['1.7'] }]);
 });
 
@@ -262,7 +262,7 @@ test('services cause a warning while their plugin stays down, but not during its
   expect(network.unchecked.get('web-2')).toBeUndefined();
 
   await network.pass(minuteMs);
-  expect(network.unchecked.get('web-2')).toContain('nothing checks notes');
+  expect(network.unchecked.get('web-2')).toContain('no health checks are running for notes');
 
   await network.change('web-2', { services: [notes], arePluginsRunning: true });
   expect(network.unchecked.get('web-2')).toBeUndefined();

@@ -139,7 +139,7 @@ test.each(['', '{"services":', '{"clockMs":-1}', '\0'.repeat(100)])(
 
     await vi.waitFor(async () => expect(handler.services[0]?.state).toBe('up'));
     expect(handler.log.join()).toContain(
-      'resetting the availability history of services: the file is damaged',
+      'resetting the availability history of services: the file is corrupt',
     );
   },
 );

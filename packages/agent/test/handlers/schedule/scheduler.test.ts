@@ -120,7 +120,7 @@ describe('a scheduled handler', () => {
     await until(250);
 
     expect(world.summary).toEqual(['a for 60 at 60', 'a for 180 at 210', 'a for 240 at 240']);
-    expect(world.log).toEqual([expect.stringContaining("'job' is behind its schedule")]);
+    expect(world.log).toEqual([expect.stringContaining("'job' is behind schedule")]);
   });
 
   test("doesn't make up for the time in which `where` didn't select the node", async () => {

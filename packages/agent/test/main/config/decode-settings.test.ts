@@ -171,7 +171,10 @@ describe('handlers:', () => {
   test.each([
     ['handlers: {}', "'handlers' must be a list, got an object"],
     ['handlers: [x]', "'handlers[0]' must be an object, got a string"],
-    ['handlers: [{on: user}]', "'handlers[0].script' is missing: a handler runs a script, or"],
+    [
+      'handlers: [{on: user}]',
+      "'handlers[0].script' is missing: a handler needs either a script or",
+    ],
     [
       'handlers: [{script: x, on: 5}]',
       "'handlers[0].on' must be a string or a list, got the number 5",

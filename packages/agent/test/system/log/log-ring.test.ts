@@ -67,7 +67,7 @@ test('a long record is cut, so that data of other members cannot fill the memory
   const { text, line } = logRecord('INFO', `agent: Force leaving node: ${long}`, new Date(0));
 
   expect(text.length).toBeLessThan(17_000);
-  expect(text).toMatch(/^agent: Force leaving node: x+… \(1000027 characters in all\)$/);
+  expect(text).toMatch(/^agent: Force leaving node: x+… \(1000027 characters total\)$/);
   expect(line).toContain(text);
   expect(logRecord('INFO', 'x'.repeat(16_384), new Date(0)).text).toBe('x'.repeat(16_384));
 });

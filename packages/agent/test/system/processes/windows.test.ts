@@ -32,7 +32,7 @@ describe('the arguments of a batch file', () => {
   });
 
   test.each(['"&calc', '%PATH%', 'a\ncalc'])('are refused if one is %j', (argument) => {
-    expect(() => windowsProgram(['a.cmd', argument])).toThrow('cannot pass on');
+    expect(() => windowsProgram(['a.cmd', argument])).toThrow('cannot pass an argument');
   });
 });
 
