@@ -96,7 +96,7 @@ test('with -keep, the instances stay, and the message says how to continue', asy
 
   expect(failed.code).toBe(6);
   expect(failed.stderr).toMatch(/no status checks yet/);
-  expect(failed.stderr).toMatch(/the same command continues; "tserf aws terminate i-\w+"/);
+  expect(failed.stderr).toMatch(/rerun the command to resume; "tserf aws terminate i-\w+"/);
   expect(await living()).toHaveLength(1);
 });
 
@@ -148,8 +148,8 @@ test.each([
   [['-key-name=nobody'], 4, /nobody/],
   [['-sg=nosuch'], 4, /no security group "nosuch"/],
   [['-subnet=subnet-0123456789abcdef0'], 4, /subnet-0123456789abcdef0/],
-  [['-az=eu-central-1a'], 2, /these zones have: us-east-1a, /],
-  [['-cluster=a b'], 2, /invalid name of a cluster/],
+  [['-az=eu-central-1a'], 2, /it is available in us-east-1a, /],
+  [['-cluster=a b'], 2, /invalid cluster name/],
   [['-n=0'], 2, /invalid number/],
 ])('%j is refused before anything is launched', async (flags, code, text) => {
   const refusal = await cli('launch', ...flags);

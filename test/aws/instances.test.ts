@@ -71,7 +71,9 @@ test('a cluster is launched, listed, stopped, started and removed', async () => 
   const removed = await cli('down', '-cluster=lab', '-yes');
   expect(removed.code, removed.stderr).toBe(0);
   expect(await living()).toEqual([]);
-  expect((await cli('down', '-cluster=lab', '-yes')).stdout).toBe('There is nothing of "lab".\n');
+  expect((await cli('down', '-cluster=lab', '-yes')).stdout).toBe(
+    'No resources found for "lab".\n',
+  );
 });
 
 test('down removes everything with the tag of the cluster, and nothing else', async () => {
@@ -120,7 +122,9 @@ test('down removes everything with the tag of the cluster, and nothing else', as
   const others = ['instance', 'security group'];
   const left = JSON.parse((await cli('down', '-cluster=lab2', '-dry-run', '-format=json')).stdout);
   expect(left.would_remove.map(({ kind }: { kind: string }) => kind)).toEqual(others);
-  expect((await cli('down', '-cluster=lab', '-yes')).stdout).toBe('There is nothing of "lab".\n');
+  expect((await cli('down', '-cluster=lab', '-yes')).stdout).toBe(
+    'No resources found for "lab".\n',
+  );
   expect(await living()).toHaveLength(1);
 });
 
@@ -152,7 +156,7 @@ test('a second launch with the same token launches nothing', async () => {
   await cli('terminate', '-cluster=lab', '-yes');
   const third = await cli('launch', ...flags);
   expect(third.code).toBe(5);
-  expect(third.stdout).toMatch(/instances of this client token were terminated/);
+  expect(third.stdout).toMatch(/instances launched with this client token were terminated/);
 });
 
 test('no selection means none, never all', async () => {
@@ -223,7 +227,7 @@ test('a launch that was killed is continued by the same command, but not one tha
   await Promise.all([first.kill(), another.kill()]);
   const late = await cli('launch', ...flags, '-timeout=1s');
   expect(late.stderr).toMatch(
-    /^What to do: the same command continues; .*\nNot removed: i-\w+, i-/m,
+    /^What to do: rerun the command to resume; .*\nNot removed: i-\w+, i-/m,
   );
   aws.faults = [];
   expect(await living()).toHaveLength(4);

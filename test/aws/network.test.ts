@@ -48,7 +48,7 @@ describe('the security group of a cluster', () => {
     );
     expect((await cli('sg', 'ls')).stdout).toMatch(/^lab +sg-\w+ +vpc-\w+ +3 +1$/m);
     expect((await cli('sg', 'audit', '-fail-on=info', '-fix')).stdout).toMatch(
-      /no interface uses this group\n\nNo change of rules would fix this\.\n$/,
+      /no interface uses this group\n\nNo rule change would fix this\.\n$/,
     );
     expect((await cli('sg', 'rm', 'lab')).stderr).toMatch(/Add -yes to confirm/);
     expect((await cli('sg', 'rm', 'lab', '-yes')).stdout).toMatch(/^Removed .*"lab"/);
@@ -106,11 +106,11 @@ test.each([
     /open port 7373 to the world/,
   ],
   [['sg', 'create-gossip', 'x', '-ssh-from=home'], 2, /invalid network "home"/],
-  [['sg', 'create-gossip', 'theirs'], 5, /"theirs" was not made by tserf/],
-  [['sg', 'rm', 'theirs', '-yes'], 5, /"theirs" was not made by tserf/],
+  [['sg', 'create-gossip', 'theirs'], 5, /"theirs" was not created by tserf/],
+  [['sg', 'rm', 'theirs', '-yes'], 5, /"theirs" was not created by tserf/],
   [['sg', 'allow', 'theirs', '-port=70000', '-from=self'], 2, /invalid port "70000"/],
   [['sg', 'revoke', 'theirs', 'sgr-1'], 4, /theirs has no rule "sgr-1"/],
-  [['key', 'rm', 'theirs', '-yes'], 5, /"theirs" was not made by tserf/],
+  [['key', 'rm', 'theirs', '-yes'], 5, /"theirs" was not created by tserf/],
   [['key', 'rm', 'nobody', '-yes'], 4, /no key pair "nobody"/],
   [['acl', 'show', 'acl-1'], 4, /no network ACL "acl-1"/],
   [['acl', 'audit', '-cluster=nobody'], 4, /no instances in "nobody"/],
@@ -190,7 +190,7 @@ test('an audit of network ACLs names the rule that decided, and puts another in 
   const found = await cli(...audit, '-fix');
 
   expect(found.stdout).toBe(
-    `high  ${acl}: gossip over UDP cannot enter from 172.31.0.0/19 (rule 90, deny udp 7000-8000 from 0.0.0.0/0)\n\nTo fix it:\n${acl}: add rule 89 (allow udp 7946 from 172.31.0.0/19)\n`,
+    `high  ${acl}: gossip over UDP is blocked from 172.31.0.0/19 (rule 90, deny udp 7000-8000 from 0.0.0.0/0)\n\nTo fix it:\n${acl}: add rule 89 (allow udp 7946 from 172.31.0.0/19)\n`,
   );
   expect(found.code).toBe(7);
   expect((await cli(...audit, '-apply')).code).toBe(0);
@@ -258,12 +258,12 @@ test('a private key is only in its file, and nothing is left of a failure', asyn
 
   writeFileSync(`${key}.pub`, publicKey.stdout);
   const importing = ['key', 'import', 'me', `${key}.pub`];
-  expect((await cli(...importing)).stdout).toBe('me: AWS has the public key\n');
+  expect((await cli(...importing)).stdout).toBe('me: public key imported\n');
   expect((await cli(...importing)).stdout).toBe('me: unchanged\n');
   await run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', other]);
   expect((await cli('key', 'import', 'me', `${other}.pub`)).code).toBe(5);
   const mistaken = await cli('key', 'import', 'you', key);
-  expect(mistaken.stderr).toMatch(/is not a public key.*\n.*\.pub$/m);
+  expect(mistaken.stderr).toMatch(/is not an OpenSSH public key.*\n.*\.pub$/m);
   expect((await cli('key', 'ls')).stdout.match(/^\w+ +key-\w+ +ed25519 /gm)).toHaveLength(2);
   expect((await cli('key', 'rm', 'lab', '-yes')).stdout).toBe('Removed "lab".\n');
 

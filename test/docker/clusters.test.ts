@@ -175,7 +175,7 @@ describe('chaos', () => {
       expect(stdout).toMatch(new RegExp(`^ +[\\d.]+ s {2}${observer} sees ${two} failed$`, 'm'));
       expect(stdout).toMatch(new RegExp(`^ +[\\d.]+ s {2}${observer} sees ${two} alive$`, 'm'));
     }
-    expect(stdout).toMatch(/^All others had noticed after [\d.]+ s\.$/m);
+    expect(stdout).toMatch(/^All other nodes detected the failure after [\d.]+ s\.$/m);
     expect(stdout).toMatch(/^All agents see each other again, [\d.]+ s after the repair began\.$/m);
     expect(stderr).toContain('Updated setup.db.');
     expect(readFileSync(file, 'utf8')).not.toBe(before);
@@ -272,7 +272,7 @@ describe('listen', () => {
     const flags = ['-filter=icmp', '-count=2', '-format=json'];
     const places = [[one], [`-network=tserf-${name}`]];
     const listeners = places.map((place) => start('listen', ...place, ...flags));
-    for (const listener of listeners) await listener.printed(/^Listening at /m);
+    for (const listener of listeners) await listener.printed(/^Listening on /m);
 
     await succeed('ping', two, one, '-count=1');
 
@@ -303,7 +303,7 @@ describe('listen', () => {
   test('ends when the container does', async () => {
     await succeed('cluster', 'up', name, serfImage, '-n=2');
     const listener = start('listen', one, '-timeout=0');
-    await listener.printed(/^Listening at veth/m);
+    await listener.printed(/^Listening on veth/m);
 
     docker('kill', one);
 

@@ -108,7 +108,7 @@ test('an engine that goes away is reported, and a second run completes the clust
   gateway.close();
 
   expect(await up.exited).toBe(3);
-  expect(up.stderr).toMatch(/^Error: no Docker Engine answers/m);
+  expect(up.stderr).toMatch(/^Error: cannot reach the Docker Engine/m);
   const { code, stderr } = await cli('cluster', 'up', name, serfImage);
   expect(code, stderr).toBe(0);
 });
@@ -126,7 +126,7 @@ test.each([
   [
     'an agent that ends at once, with its last words',
     [serfImage, '-agent-arg=-config-file=/nosuch'],
-    { code: 1, text: /agent of \S+ exited with code 1:\n.*\/nosuch/ },
+    { code: 1, text: /agent in \S+ exited with code 1:\n.*\/nosuch/ },
   ],
   [
     'an image that is no agent',
@@ -141,7 +141,7 @@ test.each([
   [
     'a subnet that another network has',
     [serfImage, '-subnet=172.17.0.0/24'],
-    { code: 5, text: /bridge has addresses of 172\.17\.0\.0\/24/ },
+    { code: 5, text: /bridge overlaps 172\.17\.0\.0\/24/ },
   ],
   ['a missing image', ['tserf-test/nosuch'], { code: 4, text: /no image "tserf-test\/nosuch"/ }],
 ])('reports %s, and leaves nothing', async (_, args, { code, text }) => {
@@ -233,7 +233,7 @@ test('the map has a row for each network of a container, and says whose network 
 test('listen shows the gossip of a node', async () => {
   await cli('cluster', 'up', name, serfImage, '-n=2');
   const listener = start('listen', `${name}-001`, '-timeout=0');
-  await listener.printed(/^Listening at veth/m);
+  await listener.printed(/^Listening on veth/m);
   docker('exec', `${name}-002`, 'serf', 'event', 'deploy');
 
   await listener.printed(new RegExp(`ping ${name}-00[12] #`));
@@ -263,7 +263,7 @@ test('the audit names the rule that lets containers of another network in', asyn
   execFileSync('iptables', ['-I', ...rule]);
 
   expect(stdout).toMatch(
-    new RegExp(`^high +containers of bridge reach those of tserf-${name} .*-i docker0`, 'm'),
+    new RegExp(`^high +containers in bridge can reach those in tserf-${name} .*-i docker0`, 'm'),
   );
   expect(code).toBe(7);
 });

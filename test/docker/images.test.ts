@@ -79,7 +79,9 @@ test('a cluster can have an image of a private registry, after docker login', as
     run(tserf.command, [...tserf.before, 'docker', ...up], { DOCKER_CONFIG: config });
 
   const strange = await make('/nonexistent');
-  expect(strange.stderr).toMatch(/^Error: no image "\S+" here, and docker cannot download it: /m);
+  expect(strange.stderr).toMatch(
+    /^Error: no image "\S+" found locally, and docker cannot pull it: /m,
+  );
   expect(strange.code).toBe(4);
   const allowed = await make(folder);
   await cli('cluster', 'down', prefix, '-yes');
@@ -162,7 +164,7 @@ test('the audit finds open ports, and agents that take commands from everybody',
       severity: 'medium',
       text: expect.stringMatching(/-open: .* port 7946\/tcp .*INPUT rules.* DOCKER-USER/),
     },
-    { id: 'open-rpc', severity: 'high', text: expect.stringMatching(/-open: its agent takes/) },
+    { id: 'open-rpc', severity: 'high', text: expect.stringMatching(/-open: its agent accepts/) },
   ]);
 });
 

@@ -5,7 +5,7 @@ import type { Instance } from './instances/instance.js';
 const word = z.string('is missing').min(1, 'is empty');
 const notSupported = z.never('is for service=ecs, which is not supported').optional();
 
-/** The addresses of an instance by the value of `addr_type`. */
+/** Selects an instance's address for each value of `addr_type`. */
 const addresses = {
   private_v4: ({ privateAddress }: Instance) => privateAddress,
   public_v4: ({ publicAddress }: Instance) => publicAddress,
@@ -38,19 +38,22 @@ const options = z
 
 let regionOfThisInstance: string | undefined;
 
-/** The region of this instance; `undefined` elsewhere. */
+/** Returns this instance's region, or `undefined` when not running on EC2. */
 async function ownRegion(): Promise<string | undefined> {
   regionOfThisInstance ??= await readMetadata('placement/region', 1).catch(() => undefined);
   return regionOfThisInstance;
 }
 
-/** The join address `provider=aws tag_key=… tag_value=…` of the agent: running instances with a tag. */
+/**
+ * The discovery provider for join addresses of the form `provider=aws tag_key=… tag_value=…`.
+ * Resolves to the addresses of the running instances with that tag.
+ */
 export default {
   options,
   async resolve(given: z.output<typeof options>, signal: AbortSignal): Promise<readonly string[]> {
-    // On Node.js 20, the AWS SDK would announce that its next versions need a newer one.
+    // Suppress the deprecation warning that the AWS SDK prints on Node.js 20.
     process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
-    // Loaded here, because a check of the options does not need the AWS SDK.
+    // Imported lazily, because validating the options doesn't need the AWS SDK.
     const [{ connectAws }, { listInstances }] = await Promise.all([
       import('./api/client.js'),
       import('./instances/find.js'),
@@ -75,7 +78,7 @@ export default {
       const instances = await listInstances(aws, { tags, states: ['running'] }, signal);
       return instances.map(addresses[given.addr_type]).filter((address) => address !== undefined);
     } finally {
-      // An agent asks every 30 seconds: connections must not add up.
+      // The agent calls this every 30 seconds, so don't leak connections.
       aws.ec2.destroy();
     }
   },

@@ -1,13 +1,13 @@
 import type { EC2Client } from '@aws-sdk/client-ec2';
 import { type Aws, connectAws } from '../src/index.js';
 
-// On Node.js 20, the AWS SDK would announce that its next versions need a newer one.
+// Suppress the deprecation warning that the AWS SDK prints on Node.js 20.
 process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true';
 
-/** Answers a request: with its output, or by throwing an error as the AWS SDK does. */
+/** Handles a request by returning its output, or by throwing an SDK-style error. */
 type Answer = (input: Readonly<Record<string, unknown>>) => object;
 
-/** Clients that send nothing. `answers` has a function for each command, such as `DescribeInstances`. */
+/** Creates fake clients. `answers` has a handler for each command, such as `DescribeInstances`. */
 export function fakeAws(answers: Readonly<Record<string, Answer>>): Aws {
   const aws = connectAws({ region: 'eu-central-1' });
   for (const client of [aws.ec2, aws.autoScaling, aws.quotas] as Pick<
@@ -27,7 +27,7 @@ export function fakeAws(answers: Readonly<Record<string, Answer>>): Aws {
   return aws;
 }
 
-/** An error as the AWS SDK throws it for an answer. */
+/** Creates the error that the AWS SDK throws for an error response. */
 export function refusal(name: string, message = 'The reason.', httpStatusCode = 400): Error {
   return Object.assign(new Error(message), { name, $metadata: { httpStatusCode } });
 }

@@ -20,11 +20,11 @@ test.each([
   expect(`${issue?.path.join('.')}: ${issue?.message}`).toBe(problem);
 });
 
-test('a tag is enough', () => {
+test('only the tag is required', () => {
   expect(provider.options.parse(tag)).toEqual({ ...tag, addr_type: 'private_v4' });
 });
 
-describe('in the answer of AWS', () => {
+describe('given a response from AWS', () => {
   const instance = (id: string, addresses: string, cluster = 'lab') =>
     `<item><instanceId>${id}</instanceId><instanceState><name>running</name></instanceState>
     ${addresses}<tagSet><item><key>tserf:cluster</key><value>${cluster}</value></item></tagSet></item>`;
@@ -33,9 +33,9 @@ describe('in the answer of AWS', () => {
     </ipv6AddressesSet></item></networkInterfaceSet>`;
   const instances = [
     instance('i-1', complete),
-    // Has just been launched.
+    // This instance has just been launched.
     instance('i-2', ''),
-    // EC2 reads tags with `*` as patterns.
+    // EC2 treats `*` in tag filters as a wildcard.
     instance('i-3', '<privateIpAddress>10.0.0.3</privateIpAddress>', 'label'),
   ];
   const requests: { readonly body: URLSearchParams; readonly authorization: string }[] = [];
@@ -59,7 +59,7 @@ describe('in the answer of AWS', () => {
     ['private_v4', '10.0.0.1'],
     ['public_v4', '203.0.113.1'],
     ['public_v6', '2001:db8::1'],
-  ])('the addresses of %s are found, although an instance has none yet', async (type, address) => {
+  ])('finds the %s addresses even if an instance has none yet', async (type, address) => {
     const keys = { ...tag, addr_type: type, endpoint, region: 'eu-central-1' };
     const credentials = { access_key_id: 'AKIATEST', secret_access_key: 'secret' };
     const config = provider.options.parse({ ...keys, ...credentials });

@@ -25,13 +25,13 @@ const like = (part: object) => expect.objectContaining(part);
 
 const kind = { command: 'flag', noun: 'feature flag' };
 
-/** The settings of an agent that runs a plugin of `fixtures/`. */
+/** Returns the settings for an agent that runs a plugin from `fixtures/`. */
 function withPlugin(name: string, options?: object) {
   const use = fileURLToPath(new URL(`fixtures/${name}.ts`, import.meta.url));
   return { handlers: [handlerConfig({ name, use, with: options })] };
 }
 
-/** The second agent serves no HTTP. */
+/** Starts two agents. Only the first one serves HTTP. */
 async function pair(dbOptions: Partial<AgentOptions> = {}) {
   const [web, { agent: db }] = await Promise.all([
     serve(),
@@ -41,7 +41,7 @@ async function pair(dbOptions: Partial<AgentOptions> = {}) {
   return { ...web, db };
 }
 
-test('a stream has the state, and then what changes', async () => {
+test('a stream sends the full state, followed by changes', async () => {
   const { request, db } = await pair();
   const { events } = follow<Change>(await request('/api/changes'));
   const all = (part: 'nodes' | 'entries') =>
@@ -62,7 +62,7 @@ test('a stream has the state, and then what changes', async () => {
   expect(all('nodes')).toContainEqual(like({ problems: [{ kind: 'service', name: 'postgres' }] }));
 });
 
-test('the state and its changes have the headline and the services of the status', async () => {
+test('the state and its changes include the status headline and services', async () => {
   const { request, json, ask, db } = await pair();
   const { events } = follow<Change>(await request('/api/changes'));
 
@@ -77,7 +77,7 @@ test('the state and its changes have the headline and the services of the status
   expect((await ask('/api/services/redis')).status).toBe(404);
 });
 
-test('shows the warning of another node, with its message and in the timeline', async () => {
+test("shows another node's warning with its message, also in the timeline", async () => {
   const { json, db } = await pair(withPlugin('backup'));
 
   await db.event('backup', Buffer.from('huge'), false);
@@ -135,7 +135,7 @@ test("shows the counters, gauges and timeline entries of another node's plugin",
   expect((await json('/api/state')).nodes).toContainEqual(like({ queries: ['last-backup'] }));
 });
 
-test('a query shows when each confirmation and each answer arrived', async () => {
+test('a query shows when each ack and each response arrived', async () => {
   const { request, json, db } = await pair();
   db.onQuery('echo', ({ text }) => pause(300).then(() => text));
 
@@ -156,7 +156,7 @@ test('a query shows when each confirmation and each answer arrived', async () =>
   expect((await json('/api/state')).runs).toEqual([{ ...run, answers: [] }]);
 });
 
-test('an open query does not hide other messages with its name from the timeline', async () => {
+test('an open query does not hide other messages with the same name from the timeline', async () => {
   const { agent, request, json } = await serve();
   const query = { name: 'backup', payload: 'a', timeoutMs: 600_000 };
   const { events } = follow(await request('/api/query', query));
@@ -186,7 +186,7 @@ test("with 'disable_log_sharing', only the node itself shows its log", async () 
   expect((await db.json('/api/nodes/db')).log.join()).toContain('a secret');
 });
 
-test('shows the details of another node, and ignores what it cannot read', async () => {
+test("shows another node's details and ignores malformed data", async () => {
   const { json, db } = await pair(withPlugin('flags', { view: { kind, resources: 7 } }));
   db.log('WARN', 'agent: disk is slow');
   db.log('DEBUG', 'agent: a secret');
@@ -299,7 +299,7 @@ test('a stream ends with its token, and then the agent stops asking the others',
 
   revoke();
   await ended;
-  // Time passes a hundred times as fast, so a view that is still open asks whenever it runs.
+  // Speed up time a hundredfold, so that a view that is still open polls on every run.
   const now = performance.now.bind(performance);
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() * 100);
   onTestFinished(() => clock.mockRestore());
@@ -311,7 +311,7 @@ test('a stream ends with its token, and then the agent stops asking the others',
   }, patient);
 });
 
-test('a client that does not read its stream loses the connection', async () => {
+test('a client that does not read its stream is disconnected', async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const client = connect((server.address() as AddressInfo).port, '127.0.0.1').on('error', () => {});
@@ -327,7 +327,7 @@ test('a client that does not read its stream loses the connection', async () => 
   expect(response.destroyed).toBe(true);
 });
 
-test('says what is wrong with a request', async () => {
+test('explains why a request is invalid', async () => {
   const { request } = await serve();
   const cases: [string, object | undefined, number, string][] = [
     ['/api/query', { name: 'a', too: {} }, 400, '"too"'],
@@ -362,7 +362,7 @@ test('the OpenAPI document contains all schemas that it refers to', async () => 
   expect(Object.keys(JSON.parse(text).components.schemas)).toEqual(expect.arrayContaining(names));
 });
 
-test('searches of the history are short, and run one at a time for each token', async () => {
+test('history searches are bounded and run one at a time per token', async () => {
   const { ask } = await serve();
   const steps: string[] = [];
   using _ = vi.spyOn(Recorder.prototype, 'lines').mockImplementation(async () => {

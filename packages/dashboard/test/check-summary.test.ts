@@ -10,13 +10,13 @@ const check = (minutes: string, figures: Partial<Check> = {}): Check => ({
   ...figures,
 });
 
-test('a minute says whether the check failed on all nodes that ran it, on some, or on none', () => {
+test('each minute shows whether the check failed on all, some or none of the nodes that ran it', () => {
   const summary = summarizeChecks([check('11000'), check('-110-')]);
 
   expect(summary?.lastHour).toBe('11~00'.padStart(60, '-'));
 });
 
-test('availability is the mean and response time the median of the nodes that know them', () => {
+test('availability is the mean and response time the median across reporting nodes', () => {
   const summary = summarizeChecks([
     check('', { day: 1, responseMs: 900 }),
     check('', { day: 0.5, responseMs: 8 }),

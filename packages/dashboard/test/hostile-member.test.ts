@@ -54,7 +54,10 @@ test('large reports are kept only up to a total size', async () => {
   expect(names.filter((name) => view.reports.of(name))).toHaveLength(7);
 });
 
-/** Members whose histories have these IDs, which are also the times. Each ID that they send an entry for is added to `sent`. */
+/**
+ * Creates members whose histories have these IDs, which double as timestamps. The ID of each entry
+ * they send is added to `sent`.
+ */
 function withHistories(histories: Record<string, readonly number[] | undefined>, reason = '') {
   const sent: string[] = [];
   const host = hostWith(Object.keys(histories), (query, from, { ids = [] }) => {

@@ -31,7 +31,7 @@ async function startNode(node: string, broken: readonly string[] = []) {
       const change = { type: 'update', resource: 'volume', version, content: {}, to: {} } as const;
       return (await operator.submit(change, pace, { waits: true })).rollout;
     },
-    /** Resolves to the resource when it matches. */
+    /** Resolves to the resource once it matches `part`. */
     shows: (part: object) =>
       vi.waitFor(async () => {
         const [resource] = stateSchema.parse(await json('/api/state', headers)).resources;

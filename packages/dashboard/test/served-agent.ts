@@ -8,16 +8,16 @@ import { type AgentOptions, startAgent } from '@tserf/agent';
 import { onTestFinished } from 'vitest';
 import { startDashboard } from '../src/server/dashboard.js';
 
-/** Each token is its own name. */
+/** Each token's value is the same as its name. */
 export const tokens: NonNullable<AgentOptions['tokens']> = [
   { name: 'reader', sha256: hash('sha256', 'reader'), permissions: ['read'] },
   { name: 'ci', sha256: hash('sha256', 'ci'), permissions: ['read', 'monitor', 'event:deploy'] },
 ];
 
 export function temporaryFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-http-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return folder;
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-http-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  return dir;
 }
 
 /** Starts an agent with the dashboard. It stops when the test finishes. */

@@ -11,14 +11,13 @@ import { temporaryFolder } from './served-agent.js';
 const member = (name: string, status = 'alive', tags = {}) =>
   ({ name, status, tags, address: '10.0.0.1', port: 1 }) as SerfMember;
 
-const open = (folder = temporaryFolder(), log = () => {}) =>
-  new Recorder(folder, member('self'), log);
+const open = (dir = temporaryFolder(), log = () => {}) => new Recorder(dir, member('self'), log);
 
 /** An entry's ID consists of its time and a counter, so a restart within the same millisecond would repeat one. */
-async function reopen(folder: string): Promise<Recorder> {
+async function reopen(dir: string): Promise<Recorder> {
   const closedMs = Date.now();
   await vi.waitUntil(() => Date.now() > closedMs, { interval: 1 });
-  return open(folder);
+  return open(dir);
 }
 
 async function entriesOf(recorder: Recorder) {
@@ -26,7 +25,7 @@ async function entriesOf(recorder: Recorder) {
   return newestFirst((await recorder.lines()).flatMap((line) => readJson(entrySchema, line) ?? []));
 }
 
-test('says what happened to which members, page by page', async () => {
+test('returns member events page by page', async () => {
   const recorder = open();
   recorder.take({ type: 'member-join', members: [member('a'), member('b')] });
   recorder.take({ type: 'member-update', members: [member('a', 'alive', { down: 'web' })] });
@@ -45,7 +44,7 @@ test('says what happened to which members, page by page', async () => {
   expect([first.hasMore, second.hasMore]).toEqual([true, false]);
 });
 
-test('floods of events are counted, use limited room, and leave the history of the nodes alone', async () => {
+test('event floods are aggregated, use bounded space, and do not evict node history', async () => {
   const recorder = open();
   const event = new UserEvent({ name: 'tick', payload: 'x'.repeat(500) });
 
@@ -60,34 +59,34 @@ test('floods of events are counted, use limited room, and leave the history of t
   expect(JSON.stringify(entries).length).toBeLessThan(1_200_000);
 });
 
-test('a line that a crash has cut off damages no other', async () => {
-  const folder = temporaryFolder();
-  appendFileSync(join(folder, 'node-timeline.jsonl'), '\n{"id":"17');
+test('a line truncated by a crash does not corrupt other lines', async () => {
+  const dir = temporaryFolder();
+  appendFileSync(join(dir, 'node-timeline.jsonl'), '\n{"id":"17');
 
-  expect(await entriesOf(open(folder))).toMatchObject([{ type: 'started' }]);
+  expect(await entriesOf(open(dir))).toMatchObject([{ type: 'started' }]);
 });
 
 test('zero bytes from a power failure do not hide the entry before them', async () => {
-  const folder = temporaryFolder();
-  await open(folder).stop();
-  appendFileSync(join(folder, 'node-timeline.jsonl'), Buffer.alloc(100));
+  const dir = temporaryFolder();
+  await open(dir).stop();
+  appendFileSync(join(dir, 'node-timeline.jsonl'), Buffer.alloc(100));
 
-  expect(await entriesOf(await reopen(folder))).toHaveLength(2);
+  expect(await entriesOf(await reopen(dir))).toHaveLength(2);
 });
 
-test('while the disk fails, entries stay in memory, with one warning', async () => {
-  const folder = join(temporaryFolder(), 'file');
+test('keeps entries in memory and warns once while the disk is failing', async () => {
+  const dir = join(temporaryFolder(), 'file');
   const log = vi.fn();
-  writeFileSync(folder, '');
-  const recorder = open(folder, log);
+  writeFileSync(dir, '');
+  const recorder = open(dir, log);
   await recorder.stop();
 
   expect(await entriesOf(recorder)).toHaveLength(1);
   expect(log).toHaveBeenCalledOnce();
 
-  rmSync(folder);
+  rmSync(dir);
   await recorder.stop();
-  expect(await entriesOf(await reopen(folder))).toHaveLength(2);
+  expect(await entriesOf(await reopen(dir))).toHaveLength(2);
 });
 
 test.each(['deploy-failed', 'push-succeeded', 'build-failed'])(
@@ -103,7 +102,7 @@ test.each(['deploy-failed', 'push-succeeded', 'build-failed'])(
   },
 );
 
-test('records a change of the tag drain', async () => {
+test('records a change of the drain tag', async () => {
   const recorder = open();
 
   recorder.take({ type: 'member-update', members: [member('self', 'alive', { drain: 'true' })] });

@@ -12,9 +12,9 @@ COPY node_modules /opt/tserf/node_modules
 
 # The compile cache makes commands start faster.
 ENV NODE_ENV=production NODE_COMPILE_CACHE=/tmp/node-compile-cache STATE_DIRECTORY=/var/lib/tserf TSERF_HEALTH_ADDR=:7381
-# A container that stops is replaced, so the cluster doesn't wait for it to return.
+# A stopped container gets replaced, so the cluster doesn't wait for it to return.
 ENV TSERF_EPHEMERAL=true
-# All that the agent writes to, so that a read-only root needs no mounts.
+# The only paths that the agent writes to, so that a read-only root needs no mounts.
 VOLUME ["/var/lib/tserf", "/tmp"]
 USER 1000:1000
 EXPOSE 7946/tcp 7946/udp 7381/tcp

@@ -9,5 +9,5 @@ get(url, (response) => {
   response.pipe(process.stdout);
 }).on('error', (error) => {
   process.exitCode = 1;
-  process.stdout.write(`${url}: ${error.message} (the port must be that of TSERF_HEALTH_ADDR)\n`);
+  process.stdout.write(`${url}: ${error.message} (the port must match TSERF_HEALTH_ADDR)\n`);
 });

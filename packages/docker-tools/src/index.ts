@@ -28,7 +28,7 @@ export { auditFirewall, firewallRules } from './firewall/audit.js';
 export type { FindingId, FirewallFinding } from './firewall/finding.js';
 export type { AddressKind, RulesRead } from './firewall/read-rules.js';
 export type { Rule, RuleTable } from './firewall/rules.js';
-export type { PullPolicy, TransferOptions } from './image/docker-program.js';
+export type { PullPolicy, TransferOptions } from './image/docker-cli.js';
 export { copyInstalledPackages, findPackage } from './image/installed-packages.js';
 export { buildOwnImage, type OwnImageOptions, ownImage, ownImageName } from './image/own-image.js';
 export {
@@ -36,13 +36,13 @@ export {
   type ClusterNode,
   findCluster,
   listClusters,
-  listMade,
+  listCreated,
   type PublishedPort,
 } from './inventory/find.js';
 export type { ClusterSettings, Publishable } from './inventory/settings.js';
-export { captureHead } from './listen/capture-reader.js';
+export { captureHeader } from './listen/capture-reader.js';
 export { type GossipNote, gossipText } from './listen/gossip.js';
-export { type Capture, type HeardPacket, type ListenOptions, listen } from './listen/listen.js';
+export { type Capture, type CapturedPacket, type ListenOptions, listen } from './listen/listen.js';
 export type { ListenTarget } from './listen/listening-point.js';
 export { type MapOptions, type MapRow, mapContainers } from './network/container-map.js';
 export type { Traffic } from './network/host-interfaces.js';

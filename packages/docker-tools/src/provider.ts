@@ -7,15 +7,18 @@ const options = z.strictObject({
   label: key,
   /** Only addresses in this network. */
   network: key.optional(),
-  /** The engine. By default `$DOCKER_HOST`, else the one on this machine. */
+  /** The engine's URL. Defaults to `$DOCKER_HOST`, or the local engine. */
   host: key.optional(),
 });
 
-/** The join address `provider=docker label=…` of the agent: running containers with a label. */
+/**
+ * The discovery provider for join addresses of the form `provider=docker label=…`. Resolves to the
+ * addresses of the running containers with that label.
+ */
 export default {
   options,
   async resolve({ label, network, host }: z.output<typeof options>): Promise<string[]> {
-    // Loaded here, because a check of the options does not need Docker's client.
+    // Imported lazily, because validating the options doesn't need the Docker client.
     const { connectEngine, engineIn } = await import('./engine/engine.js');
     const engine = await connectEngine({ ...engineIn(process.env), ...(host && { host }) });
     const filters = { label: [label], status: ['running'] };

@@ -6,11 +6,11 @@ import provider from '../src/provider.js';
 const containers = [
   { lan: { IPAddress: '172.18.0.2' }, other: { IPAddress: '172.19.0.2' } },
   { lan: { IPAddress: '172.18.0.3' } },
-  // In the network of the host, a container has no address of its own.
+  // In the host network, a container has no address of its own.
   { host: { IPAddress: '' } },
 ].map((Networks) => ({ NetworkSettings: { Networks } }));
 
-/** An engine with these containers, which records what it is asked. */
+/** The queries received by a fake engine that has these containers. */
 const asked: URLSearchParams[] = [];
 const server = createServer(({ url = '' }, response) => {
   const { pathname, searchParams } = new URL(url, 'http://engine');
@@ -36,7 +36,7 @@ test('finds the addresses of running containers with the label', async () => {
   });
 });
 
-test('finds only the addresses in one network, if asked to', async () => {
+test('can be restricted to one network', async () => {
   const found = await provider.resolve({ label: 'x', host, network: 'lan' });
 
   expect(found).toEqual(['172.18.0.2', '172.18.0.3']);

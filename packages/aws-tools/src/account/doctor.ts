@@ -10,11 +10,15 @@ import { planLaunch } from '../launch/plan.js';
 
 export interface CheckOptions {
   readonly signal?: AbortSignal | undefined;
-  /** A file with credentials, which nobody else should be able to read. */
+  /** Path of a credentials file. The check fails if other users can access it. */
   readonly credentialsFile?: string | undefined;
 }
 
-/** Checks credentials, region, clock and the most important permissions. Changes nothing. Rejects with `OperationError`. */
+/**
+ * Checks the credentials, region, clock and key permissions without changing anything.
+ *
+ * @throws {OperationError} If AWS is unreachable or rejects the credentials.
+ */
 export async function checkAws(
   aws: Pick<Aws, 'ec2' | 'sts' | 'region'>,
   { signal, credentialsFile }: CheckOptions = {},
@@ -23,37 +27,37 @@ export async function checkAws(
   const send = abortBy(signal);
   const region = await aws.region();
   const identify = new GetCallerIdentityCommand({});
-  let place = '';
-  // Read from the request, because the address may come from the environment or a file.
+  let endpoint = '';
+  // Take the endpoint from the request, because it may come from the environment or a config file.
   identify.middlewareStack.add(
     (next) => (args) => {
       const { hostname, port } = args.request as { hostname: string; port?: number };
-      place = port === undefined ? hostname : `${hostname}:${port}`;
+      endpoint = port === undefined ? hostname : `${hostname}:${port}`;
       return next(args);
     },
     { step: 'build' },
   );
   const { Arn, Account } = await sts.send(identify, send);
-  // The SDK notices a wrong clock by the answer, from five minutes on, and corrects its requests.
+  // The SDK detects clock skew of five minutes or more from the response and compensates for it.
   const minutes = Math.round((sts.config.systemClockOffset ?? 0) / 60_000);
 
-  const one = { cluster: 'tserf-doctor', count: 1, type: 't3.micro' };
+  const trialLaunch = { cluster: 'tserf-doctor', count: 1, type: 't3.micro' };
   const group = { GroupName: 'tserf-doctor', Description: 'tserf doctor', DryRun: true };
   return [
     { isOk: true, text: `you are ${Arn} in account ${Account}` },
-    { isOk: true, text: `region ${region} at ${place}` },
+    { isOk: true, text: `region ${region} at ${endpoint}` },
     minutes === 0
-      ? { isOk: true, text: 'the clock of this machine is right' }
-      : { isOk: false, text: `the clock of this machine is wrong by ${minutes} minutes` },
+      ? { isOk: true, text: 'the system clock is in sync' }
+      : { isOk: false, text: `the system clock is off by ${minutes} minutes` },
     ...(await checkCredentialsFile(credentialsFile)),
-    await tryOut('list instances', () =>
+    await checkPermission('list instances', () =>
       ec2.send(new DescribeInstancesCommand({ DryRun: true }), send),
     ),
-    await tryOut('make security groups', () =>
+    await checkPermission('create security groups', () =>
       ec2.send(new CreateSecurityGroupCommand(group), send),
     ),
-    await tryOut('launch instances', async () =>
-      checkLaunch(aws, await planLaunch(aws, one, 'tserf-doctor', signal), signal),
+    await checkPermission('launch instances', async () =>
+      checkLaunch(aws, await planLaunch(aws, trialLaunch, 'tserf-doctor', signal), signal),
     ),
   ];
 }
@@ -62,11 +66,11 @@ async function checkCredentialsFile(file: string | undefined): Promise<readonly 
   const status = file === undefined ? undefined : await stat(file).catch(() => undefined);
   if (status === undefined || process.platform === 'win32') return [];
   if ((status.mode & 0o077) === 0) return [{ isOk: true, text: `only you can read ${file}` }];
-  const text = `others can read your credentials in ${file}`;
+  const text = `other users can read your credentials in ${file}`;
   return [{ isOk: false, text, remedy: `chmod 600 ${file}` }];
 }
 
-async function tryOut(what: string, send: () => Promise<unknown>): Promise<Check> {
+async function checkPermission(what: string, send: () => Promise<unknown>): Promise<Check> {
   try {
     await dryRun(send);
     return { isOk: true, text: `you can ${what}` };

@@ -28,10 +28,13 @@ const launch = [
   'ec2:RunInstances',
   'ec2:TerminateInstances',
 ];
-/** For one role only: a user who may pass any role to an instance gets the permissions of all roles. */
+/**
+ * Granted for a single role, because a user who can pass any role to an instance effectively has
+ * the permissions of all roles.
+ */
 const passRole = 'iam:PassRole';
 
-/** What each command of `tserf aws` needs to be allowed. */
+/** The IAM actions that each `tserf aws` command requires. */
 const actions: Readonly<Record<string, readonly string[]>> = {
   'acl audit': auditAcls,
   'acl audit -apply': [...auditAcls, 'ec2:CreateNetworkAclEntry'],
@@ -112,10 +115,13 @@ const actions: Readonly<Record<string, readonly string[]>> = {
   wait: ['ec2:DescribeInstances', 'ec2:DescribeInstanceStatus'],
 };
 
-/** The commands that `policyFor` knows. */
+/** The command names that {@link policyFor} accepts. */
 export const policyCommands: readonly string[] = Object.keys(actions).sort();
 
-/** The smallest IAM policy with which these commands work. The role of instances is called `tserf`. */
+/**
+ * Returns the least-privilege IAM policy for the given commands. Assumes that the instance role is
+ * named `tserf`.
+ */
 export function policyFor(commands: readonly string[]) {
   const needed = new Set(commands.flatMap((command) => actions[command] ?? []));
   const passesRole = needed.delete(passRole);

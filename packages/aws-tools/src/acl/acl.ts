@@ -12,19 +12,22 @@ export interface AclRule {
   readonly network: string;
 }
 
-/** Filters what enters and leaves subnets. It has no memory: answers need rules of their own. */
+/**
+ * A filter for traffic that enters and leaves subnets. ACLs are stateless, so return traffic needs
+ * its own rules.
+ */
 export interface NetworkAcl {
   readonly id: string;
   readonly vpc: string;
   readonly isDefault: boolean;
-  /** The IDs of its subnets. */
+  /** IDs of the associated subnets. */
   readonly subnets: readonly string[];
-  /** Without the last rule of AWS, which denies the rest. */
+  /** Excludes the catch-all deny rule that AWS appends. */
   readonly rules: readonly AclRule[];
 }
 
-/** AWS shows the last rule as `*`. */
-export const lastRuleNumber = 32_767;
+/** Number of the catch-all deny rule, which AWS displays as `*`. */
+export const catchAllRuleNumber = 32_767;
 
 export function aclRuleText({ isAllowed, direction, protocol, ports, network }: AclRule): string {
   const target = `${direction === 'in' ? 'from' : 'to'} ${network}`;

@@ -4,17 +4,22 @@ import { findInstances } from '../instances/find.js';
 import { type Audit, type AuditOptions, startAudit } from '../network/audit.js';
 import { listSubnets, type Subnet } from '../network/vpcs.js';
 import { aclRuleText, type NetworkAcl } from './acl.js';
-import { type AclChange, type AclView, changeView, judgeAcls } from './judge.js';
+import { type AclChange, type AclView, changeView, evaluateAcls } from './evaluate.js';
 import { addAclRules, listAcls } from './read-acls.js';
 
 export interface AclAuditOptions extends AuditOptions {
-  /** Members are in the subnets with instances of this cluster. By default, they may be in all subnets. */
+  /** Only considers subnets that contain instances of this cluster. Defaults to all subnets. */
   readonly cluster?: string | undefined;
-  /** Judges only the ACLs of these subnets, by the IDs of the subnets. */
+  /** Only audits the ACLs associated with these subnet IDs. */
   readonly subnets?: readonly string[] | undefined;
 }
 
-/** Finds network ACLs that keep members in different subnets from each other. Rejects with `OperationError`. */
+/**
+ * Finds network ACL rules that block gossip between subnets.
+ *
+ * @throws {OperationError} If a request fails, or with code `NOT_FOUND` for an unknown subnet or an
+ *   empty cluster.
+ */
 export async function auditAcls(
   aws: Pick<Aws, 'ec2'>,
   options: AclAuditOptions = {},
@@ -26,15 +31,15 @@ export async function auditAcls(
   ]);
   const unknown = chosen.find((id) => !subnets.some((subnet) => subnet.id === id));
   if (unknown !== undefined) {
-    const remedy = '"tserf aws subnet ls" lists all subnets of the region';
+    const remedy = '"tserf aws subnet ls" lists the subnets in the region';
     throw new OperationError('NOT_FOUND', `there is no subnet "${unknown}" to check`, { remedy });
   }
-  const isJudged = (acl: NetworkAcl) =>
+  const isSelected = (acl: NetworkAcl) =>
     chosen.length === 0 || acl.subnets.some((id) => chosen.includes(id));
   return startAudit<AclView, AclChange>(
-    { acls: acls.filter(isJudged), subnets, gossipPort },
+    { acls: acls.filter(isSelected), subnets, gossipPort },
     {
-      judge: judgeAcls,
+      evaluate: evaluateAcls,
       change: changeView,
       describe: ({ aclId, rule }) => `${aclId}: add rule ${rule.number} (${aclRuleText(rule)})`,
       apply: (changes) => addAclRules(aws, changes, signal),

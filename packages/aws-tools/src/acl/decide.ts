@@ -1,25 +1,27 @@
 import { commonNetworks, withoutNetworks } from '../network/addresses.js';
-import { containsPorts, cutPorts, type Ports } from '../network/ports.js';
-import { type AclRule, lastRuleNumber } from './acl.js';
+import { containsPorts, type Ports, splitPorts } from '../network/ports.js';
+import { type AclRule, catchAllRuleNumber } from './acl.js';
 
-/** Packets that cross the border of a subnet. */
+/** Packets that cross a subnet boundary. */
 export interface Traffic {
   readonly direction: 'in' | 'out';
   readonly protocol: string;
-  /** The ports of the receiver. */
+  /** Destination ports. */
   readonly ports: Ports;
-  /** Where the packets come from or go to. */
+  /** Source networks for inbound traffic, destination networks for outbound traffic. */
   readonly networks: readonly string[];
 }
 
 export interface Denial {
-  /** The rule that decided; `undefined` if no rule matches, and the last one denies the rest. */
+  /** The matching deny rule, or `undefined` if only the catch-all rule matches. */
   readonly rule: AclRule | undefined;
-  /** The part of the networks that it denies. */
+  /** The subset of the networks that is denied. */
   readonly networks: readonly string[];
 }
 
-/** Follows the rules in the order of their numbers. Returns the first rule that denies a part of the traffic. */
+/**
+ * Evaluates the rules in numerical order and returns the first one that denies any of the traffic.
+ */
 export function findDenial(rules: readonly AclRule[], traffic: Traffic): Denial | undefined {
   const relevant = rules
     .filter(
@@ -27,20 +29,20 @@ export function findDenial(rules: readonly AclRule[], traffic: Traffic): Denial 
         direction === traffic.direction && (protocol === 'all' || protocol === traffic.protocol),
     )
     .sort((a, b) => a.number - b.number);
-  const pieces = cutPorts(
+  const pieces = splitPorts(
     traffic.ports,
     relevant.map(({ ports }) => ports),
   );
   const denials = pieces.flatMap((ports) => {
     const matching = relevant.filter((rule) => containsPorts(rule.ports, ports));
-    return followRules(matching, traffic.networks) ?? [];
+    return evaluateRules(matching, traffic.networks) ?? [];
   });
-  const numberOf = ({ rule }: Denial) => rule?.number ?? lastRuleNumber;
+  const numberOf = ({ rule }: Denial) => rule?.number ?? catchAllRuleNumber;
   const [first] = denials.sort((a, b) => numberOf(a) - numberOf(b));
   return first;
 }
 
-function followRules(rules: readonly AclRule[], networks: readonly string[]): Denial | undefined {
+function evaluateRules(rules: readonly AclRule[], networks: readonly string[]): Denial | undefined {
   let undecided = networks;
   for (const rule of rules) {
     const matching = commonNetworks(undecided, rule.network);

@@ -7,10 +7,10 @@ import { type Aws, abortBy, allPages } from '../api/client.js';
 import { versionOf } from '../network/addresses.js';
 import { hasPorts, portsOf, protocolName, protocolNumber } from '../network/ports.js';
 import { inVpc } from '../network/vpcs.js';
-import { type AclRule, lastRuleNumber, type NetworkAcl } from './acl.js';
-import type { AclChange } from './judge.js';
+import { type AclRule, catchAllRuleNumber, type NetworkAcl } from './acl.js';
+import type { AclChange } from './evaluate.js';
 
-/** The network ACLs of a region or of one VPC. Rejects with `OperationError`. */
+/** Lists the network ACLs in the region, or in one VPC. Rejects with `OperationError`. */
 export async function listAcls(
   { ec2: client }: Pick<Aws, 'ec2'>,
   vpc?: string,
@@ -25,8 +25,8 @@ export async function listAcls(
     subnets: (Associations ?? []).map(({ SubnetId = '' }) => SubnetId),
     rules: (Entries ?? [])
       .map(toRule)
-      // AWS has one last rule for each IP version.
-      .filter(({ number }) => number < lastRuleNumber)
+      // AWS appends a catch-all rule for each IP version.
+      .filter(({ number }) => number < catchAllRuleNumber)
       .sort((a, b) => a.number - b.number),
   }));
 }

@@ -1,48 +1,48 @@
 import { OperationError, type OperationErrorCode } from '@tserf/core/internal';
 
-/** What to do, by the code of AWS. */
+/** Suggested remedies, keyed by AWS error code. */
 const remedies: ReadonlyMap<string, string> = new Map(
   Object.entries({
     UnauthorizedOperation: '"tserf aws policy" prints the permissions that the commands need',
     AccessDenied: '"tserf aws policy" prints the permissions that the commands need',
     AccessDeniedException: '"tserf aws policy" prints the permissions that the commands need',
-    AuthFailure: 'check the access key, and the clock of this machine',
+    AuthFailure: 'check the access key and the system clock',
     SignatureDoesNotMatch: 'check the secret access key',
     InvalidClientTokenId: 'check the access key',
     ExpiredToken: 'get new credentials, for example with "aws sso login"',
     ExpiredTokenException: 'get new credentials, for example with "aws sso login"',
-    RequestExpired: 'get new credentials, or correct the clock of this machine',
+    RequestExpired: 'get new credentials, or correct the system clock',
     RequestLimitExceeded: 'try again later, or with a larger -max-attempts',
     Throttling: 'try again later, or with a larger -max-attempts',
-    DependencyViolation: 'something still uses it: try again later',
+    DependencyViolation: 'it is still in use; try again later',
     IdempotentParameterMismatch: 'choose another client token',
     'InvalidAMIID.NotFound': 'each region has its own images; "tserf aws ami ls" lists them',
     'InvalidKeyPair.Duplicate': 'choose another name, or remove the key with "tserf aws key rm"',
-    'InvalidKeyPair.NotFound': '"tserf aws key import" gives your public key to AWS',
-    'InvalidSubnetID.NotFound': '"tserf aws subnet ls" lists those of the region',
+    'InvalidKeyPair.NotFound': '"tserf aws key import" uploads your public key to AWS',
+    'InvalidSubnetID.NotFound': '"tserf aws subnet ls" lists the subnets in the region',
     InsufficientInstanceCapacity: 'choose another availability zone or instance type, or try later',
     InstanceLimitExceeded: '"tserf aws limits" shows your quotas',
     VcpuLimitExceeded: '"tserf aws limits" shows your quotas',
   }),
 );
 
-/** Codes of AWS that mean that it has not accepted the credentials. */
-const refusals =
+/** AWS error codes for rejected credentials. */
+const authErrors =
   /^(AuthFailure|SignatureDoesNotMatch|InvalidClientTokenId|UnrecognizedClientException|ExpiredToken(Exception)?|RequestExpired|OptInRequired)$/;
 
 const conflicts =
   /(\.Duplicate|\.Conflict|AlreadyExists(Fault)?|DependencyViolation|InUse(Fault)?|IncorrectInstanceState|IdempotentParameterMismatch)$/;
 
-/** Codes of Node.js for connections that fail. */
+/** Node.js error codes for failed connections. */
 const networkErrors = /^(ECONN\w+|E(HOST|NET)\w+|ENOTFOUND|EAI_AGAIN|ETIMEDOUT|EPIPE|EPROTO)$/;
 
-/** Codes of AWS for errors that pass by themselves. */
-const passing =
+/** AWS error codes for transient failures. */
+const transientErrors =
   /^(RequestLimitExceeded|Throttling(Exception)?|TooManyRequestsException|InternalError|InternalFailure|ServiceUnavailable|Unavailable)$/;
 
-/** Whether the same request may succeed a little later, because the network or AWS had a problem. */
-export function isPassing({ serviceCode, cause }: OperationError): boolean {
-  return serviceCode === undefined ? isNetworkError(cause) : passing.test(serviceCode);
+/** Whether the error is a transient network or AWS failure, so that a retry may succeed. */
+export function isTransient({ serviceCode, cause }: OperationError): boolean {
+  return serviceCode === undefined ? isNetworkError(cause) : transientErrors.test(serviceCode);
 }
 
 function isNetworkError(error: unknown): boolean {
@@ -50,7 +50,10 @@ function isNetworkError(error: unknown): boolean {
   return name === 'TimeoutError' || networkErrors.test(code);
 }
 
-/** Translates any error of the AWS SDK. Never shows whole objects of the SDK: they may hold user data or credentials. */
+/**
+ * Converts any AWS SDK error to an `OperationError`. The message never includes whole SDK objects,
+ * which may contain user data or credentials.
+ */
 export function toOperationError(error: unknown, profile?: string): OperationError {
   if (error instanceof OperationError) return error;
   const { name, message, code: systemCode } = error as NodeJS.ErrnoException;
@@ -68,27 +71,28 @@ export function toOperationError(error: unknown, profile?: string): OperationErr
     );
   }
   if (/Region is missing|Missing Region/.test(message)) {
-    return fail('INVALID', 'no AWS region is set', 'give -region, or set AWS_REGION');
+    return fail('INVALID', 'no AWS region is set', 'pass -region or set AWS_REGION');
   }
   if (message.startsWith('Region not accepted')) {
-    return fail('INVALID', 'the name of the region is invalid', 'write it like eu-central-1');
+    return fail('INVALID', 'invalid region name', 'use a name such as eu-central-1');
   }
   if (status === undefined) {
     if (!isNetworkError(error)) return fail('FAILED', message);
     const remedy = 'check your connection, the region and the endpoint';
-    // Without a code, it is a timeout of the SDK, whose message names its own parts.
+    // An error without a code is the SDK's own timeout, whose message mentions SDK internals.
     const isTimeout = name === 'TimeoutError' && systemCode === undefined;
     const reason = isTimeout ? 'timeout' : message || systemCode;
-    return fail('UNREACHABLE', `AWS does not answer (${reason})`, remedy);
+    return fail('UNREACHABLE', `cannot reach AWS (${reason})`, remedy);
   }
 
-  // The answer was not one of AWS, so the error is that of a parser.
+  // A generic error name means that the SDK couldn't parse the response, so it didn't come from
+  // AWS.
   if (/^(Unknown(Error)?|(Syntax|Type|Range)?Error)$/.test(name)) {
-    return fail('FAILED', `AWS answered with HTTP status ${status} and no reason`);
+    return fail('FAILED', `AWS responded with HTTP status ${status} and no error message`);
   }
   const text = `${reasonOf(message)} (${name})`;
   const remedy = remedies.get(name);
-  if (refusals.test(name)) return fail('UNREACHABLE', text, remedy, name);
+  if (authErrors.test(name)) return fail('UNREACHABLE', text, remedy, name);
   if (/\.NotFound$|\.Unknown$|NotFound(Exception)?$|^NoSuch/.test(name)) {
     return fail('NOT_FOUND', text, remedy, name);
   }
@@ -97,13 +101,19 @@ export function toOperationError(error: unknown, profile?: string): OperationErr
   return fail('FAILED', text, remedy, name);
 }
 
-/** The first line, but not the command line of a program that provides credentials, which may contain secrets. */
+/**
+ * Returns the first line of the message, but never the `credential_process` command line, which may
+ * contain secrets.
+ */
 function credentialsProblem(message: string): string {
-  if (message.startsWith('Command failed')) return 'the credential_process of the profile failed';
+  if (message.startsWith('Command failed')) return 'the credential_process command failed';
   return (message.split('\n')[0] ?? '').replace(/\.$/, '');
 }
 
-/** EC2 appends a long encoded message to refusals, which only an administrator can decode. */
+/**
+ * Strips the long encoded message that EC2 appends to authorization failures. Only an administrator
+ * can decode it.
+ */
 function reasonOf(message: string): string {
   return message
     .replace(/\s*Encoded authorization failure message:.*$/s, '')

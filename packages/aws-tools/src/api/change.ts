@@ -1,14 +1,14 @@
 import { OperationError, retry } from '@tserf/core/internal';
 import { toOperationError } from './aws-error.js';
 
-/** Options of functions that change something. */
+/** Options for functions that modify AWS resources. */
 export interface ChangeOptions {
-  /** Only asks EC2 whether it would do it. */
+  /** Only checks whether EC2 would accept the request. */
   readonly isDryRun?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Sends a request that changes something, or its dry run. */
+/** Sends a mutating request, as a dry run if `isDryRun` is set. */
 export async function sendChange(
   { isDryRun = false }: ChangeOptions,
   send: (parameters: { readonly DryRun?: true }) => Promise<unknown>,
@@ -17,8 +17,8 @@ export async function sendChange(
 }
 
 /**
- * Sends a request with `DryRun: true`. EC2 answers with an error in any case; one of them means that it would carry out the
- * request.
+ * Runs a request that has `DryRun: true`. EC2 always responds with an error, and `DryRunOperation`
+ * means that the request would have succeeded.
  */
 export async function dryRun(send: () => Promise<unknown>): Promise<void> {
   try {
@@ -29,16 +29,16 @@ export async function dryRun(send: () => Promise<unknown>): Promise<void> {
 }
 
 /**
- * Repeats a task, for up to half a minute, while it fails for a reason that passes: all parts of AWS need some seconds until they
- * know about a change.
+ * Retries a task for up to 30 seconds while it fails with a retryable error. AWS is eventually
+ * consistent, so a change takes a few seconds to become visible.
  */
 export async function retryWhile<T>(
-  isPassing: (reason: OperationError) => boolean,
+  isRetryable: (reason: OperationError) => boolean,
   task: () => Promise<T>,
   signal?: AbortSignal,
 ): Promise<T> {
   const pausesMs = Array.from({ length: 14 }, (_, at) => 250 * (at + 1));
-  const canRetry = (error: unknown) => isPassing(toOperationError(error));
+  const canRetry = (error: unknown) => isRetryable(toOperationError(error));
   return retry(task, { pausesMs, canRetry, signal }).catch((error) => {
     throw toOperationError(error);
   });

@@ -13,35 +13,52 @@ interface AwsCredentials {
 }
 
 export interface AwsOptions {
-  /** Such as `eu-central-1`. By default that of the environment or the profile. */
+  /** For example, `eu-central-1`. Defaults to the region from the environment or the profile. */
   readonly region?: string | undefined;
-  /** A profile of the AWS configuration files. */
+  /** Name of a profile in the AWS configuration files. */
   readonly profile?: string | undefined;
-  /** Another address of all AWS services, such as that of an emulator. */
+  /** Overrides the URL of all AWS services, for example to use an emulator. */
   readonly endpoint?: string | undefined;
-  /** By default those of the environment, a configuration file, SSO, or the role of the instance. */
+  /**
+   * Defaults to the SDK's provider chain: environment, configuration files, SSO or instance role.
+   */
   readonly credentials?: AwsCredentials | undefined;
-  /** How often to send a request that AWS throttles or that fails. By default 5 times. */
+  /** Maximum number of attempts for a throttled or failed request. Defaults to 5. */
   readonly maxAttempts?: number | undefined;
-  /** How long AWS may send nothing. By default 30 seconds. */
+  /** Socket inactivity timeout. Defaults to 30 seconds. */
   readonly timeoutMs?: number | undefined;
 }
 
-/** Clients of the AWS SDK. All their requests reject with `OperationError`. */
+/** A set of AWS SDK clients. Failed requests reject with `OperationError`. */
 export interface Aws {
   readonly ec2: EC2Client;
   readonly autoScaling: AutoScalingClient;
   readonly quotas: ServiceQuotasClient;
   readonly sts: STSClient;
-  /** The region of all clients. Rejects with `OperationError` if none is set. */
+  /** Resolves to the clients' region. Rejects with `OperationError` if none is configured. */
   region(): Promise<string>;
 }
 
-/** Connections take less than a second. A firewall that drops them should be noticed soon, despite all attempts. */
-const connectedWithinMs = 5_000;
+/**
+ * Connecting normally takes under a second. The timeout is short so that a firewall that drops
+ * packets is detected quickly, even with retries.
+ */
+const connectTimeoutMs = 5_000;
 
 /**
- * Makes the clients that all functions of this package take. Sends nothing yet. Throws `OperationError` for an invalid endpoint.
+ * Creates the AWS clients that the functions of this package take as their first argument. Doesn't
+ * send any requests.
+ *
+ * @throws {OperationError} With code `INVALID` if `endpoint` isn't an HTTP or HTTPS URL.
+ * @example
+ * ```ts
+ * import { connectAws, listInstances } from '@tserf/aws-tools';
+ *
+ * const aws = connectAws({ region: 'eu-central-1' });
+ * for (const instance of await listInstances(aws, { cluster: 'lab' })) {
+ *   console.log(instance.name, instance.privateAddress);
+ * }
+ * ```
  */
 export function connectAws({
   region,
@@ -51,15 +68,15 @@ export function connectAws({
   maxAttempts = 5,
   timeoutMs = 30_000,
 }: AwsOptions = {}): Aws {
-  // The SDK would take `localhost:5555` for a URL without a host.
+  // The SDK would parse `localhost:5555` as a URL without a host.
   if (endpoint !== undefined && !/^https?:\/\/[^/]/.test(endpoint)) {
-    const remedy = 'write a URL, such as http://127.0.0.1:5555';
+    const remedy = 'use a URL such as http://127.0.0.1:5555';
     throw new OperationError('INVALID', `invalid endpoint "${endpoint}"`, { remedy });
   }
   const options = {
     maxAttempts,
     // By default, the SDK waits forever.
-    requestHandler: { connectionTimeout: connectedWithinMs, socketTimeout: timeoutMs },
+    requestHandler: { connectionTimeout: connectTimeoutMs, socketTimeout: timeoutMs },
     customUserAgent: [['tserf', version]] as [string, string][],
     ...(region === undefined ? {} : { region }),
     ...(profile === undefined ? {} : { profile }),
@@ -74,7 +91,7 @@ export function connectAws({
   };
   for (const client of Object.values(clients)) {
     translateErrors(client.middlewareStack, profile);
-    if (client !== clients.quotas) refuseOtherServers(client.middlewareStack);
+    if (client !== clients.quotas) rejectNonAwsResponses(client.middlewareStack);
   }
   return {
     ...clients,
@@ -90,19 +107,22 @@ export function connectAws({
 
 /** The part of a client's middleware stack that all clients share. */
 interface Stack {
-  add(middleware: Middleware, options: Place<'initialize', 'high'>): void;
-  add(middleware: Middleware, options: Place<'deserialize', 'low'>): void;
+  add(middleware: Middleware, options: MiddlewareOptions<'initialize', 'high'>): void;
+  add(middleware: Middleware, options: MiddlewareOptions<'deserialize', 'low'>): void;
 }
 
 type Middleware = <A, R>(next: (args: A) => Promise<R>) => (args: A) => Promise<R>;
 
-interface Place<Step, Priority> {
+interface MiddlewareOptions<Step, Priority> {
   readonly step: Step;
   readonly priority: Priority;
   readonly name: string;
 }
 
-/** Stands before all steps of a request, so that it also sees missing credentials and regions. */
+/**
+ * Adds the outermost middleware, so that errors about missing credentials or regions are converted
+ * as well.
+ */
 function translateErrors(stack: Stack, profile: string | undefined): void {
   stack.add(
     (next) => async (args) => {
@@ -117,20 +137,21 @@ function translateErrors(stack: Stack, profile: string | undefined): void {
 }
 
 /**
- * For the services that speak XML: the SDK would read the page of another server, such as a proxy that wants a login, as an empty
- * list. Errors of servers are left to the SDK, which repeats the request.
+ * Rejects responses that aren't XML. Otherwise, the SDK would parse a page from another server,
+ * such as a proxy's login page, as an empty list. 5xx responses are left to the SDK, which retries
+ * them. Only for services with an XML API.
  */
-function refuseOtherServers(stack: Stack): void {
+function rejectNonAwsResponses(stack: Stack): void {
   stack.add(
     (next) => async (args) => {
       const result = await next(args);
       const { statusCode, headers } = (result as { response: HttpResponse }).response;
       if (statusCode >= 500 || headers['content-type']?.includes('xml')) return result;
-      const text = `the answer is not from AWS (HTTP status ${statusCode})`;
-      const remedy = 'check the endpoint, and whether a proxy stands between';
+      const text = `the response is not from AWS (HTTP status ${statusCode})`;
+      const remedy = 'check the endpoint and your proxy settings';
       throw new OperationError('UNREACHABLE', text, { remedy });
     },
-    { step: 'deserialize', priority: 'low', name: 'refuseOtherServers' },
+    { step: 'deserialize', priority: 'low', name: 'rejectNonAwsResponses' },
   );
 }
 
@@ -139,12 +160,15 @@ interface HttpResponse {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-/** The options of a request that `signal` can abort. Node.js warns of signals with many listeners, so each gets its own. */
+/**
+ * Returns request options that abort with `signal`. Each request gets a derived signal, because
+ * Node.js warns when one signal has many listeners.
+ */
 export const abortBy = (signal: AbortSignal | undefined) =>
   signal === undefined ? {} : { abortSignal: AbortSignal.any([signal]) };
 
 /**
- * Collects what is on all pages of an answer:
+ * Collects the items from all pages of a paginated response:
  * `allPages(paginateDescribeVpcs({ client: ec2 }, {}, { abortSignal }), (page) => page.Vpcs)`.
  */
 export async function allPages<Page, Item>(
@@ -156,12 +180,12 @@ export async function allPages<Page, Item>(
   return all;
 }
 
-/** Cuts a list into pieces: EC2 limits how many IDs a request may have. */
-export function* piecesOf<Item>(items: readonly Item[], size: number): Generator<Item[]> {
+/** Splits a list into chunks, because EC2 limits the number of IDs per request. */
+export function* chunksOf<Item>(items: readonly Item[], size: number): Generator<Item[]> {
   for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size);
 }
 
-/** The regions that the account can use, sorted. Rejects with `OperationError`. */
+/** Lists the regions enabled for the account, sorted by name. Rejects with `OperationError`. */
 export async function listRegions(
   { ec2 }: Pick<Aws, 'ec2'>,
   signal?: AbortSignal,

@@ -15,21 +15,21 @@ export interface Quota {
   readonly source: QuotaSource;
 }
 
-/** By service, the quotas that EC2 also tells as attributes of the account. */
+/** Quotas that EC2 also reports as account attributes, keyed by service. */
 const attributeCodes: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   ec2: { 'vpc-max-elastic-ips': 'L-0263D0A3' },
   vpc: { 'vpc-max-security-groups-per-interface': 'L-2AFB9258' },
 };
 
-interface Answer {
+interface QuotaResult {
   readonly found: readonly ServiceQuota[];
   readonly problem?: OperationError;
 }
 
 /**
- * Reads the quotas of one service. Those of the account come before AWS's defaults, because they may have been raised.
- * If Service Quotas has neither, `problem` says why, and the attributes of the account tell a few. Rejects only if
- * `signal` aborts.
+ * Reads the quotas of one service. Applied quotas take precedence over AWS defaults, because they
+ * may have been raised. If Service Quotas returns neither, `problem` gives the reason and a few
+ * values are taken from the account attributes. Rejects only if `signal` is aborted.
  */
 export async function readQuotas(
   { ec2, quotas: client }: Pick<Aws, 'ec2' | 'quotas'>,
@@ -60,7 +60,7 @@ export async function readQuotas(
 
 const quotasOf = ({ Quotas }: { readonly Quotas?: ServiceQuota[] | undefined }) => Quotas;
 
-async function attempt(reading: Promise<readonly ServiceQuota[]>): Promise<Answer> {
+async function attempt(reading: Promise<readonly ServiceQuota[]>): Promise<QuotaResult> {
   try {
     return { found: await reading };
   } catch (error) {
@@ -70,7 +70,7 @@ async function attempt(reading: Promise<readonly ServiceQuota[]>): Promise<Answe
   }
 }
 
-function toQuotas(source: QuotaSource, { found }: Answer): (readonly [string, Quota])[] {
+function toQuotas(source: QuotaSource, { found }: QuotaResult): (readonly [string, Quota])[] {
   return found.flatMap(({ QuotaCode, Value: value }) =>
     QuotaCode === undefined || value === undefined ? [] : [[QuotaCode, { value, source }] as const],
   );

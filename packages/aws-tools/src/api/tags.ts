@@ -2,12 +2,15 @@ import type { ResourceType, TagSpecification } from '@aws-sdk/client-ec2';
 import { OperationError } from '@tserf/core/internal';
 import { version } from './version.js';
 
-/** The tags by which our things are found again. Nothing else is ever changed or removed by cluster. */
+/**
+ * Tags that identify the resources tserf created. Cluster-wide operations never touch untagged
+ * resources.
+ */
 export const tagKeys = {
   cluster: 'tserf:cluster',
-  /** One run of a command; a repeated run finds by it what the first has created. */
+  /** Identifies one run of a command, so that a rerun can find the resources it created. */
   run: 'tserf:run',
-  /** On instances whose launch has come to its end. */
+  /** Set on instances once their launch has completed. */
   launched: 'tserf:launched',
   createdBy: 'tserf:created-by',
 } as const;
@@ -17,12 +20,12 @@ interface Tag {
   readonly Value?: string | undefined;
 }
 
-/** The tags of a thing in AWS as a map. */
+/** Converts an AWS tag list to a map. */
 export function tagsOf(tags: readonly Tag[] | undefined): ReadonlyMap<string, string> {
   return new Map((tags ?? []).map(({ Key = '', Value = '' }) => [Key, Value]));
 }
 
-/** The tags for new things of a cluster, and others by name, for the parameter `TagSpecifications`. */
+/** Builds the `TagSpecifications` for new resources from the given tags plus `tserf:created-by`. */
 export function tagNew(
   types: readonly ResourceType[],
   tags: ReadonlyMap<string, string>,
@@ -32,14 +35,19 @@ export function tagNew(
   return types.map((ResourceType) => ({ ResourceType, Tags }));
 }
 
-/** The tag of a cluster for `tagNew`, or none. */
+/** Returns the cluster tag for `tagNew`, or an empty map if there is no cluster. */
 export function clusterTags(cluster: string | undefined): ReadonlyMap<string, string> {
   return new Map<string, string>(cluster === undefined ? [] : [[tagKeys.cluster, cluster]]);
 }
 
-/** Throws `OperationError` for things without a tag of tserf: other programs or people depend on them. */
+/**
+ * Protects resources that tserf didn't create, since other tools or people may depend on them.
+ *
+ * @param what Describes the resource in the error message.
+ * @throws {OperationError} With code `CONFLICT` if the resource has no tserf tag.
+ */
 export function refuseForeign(what: string, tags: ReadonlyMap<string, string>): void {
   if (tags.has(tagKeys.createdBy) || tags.has(tagKeys.cluster)) return;
-  const remedy = 'change it with the tool that made it, or choose another name';
-  throw new OperationError('CONFLICT', `${what} was not made by tserf`, { remedy });
+  const remedy = 'change it with the tool that created it, or choose another name';
+  throw new OperationError('CONFLICT', `${what} was not created by tserf`, { remedy });
 }

@@ -8,24 +8,27 @@ import type { Instance } from '../instances/instance.js';
 import type { SecurityGroup } from '../sg/group.js';
 import { listGroups } from '../sg/read-groups.js';
 
-/** Everything with the tag of a cluster. */
+/** All resources tagged with a cluster's name. */
 export interface ClusterParts {
   readonly scalingGroups: readonly ScalingGroup[];
-  /** Those of the scaling groups included. */
+  /** Includes the instances of the Auto Scaling groups. */
   readonly instances: readonly Instance[];
   readonly addresses: readonly ElasticAddress[];
   readonly keys: readonly KeyPair[];
   readonly securityGroups: readonly SecurityGroup[];
 }
 
-/** A public address that belongs to the account until it is released. */
+/** An Elastic IP address, which stays allocated to the account until it is released. */
 interface ElasticAddress {
   readonly id: string;
   readonly address: string;
   readonly tags: ReadonlyMap<string, string>;
 }
 
-/** Finds all parts of a cluster in a region by their tag. Rejects with `OperationError`. */
+/**
+ * Finds the resources in the region that are tagged with the cluster's name. Rejects with
+ * `OperationError`.
+ */
 export async function findClusterParts(
   aws: Pick<Aws, 'ec2' | 'autoScaling'>,
   cluster: string,

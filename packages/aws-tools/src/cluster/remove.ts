@@ -11,11 +11,14 @@ import { removeGroup, removeRule } from '../sg/change-group.js';
 import type { ClusterParts } from './find.js';
 
 export interface RemoveOptions extends OperationOptions {
-  /** How long the instances may take to terminate. By default ten minutes. */
+  /** How long to wait for the instances to terminate. Defaults to 10 minutes. */
   readonly timeoutMs?: number | undefined;
 }
 
-/** Terminates and deletes all parts of a cluster. A second call continues where the first has ended. Rejects with `OperationError`. */
+/**
+ * Terminates or deletes all resources of a cluster. An interrupted call can safely be repeated.
+ * Rejects with `OperationError`.
+ */
 export async function removeClusterParts(
   aws: Pick<Aws, 'ec2' | 'autoScaling'>,
   { scalingGroups, instances, addresses, keys, securityGroups }: ClusterParts,
@@ -23,7 +26,7 @@ export async function removeClusterParts(
 ): Promise<void> {
   const { ec2, autoScaling } = aws;
   const ids = instances.map(({ id }) => id);
-  // AWS keeps a group while a rule of another one names it.
+  // AWS won't delete a group while a rule in another group references it.
   const links = securityGroups
     .flatMap(({ rules }) => rules)
     .filter(({ groupId, peer }) => peer.type === 'group' && peer.id !== groupId);
@@ -32,7 +35,7 @@ export async function removeClusterParts(
   const remove = (step: string, name: string, send: () => Promise<unknown>) =>
     doStep(steps, step, name, () => send().catch(ignoreMissing));
 
-  // First, because a scaling group would replace its instances.
+  // Delete Auto Scaling groups first, or they would replace the terminated instances.
   for (const { name } of scalingGroups) {
     const group = { AutoScalingGroupName: name, ForceDelete: true };
     await remove('delete', name, () => autoScaling.send(new DeleteAutoScalingGroupCommand(group)));
@@ -50,7 +53,7 @@ export async function removeClusterParts(
   for (const key of keys) await remove('delete', key.name, () => removeKeyPair(aws, key));
   for (const rule of links) await remove('delete', rule.id, () => removeRule(aws, rule));
   for (const group of securityGroups) {
-    // It stays in use for a while after its last instance has terminated.
+    // A group stays in use for a while after its last instance has terminated.
     await remove('delete', group.name, () =>
       retryWhile(isInUse, () => removeGroup(aws, group), options.signal),
     );
@@ -60,7 +63,7 @@ export async function removeClusterParts(
 const isInUse = ({ serviceCode }: { readonly serviceCode: string | undefined }) =>
   serviceCode === 'DependencyViolation';
 
-/** EC2 still lists some things for a while after somebody has removed them. */
+/** EC2 keeps listing some resources for a while after they have been deleted. */
 function ignoreMissing(error: unknown): void {
   if (toOperationError(error).code !== 'NOT_FOUND') throw error;
 }

@@ -8,18 +8,20 @@ import { defineList } from './common/list.js';
 const aclAudit = defineAwsCommand({
   usage: 'aws acl audit [options]',
   description: [
-    'Finds rules that keep members in different subnets from each other, and names them. Follows the rules in their order, for packets and for the answers to them.',
-    'It also finds denials that have no effect, because another rule comes first.',
+    'Finds rules that block traffic between members in different subnets. Evaluates the rules in order, for both requests and return traffic.',
+    'Also finds deny rules that have no effect because an earlier rule matches first.',
   ],
   flags: {
     cluster: text(
       'NAME',
-      'Only traffic between the subnets with instances of this cluster. Default: between all subnets.',
+      'Only check traffic between subnets that contain instances of this cluster. Default: all subnets.',
     ),
-    subnet: list('ID', 'Only the ACL of this subnet.'),
+    subnet: list('ID', 'Only check the ACL of this subnet.'),
     ...auditFlags,
   },
-  examples: [['tserf aws acl audit -cluster=lab -fix', 'See what keeps a cluster apart.']],
+  examples: [
+    ['tserf aws acl audit -cluster=lab -fix', 'Find out what blocks gossip in a cluster.'],
+  ],
   async run({ flags }, { tools, aws, signal }) {
     const { vpc, cluster, subnet: subnets } = flags;
     const options = { vpc, cluster, subnets, gossipPort: flags['gossip-port'], signal };
@@ -29,7 +31,7 @@ const aclAudit = defineAwsCommand({
 
 const aclLs = defineList({
   usage: 'aws acl ls [options]',
-  description: 'Lists the network ACLs of a region, with the number of their subnets and rules.',
+  description: 'Lists the network ACLs in a region, with their subnet and rule counts.',
   flags: vpcFlag,
   read: ({ tools, aws, signal }, { vpc }) => tools.listAcls(aws, vpc, signal),
   titles: ['ACL', 'VPC', 'DEFAULT', 'SUBNETS', 'IN', 'OUT'],
@@ -42,11 +44,11 @@ const aclLs = defineList({
 const aclShow = defineAwsCommand({
   usage: 'aws acl show [options] acl',
   description:
-    'Shows the rules of a network ACL. For each direction, the first one that matches a packet decides.',
+    'Shows the rules of a network ACL. For each direction, the first matching rule applies.',
   async run({ args: [id = ''] }, { tools, aws, signal }) {
     const found = (await tools.listAcls(aws, undefined, signal)).find((acl) => acl.id === id);
     if (found === undefined) {
-      const remedy = '"tserf aws acl ls" lists all of the region';
+      const remedy = '"tserf aws acl ls" lists the ACLs in the region';
       throw new OperationError('NOT_FOUND', `there is no network ACL "${id}"`, { remedy });
     }
     const rows = (['in', 'out'] as const).flatMap((direction) => [
@@ -62,10 +64,10 @@ const aclShow = defineAwsCommand({
 export const command = defineCommandGroup({
   name: 'aws acl',
   description:
-    'Looks after network ACLs. They filter what enters and leaves a subnet, packet by packet: the matching rule with the lowest number decides, and answers need a rule of their own.',
+    'Inspects and audits network ACLs, which filter traffic that enters and leaves a subnet. The matching rule with the lowest number applies. ACLs are stateless, so return traffic needs its own rule.',
   commands: commandTable({
-    audit: ['Finds rules that keep members in different subnets apart', async () => aclAudit],
+    audit: ['Finds rules that block gossip between subnets', async () => aclAudit],
     ls: ['Lists network ACLs', async () => aclLs],
-    show: ['Shows the rules of a network ACL in their order', async () => aclShow],
+    show: ['Shows the rules of a network ACL in order', async () => aclShow],
   }),
 });

@@ -11,16 +11,16 @@ import { defineList } from './common/list.js';
 
 const amiLs = defineList({
   usage: 'aws ami ls [options]',
-  description: 'Lists images from which instances can start, the newest first.',
+  description: 'Lists machine images, newest first.',
   flags: {
-    owner: text('ACCOUNT', 'The number of an account, self or amazon.', 'self'),
-    name: text('PATTERN', 'Only images with such a name, in which * stands for any text.'),
+    owner: text('ACCOUNT', 'An account ID, self or amazon.', 'self'),
+    name: text('PATTERN', 'Only images whose name matches this pattern (* is a wildcard).'),
     arch: text('NAME', 'x86_64 or arm64.', undefined, ['x86_64', 'arm64']),
   },
   examples: [
     [
       "tserf aws ami ls -owner=099720109477 -arch=arm64 -name='ubuntu/images/hvm-ssd-gp3/ubuntu-noble-*'",
-      'List the images of Ubuntu 24.04.',
+      'List Ubuntu 24.04 images.',
     ],
   ],
   read: ({ tools, aws, signal }, { owner, name, arch: architecture }) =>
@@ -44,7 +44,7 @@ const amiShow = defineAwsCommand({
 
 export const command = defineCommandGroup({
   name: 'aws ami',
-  description: 'Shows Amazon machine images (AMIs). Each region has its own.',
+  description: 'Shows Amazon Machine Images (AMIs). Images are specific to a region.',
   commands: commandTable({
     ls: ['Lists images', async () => amiLs],
     show: ['Shows one image', async () => amiShow],

@@ -5,7 +5,7 @@ import { defineList } from './common/list.js';
 const lcLs = defineList({
   usage: 'aws lc ls [options]',
   description:
-    'Lists launch configurations, from which older scaling groups make instances. Use launch templates for new ones: AWS no longer develops launch configurations.',
+    'Lists launch configurations, which older Auto Scaling groups use to create instances. AWS no longer develops them, so use launch templates for new groups.',
   read: ({ tools, aws, signal }) => tools.listLaunchConfigurations(aws, signal),
   titles: ['NAME', 'IMAGE', 'TYPE', 'KEY'],
   row: ({ name, image, instanceType, key }) => [name, image, instanceType, key],
@@ -13,15 +13,15 @@ const lcLs = defineList({
 
 export const lc = defineCommandGroup({
   name: 'aws lc',
-  description: 'Shows launch configurations, the older form of launch templates.',
+  description: 'Shows launch configurations, the predecessor of launch templates.',
   commands: commandTable({ ls: ['Lists launch configurations', async () => lcLs] }),
 });
 
 const asgLs = defineList({
   usage: 'aws asg ls [options]',
-  description: 'Lists scaling groups, with the number of their instances and its limits.',
+  description: 'Lists Auto Scaling groups, with their instance counts and size limits.',
   read: ({ tools, aws, signal }) => tools.listScalingGroups(aws, signal),
-  titles: ['NAME', 'HEALTHY', 'DESIRED', 'MIN', 'MAX', 'MADE FROM'],
+  titles: ['NAME', 'HEALTHY', 'DESIRED', 'MIN', 'MAX', 'TEMPLATE'],
   row: ({ name, instances, desired, min, max, madeFrom }) => {
     const healthy = instances.filter(({ isHealthy }) => isHealthy).length;
     return [name, healthy, desired, min, max, madeFrom];
@@ -30,7 +30,7 @@ const asgLs = defineList({
 
 const asgShow = defineAwsCommand({
   usage: 'aws asg show [options] name',
-  description: 'Shows the instances of a scaling group.',
+  description: 'Shows the instances in an Auto Scaling group.',
   async run({ args: [name = ''] }, { tools, aws, signal }) {
     const group = await tools.findScalingGroup(aws, name, signal);
     const titles = ['INSTANCE', 'ZONE', 'STATE', 'HEALTHY'];
@@ -41,9 +41,9 @@ const asgShow = defineAwsCommand({
 
 export const asg = defineCommandGroup({
   name: 'aws asg',
-  description: 'Shows scaling groups, which keep a number of instances running.',
+  description: 'Shows Auto Scaling groups, which keep a number of instances running.',
   commands: commandTable({
-    ls: ['Lists scaling groups', async () => asgLs],
+    ls: ['Lists Auto Scaling groups', async () => asgLs],
     show: ['Shows the instances of a group', async () => asgShow],
   }),
 });

@@ -5,9 +5,11 @@ import { checkSelection, clusterFlag, selectionOf } from './common/instances.js'
 export const command = defineAwsCommand({
   usage: 'aws console [options] [instance ...]',
   description:
-    'Shows what instances have printed while they started, the output of their user data included. AWS has it some minutes after the start.',
+    'Shows the console output of instances, including the output of their user data. It becomes available a few minutes after boot.',
   flags: { ...clusterFlag },
-  examples: [['tserf aws console -cluster=lab', 'See why the agents of a cluster do not appear.']],
+  examples: [
+    ['tserf aws console -cluster=lab', 'Find out why the agents of a cluster have not joined.'],
+  ],
   check: checkSelection,
   async run(context, { tools, aws, signal }) {
     const outputs = [];

@@ -6,7 +6,7 @@ import { defineAwsCommand } from './common/client.js';
 export const command = defineAwsCommand({
   usage: 'aws doctor [options]',
   description:
-    'Checks your AWS credentials, the region, the clock of this machine, and the most important permissions. Changes nothing. Exits with 1 if something is wrong.',
+    'Checks your AWS credentials, region, system clock and key permissions without changing anything. Exits with 1 if a check fails.',
   async run({ io }, { tools, aws, signal }) {
     const { AWS_SHARED_CREDENTIALS_FILE: file } = io.env;
     const credentialsFile = file || join(homedir(), '.aws', 'credentials');

@@ -15,17 +15,17 @@ import { defineAwsCommand } from './common/client.js';
 export const command = defineAwsCommand({
   usage: 'aws down [options]',
   description:
-    'Removes a cluster: its scaling groups, instances, elastic addresses, key pairs and security groups. They are found by their tag tserf:cluster; nothing else is touched.',
+    'Removes a cluster: its Auto Scaling groups, instances, Elastic IP addresses, key pairs and security groups. Only resources with its tserf:cluster tag are affected.',
   flags: {
     cluster: text('NAME', 'The cluster to remove.'),
     ...yesFlag,
     'dry-run': bool(
-      'Only list what would be removed, and ask AWS whether you may terminate the instances.',
+      'Only list what would be removed, and check that you are allowed to terminate the instances.',
       false,
     ),
     timeout: duration(
       'DURATION',
-      'How long the instances may take to terminate. Default: 10m.',
+      'How long to wait for the instances to terminate. Default: 10m.',
       600_000,
     ),
     ...progressFlag,
@@ -39,14 +39,14 @@ export const command = defineAwsCommand({
     const json = rows.map(([kind = '', id = '', name = '']) => ({ kind, id, name }));
     const table = alignColumns(rows.map((row) => row.map(showValue)));
     if (rows.length === 0)
-      return { text: `There is nothing of "${cluster}".`, json: { removed: [] } };
+      return { text: `No resources found for "${cluster}".`, json: { removed: [] } };
     if (flags['dry-run']) {
-      const living = parts.instances.filter(({ state }) => state !== 'terminated');
-      await tools.changeInstances(aws, 'terminate', living, { isDryRun: true });
+      const live = parts.instances.filter(({ state }) => state !== 'terminated');
+      await tools.changeInstances(aws, 'terminate', live, { isDryRun: true });
       return { text: table, json: { would_remove: json } };
     }
     printLine(io.stderr, table);
-    if (!(await isConfirmed(io, `Remove all this?`, flags.yes))) return 1;
+    if (!(await isConfirmed(io, 'Remove these resources?', flags.yes))) return 1;
     const options = { signal, timeoutMs: flags.timeout, onStep: stepPrinter(io, flags.progress) };
     await tools.removeClusterParts(aws, parts, options);
     return { text: `Removed "${cluster}".`, json: { removed: json } };

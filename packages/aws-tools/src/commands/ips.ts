@@ -13,14 +13,14 @@ const addresses = {
 export const command = defineAwsCommand({
   usage: 'aws ips [options]',
   description:
-    'Prints the addresses of instances, one on each line. Instances without such an address are left out.',
+    'Prints the addresses of instances, one per line. Instances without an address of that type are skipped.',
   flags: {
     public: bool('Public IPv4 addresses. This is the default.', false),
     private: bool('Private IPv4 addresses.', false),
     v6: bool('IPv6 addresses.', false),
     ...filterFlags,
     state: text('STATE', 'Only instances in this state.', 'running'),
-    'all-regions': bool('Ask all regions instead of one.', false),
+    'all-regions': bool('Search all regions.', false),
   },
   examples: [
     [
@@ -43,7 +43,8 @@ export const command = defineAwsCommand({
         try {
           return await tools.listInstances(inRegion(region), filter, signal);
         } catch (error) {
-          // Companies often forbid some regions, which must not hide the others.
+          // Organizations often block some regions. That shouldn't hide the results from the
+          // others.
           if (!isEverywhere || signal.aborted || !isOperationError(error)) throw error;
           problems.push(`${region}: ${error.message}`);
           return [];

@@ -14,7 +14,7 @@ const settled: Readonly<Record<InstanceChange, readonly string[]>> = {
   terminate: ['shutting-down', 'terminated'],
 };
 
-/** Makes the command for a change of the selected instances. */
+/** Defines a command that starts, stops or terminates the selected instances. */
 function defineChange(change: InstanceChange, help: Omit<CommandText, 'usage'>): Command {
   const isFinal = change === 'terminate';
   return defineAwsCommand({
@@ -26,22 +26,25 @@ function defineChange(change: InstanceChange, help: Omit<CommandText, 'usage'>):
       const { flags, io } = context;
       const selection = selectionOf(context);
       const found = await tools.findInstances(aws, selection, signal);
-      // In a cluster, some may be ending. EC2 would refuse to start them, and the others with them.
-      const isOver = (state: string) => 'cluster' in selection && state === 'shutting-down';
-      const open = found.filter(({ state }) => !settled[change].includes(state) && !isOver(state));
+      // Skip a cluster's instances that are shutting down, or EC2 would reject the whole start
+      // request.
+      const isShuttingDown = (state: string) => 'cluster' in selection && state === 'shutting-down';
+      const affected = found.filter(
+        ({ state }) => !settled[change].includes(state) && !isShuttingDown(state),
+      );
       if (isFinal) {
-        for (const { id, name, tags } of open)
+        for (const { id, name, tags } of affected)
           tools.refuseForeign(`the instance "${name ?? id}"`, tags);
       }
-      const ids = open.map(({ id }) => id);
-      const names = open.map(({ name, id }) => showValue(name ?? id)).join(', ');
-      if (open.length === 0) return { text: 'Nothing to do.', json: { changed: [] } };
+      const ids = affected.map(({ id }) => id);
+      const names = affected.map(({ name, id }) => showValue(name ?? id)).join(', ');
+      if (affected.length === 0) return { text: 'Nothing to do.', json: { changed: [] } };
       if (flags['dry-run']) {
-        await tools.changeInstances(aws, change, open, { isDryRun: true });
+        await tools.changeInstances(aws, change, affected, { isDryRun: true });
         return { text: `AWS would ${change} ${names}.`, json: { would_change: ids } };
       }
       if (isFinal && !(await isConfirmed(io, `Terminate ${names}?`, flags.yes === true))) return 1;
-      await tools.changeInstances(aws, change, open);
+      await tools.changeInstances(aws, change, affected);
       return { text: `${done[change]} ${names}.`, json: { changed: ids } };
     },
   });
@@ -49,18 +52,18 @@ function defineChange(change: InstanceChange, help: Omit<CommandText, 'usage'>):
 
 export const start = defineChange('start', {
   description:
-    'Starts stopped instances, by ID or name. They get other public addresses than before. "tserf aws wait" tells when they are up.',
+    'Starts stopped instances, by ID or name. They get new public addresses. Use "tserf aws wait" to wait until they are up.',
   examples: [['tserf aws start -cluster=lab', 'Start all instances of a cluster.']],
 });
 
 export const stop = defineChange('stop', {
   description:
-    'Stops instances, by ID or name. Their disks remain, and still cost money; "tserf aws start" starts them again.',
+    'Stops instances, by ID or name. Their volumes are kept and still cost money. Use "tserf aws start" to restart them.',
   examples: [['tserf aws stop lab-001', 'Stop one instance.']],
 });
 
 export const terminate = defineChange('terminate', {
   description:
-    'Terminates instances, by ID or name, and deletes their disks. Refuses instances that tserf has not launched.',
+    'Terminates instances, by ID or name, and deletes their volumes. Refuses to terminate instances that tserf did not launch.',
   examples: [['tserf aws terminate lab-003 -yes', 'Terminate an instance in a script.']],
 });

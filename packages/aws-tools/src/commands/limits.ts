@@ -6,12 +6,19 @@ import { defineAwsCommand } from './common/client.js';
 export const command = defineAwsCommand({
   usage: 'aws limits [options]',
   description: [
-    'Shows how much of its quotas an account uses in a region. For quotas of one VPC, group or interface, it shows the fullest one.',
-    'SOURCE tells where a quota comes from: "applied" and "account" are those of your account, "default" is that of all accounts, which yours may exceed.',
+    'Shows the quota usage of your account in a region. For quotas that apply per VPC, group or interface, shows the highest usage.',
+    'SOURCE shows where a quota comes from. "applied" and "account" values are specific to your account. "default" is the AWS default, which your actual quota may exceed.',
   ],
   flags: {
-    service: list('NAME', 'Only ec2, vpc, ebs or autoscaling. Commas separate several.'),
-    'warn-at': integer('PERCENT', `Exit with ${foundSomething} if a quota is used this far.`, 80),
+    service: list(
+      'NAME',
+      'Only ec2, vpc, ebs or autoscaling. Separate multiple services with commas.',
+    ),
+    'warn-at': integer(
+      'PERCENT',
+      `Exit with ${foundSomething} if the usage of any quota reaches this percentage.`,
+      80,
+    ),
   },
   async run({ flags }, { tools, aws, signal }) {
     const names = flags.service.flatMap((service) => service.split(','));

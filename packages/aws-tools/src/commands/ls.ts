@@ -5,7 +5,7 @@ import { filterFlags, instanceTable } from './common/instances.js';
 export const command = defineAwsCommand({
   usage: 'aws ls [options]',
   description:
-    'Lists the instances of a region: those of tserf and all others. Terminated ones are left out unless you ask for their state.',
+    'Lists the instances in a region, including those not launched by tserf. Terminated instances are hidden unless you select them with -state.',
   flags: {
     ...filterFlags,
     state: list('STATE', 'Only instances in this state, such as running.'),

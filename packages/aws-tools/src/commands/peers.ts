@@ -4,7 +4,7 @@ import { runOperation } from '@tserf/command/operations';
 export const command = defineCommand({
   usage: 'aws peers [options] address ...',
   description:
-    'Prints the addresses that an agent with this address in -retry-join would find, one on each line.',
+    'Resolves a -retry-join address as an agent would, and prints the results, one per line.',
   flags: formatFlag,
   examples: [
     [
@@ -13,9 +13,9 @@ export const command = defineCommand({
     ],
   ],
   async run(context) {
-    // Without quotes, the shell splits the address.
+    // The shell splits an unquoted address into several arguments.
     const address = context.args.join(' ');
-    return runOperation(context, 'nothing is left.', async (signal) => {
+    return runOperation(context, 'nothing needs to be cleaned up.', async (signal) => {
       const { findAddresses } = await import('@tserf/agent');
       const found = await findAddresses(address, { signal });
       if (found.length === 0) printLine(context.io.stderr, 'No members found.');

@@ -6,11 +6,11 @@ import { loadAwsTools } from './common/client.js';
 export const command = defineCommand({
   usage: 'aws policy [options] [command ...]',
   description:
-    'Prints the smallest IAM policy, as JSON, with which these commands of "tserf aws" work. Without a command, the policy for all of them.',
+    'Prints the least-privilege IAM policy for the given "tserf aws" commands, as JSON. Without arguments, the policy covers all commands.',
   flags: {},
   examples: [
-    ['tserf aws policy ls ips > policy.json', 'Allow only reading.'],
-    ['tserf aws policy "sg audit"', 'Write commands of two words in quotes.'],
+    ['tserf aws policy ls ips > policy.json', 'Allow read-only access.'],
+    ['tserf aws policy "sg audit"', 'Quote two-word commands.'],
   ],
   async run({ args, io }) {
     return runOperation({ io, flags: { format: 'text' } }, '', async () => {

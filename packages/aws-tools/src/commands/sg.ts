@@ -24,14 +24,14 @@ const sgAllow = defineAwsCommand({
   description:
     'Adds a rule to a security group. PEER is an address, a network, the ID of another group or of a prefix list, or "self" for the members of the same group.',
   flags: {
-    from: text('PEER', 'Who may connect to the instances of the group.'),
-    to: text('PEER', 'What the instances of the group may connect to, instead of -from.'),
+    from: text('PEER', 'The source of an inbound rule.'),
+    to: text('PEER', 'The destination of an outbound rule. Use instead of -from.'),
     protocol: choice('NAME', 'tcp, udp, icmp or all.', ['tcp', 'udp', 'icmp', 'all']),
-    port: text('PORT', 'A port, or a range such as 7000-8000. Needed for tcp and udp.'),
+    port: text('PORT', 'A port, or a range such as 7000-8000. Required for tcp and udp.'),
     ...dryRunFlag,
     ...vpcFlag,
   },
-  examples: [['tserf aws sg allow lab -port=22 -from=203.0.113.7', 'Let one address use SSH.']],
+  examples: [['tserf aws sg allow lab -port=22 -from=203.0.113.7', 'Allow SSH from one address.']],
   check: ({ flags: { from, to } }) =>
     (from === undefined) === (to === undefined) ? 'Expected -from or -to.' : undefined,
   async run({ args: [name = ''], flags }, { tools, aws, signal }) {
@@ -54,8 +54,8 @@ const sgAllow = defineAwsCommand({
 const sgAudit = defineAwsCommand({
   usage: 'aws sg audit [options]',
   description: [
-    'Finds ports that are open to the session, and groups with which no cluster forms, and names the rules that decide.',
-    'It judges what all groups of an instance allow together, and counts addresses: two rules for half of the internet each are as open as one for all of it.',
+    'Finds ports that are open to the world and groups that block gossip, and reports the rules responsible.',
+    'Evaluates all groups of an instance together and adds up their address ranges, so two rules that each cover half of the internet count as fully open.',
   ],
   flags: auditFlags,
   examples: [['tserf aws sg audit -fix -fail-on=critical', 'See how to close the worst gaps.']],
@@ -68,21 +68,21 @@ const sgAudit = defineAwsCommand({
 const sgCreateGossip = defineAwsCommand({
   usage: 'aws sg create-gossip [options] name',
   description:
-    'Creates the least open security group with which a cluster forms: its members reach each other on the port for gossip, and others do not reach them. A second run gives the group these rules again, and removes others.',
+    'Creates a minimal security group for a cluster, in which only members can reach each other on the gossip port. Running it again restores these rules and removes any others.',
   flags: {
     ...newClusterFlag,
     vpc: text('ID', 'The VPC. Default: the default VPC of the region.'),
-    'gossip-port': integer('PORT', 'The port of the cluster.', 7946),
-    'ssh-from': list('CIDR', 'Who may use SSH, such as 203.0.113.7.'),
-    'rpc-from': list('CIDR', 'Who may use the RPC of the agents.'),
-    'tight-egress': bool('Let members connect only to each other and to HTTPS servers.', false),
-    'i-know': bool('Open SSH or RPC even to the whole internet.', false),
+    'gossip-port': integer('PORT', 'The gossip port of the cluster.', 7946),
+    'ssh-from': list('CIDR', 'Allow SSH from this address or network, such as 203.0.113.7.'),
+    'rpc-from': list('CIDR', 'Allow RPC from this address or network.'),
+    'tight-egress': bool('Restrict outbound traffic to other members and HTTPS.', false),
+    'i-know': bool('Confirm opening SSH or RPC to the entire internet.', false),
     ...dryRunFlag,
   },
   examples: [
     [
       'tserf aws sg create-gossip lab -cluster=lab -ssh-from=203.0.113.7',
-      'Make a group for a cluster, and let one address use SSH.',
+      'Create a group for a cluster and allow SSH from one address.',
     ],
   ],
   async run({ args: [name = ''], flags, io }, { tools, aws, signal }) {
@@ -99,7 +99,7 @@ const sgCreateGossip = defineAwsCommand({
       signal,
     });
     if (flags['rpc-from'].length > 0)
-      printLine(io.stderr, 'RPC is not encrypted. Set at least rpc_auth in the agents.');
+      printLine(io.stderr, 'RPC is not encrypted. At a minimum, set rpc_auth on the agents.');
     const isUnchanged = !isNew && added.length + removed.length === 0;
     const state = isUnchanged ? 'unchanged' : isNew ? 'new' : 'changed';
     const line = (sign: string) => (permission: Permission) =>
@@ -115,7 +115,7 @@ const sgCreateGossip = defineAwsCommand({
 
 const sgLs = defineList({
   usage: 'aws sg ls [options]',
-  description: 'Lists the security groups of a region, with the number of their rules.',
+  description: 'Lists the security groups in a region, with their rule counts.',
   flags: vpcFlag,
   read: ({ tools, aws, signal }, { vpc }) => tools.listGroups(aws, vpc, signal),
   titles: ['NAME', 'GROUP', 'VPC', 'IN', 'OUT'],
@@ -150,7 +150,7 @@ const sgRevoke = defineAwsCommand({
 const sgRm = defineAwsCommand({
   usage: 'aws sg rm [options] group',
   description:
-    'Removes a security group that tserf has created. AWS refuses while an instance or a rule uses it.',
+    'Removes a security group that tserf created. AWS refuses while an instance or a rule uses it.',
   flags: { ...yesFlag, ...dryRunFlag, ...vpcFlag },
   async run({ args: [name = ''], flags, io }, { tools, aws, signal }) {
     const group = await tools.findGroup(aws, name, flags.vpc, signal);
@@ -167,7 +167,7 @@ const sgRm = defineAwsCommand({
 
 const sgShow = defineAwsCommand({
   usage: 'aws sg show [options] group',
-  description: 'Shows the rules of a security group, which is given by its ID or name.',
+  description: 'Shows the rules of a security group, by ID or name.',
   flags: { ...vpcFlag },
   async run({ args: [name = ''], flags }, { tools, aws, signal }) {
     const group = await tools.findGroup(aws, name, flags.vpc, signal);
@@ -179,14 +179,14 @@ const sgShow = defineAwsCommand({
 export const command = defineCommandGroup({
   name: 'aws sg',
   description:
-    'Looks after security groups. They decide who reaches an instance: each rule allows something, and what no rule allows is denied. Answers to allowed packets always pass. All groups of an instance apply together.',
+    'Manages security groups, which control access to instances. Traffic is denied unless a rule allows it, and return traffic is always allowed. The rules of all groups of an instance are combined.',
   commands: commandTable({
     allow: ['Adds a rule to a group', async () => sgAllow],
-    audit: ['Finds what is open to the session, and what keeps members apart', async () => sgAudit],
-    'create-gossip': ['Creates the least open group for a cluster', async () => sgCreateGossip],
+    audit: ['Finds exposed ports and blocked gossip', async () => sgAudit],
+    'create-gossip': ['Creates a minimal group for a cluster', async () => sgCreateGossip],
     ls: ['Lists groups', async () => sgLs],
     revoke: ['Removes rules from a group', async () => sgRevoke],
-    rm: ['Removes a group that tserf has created', async () => sgRm],
+    rm: ['Removes a group that tserf created', async () => sgRm],
     show: ['Shows the rules of a group', async () => sgShow],
   }),
 });

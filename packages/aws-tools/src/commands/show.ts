@@ -5,7 +5,7 @@ import { checkSelection, clusterFlag, selectionOf } from './common/instances.js'
 
 export const command = defineAwsCommand({
   usage: 'aws show [options] [instance ...]',
-  description: 'Shows everything about instances: addresses, network, key, tags.',
+  description: 'Shows instance details, including addresses, network, key pair and tags.',
   flags: { ...clusterFlag },
   examples: [['tserf aws show lab-001', 'Choose an instance by its name.']],
   check: checkSelection,

@@ -5,7 +5,7 @@ export const command = defineAwsCommand({
   usage: 'aws ssh [options] instance [command ...]',
   description: [
     'Opens a shell on an instance, by ID or name, or runs a command there and exits with its exit code. Requires ssh.',
-    'The key of the instance is stored in ~/.ssh/tserf_known_hosts by its ID, because AWS gives its address to another instance later.',
+    'The host key is stored in ~/.ssh/tserf_known_hosts under the instance ID, because AWS reuses addresses.',
   ],
   flags: { ...sshFlags },
   startsProgram: true,

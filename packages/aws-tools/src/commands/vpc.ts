@@ -4,7 +4,7 @@ import { defineList } from './common/list.js';
 
 const subnetLs = defineList({
   usage: 'aws subnet ls [options]',
-  description: 'Lists the subnets of a region. Each belongs to one VPC and one zone.',
+  description: 'Lists the subnets in a region. Each belongs to one VPC and one zone.',
   flags: vpcFlag,
   read: ({ tools, aws, signal }, { vpc }) => tools.listSubnets(aws, vpc, signal),
   titles: ['NAME', 'SUBNET', 'VPC', 'ZONE', 'NETWORK', 'FREE', 'PUBLIC'],
@@ -21,13 +21,13 @@ const subnetLs = defineList({
 
 export const subnet = defineCommandGroup({
   name: 'aws subnet',
-  description: 'Shows subnets, the parts of VPCs in which instances run.',
+  description: 'Shows subnets, the address ranges within a VPC in which instances run.',
   commands: commandTable({ ls: ['Lists subnets', async () => subnetLs] }),
 });
 
 const vpcLs = defineList({
   usage: 'aws vpc ls [options]',
-  description: 'Lists the VPCs of a region: private networks, each with its own addresses.',
+  description: 'Lists the VPCs in a region and their address ranges.',
   read: ({ tools, aws, signal }) => tools.listVpcs(aws, signal),
   titles: ['NAME', 'VPC', 'DEFAULT', 'NETWORKS'],
   row: ({ id, name, isDefault, networks }) => [name, id, isDefault, networks.join(' ')],

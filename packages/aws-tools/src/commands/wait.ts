@@ -9,15 +9,15 @@ const goals = ['running', 'reachable', 'ssh', 'stopped', 'terminated'] as const;
 export const command = defineAwsCommand({
   usage: 'aws wait [options] [instance ...]',
   description:
-    'Waits until all instances have reached a state. Exits with 6 if they take too long, and says what was seen last.',
+    'Waits until all instances have reached a state. Exits with 6 on timeout and reports the last observed states.',
   flags: {
     for: choice(
       'STATE',
-      'running; reachable: both status checks of AWS have passed; ssh: a server answers; stopped; terminated.',
+      'running, reachable (both EC2 status checks have passed), ssh (an SSH server responds), stopped or terminated.',
       goals,
       'reachable',
     ),
-    port: integer('PORT', 'The port of ssh.', 22),
+    port: integer('PORT', 'The SSH port.', 22),
     timeout: duration('DURATION', 'How long to wait. Default: 10m.', 600_000),
     ...clusterFlag,
     ...progressFlag,
@@ -28,7 +28,7 @@ export const command = defineAwsCommand({
     const { args, flags, io } = context;
     const goal = flags.for;
     const found = await tools.findInstances(aws, selectionOf(context), signal);
-    // The instances of a cluster may have terminated before.
+    // The cluster's instances may already have terminated.
     if (found.length === 0 && goal !== 'terminated')
       throw new OperationError('NOT_FOUND', `there are no instances in "${flags.cluster}"`);
     const ids = found.map(({ id }) => id);

@@ -2,7 +2,7 @@ import { type Image as AwsImage, paginateDescribeImages } from '@aws-sdk/client-
 import { OperationError } from '@tserf/core/internal';
 import { type Aws, abortBy, allPages } from '../api/client.js';
 
-/** An Amazon machine image (AMI). Each region has its own. */
+/** An Amazon Machine Image (AMI). Images are specific to a region. */
 export interface Image {
   readonly id: string;
   readonly name: string;
@@ -14,22 +14,23 @@ export interface Image {
   readonly createdAt: string;
   readonly description: string | undefined;
   readonly rootDevice: string | undefined;
-  /** The size of its root disk. */
+  /** Size of the root volume. */
   readonly rootGibibytes: number | undefined;
 }
 
 export interface ImageQuery {
   /**
-   * The number of an account, `self`, or `amazon`. By default `self`: all accounts together have 100,000s of images.
+   * An account ID, `self` or `amazon`. Defaults to `self`, because there are hundreds of thousands
+   * of public images.
    */
   readonly owner?: string | undefined;
-  /** `*` and `?` stand for any text and any character. */
+  /** A name pattern that supports the wildcards `*` and `?`. */
   readonly name?: string | undefined;
   /** `x86_64` or `arm64`. */
   readonly architecture?: string | undefined;
 }
 
-/** Lists images, the newest first. Rejects with `OperationError`. */
+/** Lists images, newest first. Rejects with `OperationError`. */
 export async function listImages(
   { ec2: client }: Pick<Aws, 'ec2'>,
   { owner = 'self', name, architecture }: ImageQuery = {},
@@ -45,7 +46,10 @@ export async function listImages(
   return images.sort((a, b) => (age(a) < age(b) ? 1 : -1));
 }
 
-/** Rejects with `OperationError` if there is no such image in this region. */
+/**
+ * Looks up an image by ID. Rejects with `OperationError` (`NOT_FOUND`) if it doesn't exist in this
+ * region.
+ */
 export async function findImage(
   { ec2: client }: Pick<Aws, 'ec2'>,
   id: string,
@@ -55,7 +59,8 @@ export async function findImage(
   const pages = paginateDescribeImages({ client }, query, abortBy(signal));
   const [found] = await allPages(pages, (page) => page.Images);
   if (found !== undefined) return toImage(found);
-  const remedy = 'images belong to one region; "tserf aws ami ls" lists those of this one';
+  const remedy =
+    'images are specific to a region; "tserf aws ami ls" lists the ones in this region';
   throw new OperationError('NOT_FOUND', `there is no image "${id}" in this region`, { remedy });
 }
 

@@ -11,7 +11,7 @@ import { type ChangeOptions, dryRun, sendChange } from '../api/change.js';
 import { type Aws, abortBy } from '../api/client.js';
 import { clusterTags, refuseForeign, tagNew, tagsOf } from '../api/tags.js';
 
-/** A key for SSH. AWS keeps only its public half. */
+/** An SSH key pair. AWS stores only the public key. */
 export interface KeyPair {
   readonly id: string;
   readonly name: string;
@@ -21,11 +21,11 @@ export interface KeyPair {
 }
 
 export interface NewKeyPairOptions extends ChangeOptions {
-  /** The key pair gets the tag of this cluster, and is removed together with it. */
+  /** Tags the key pair with this cluster, so that it is deleted along with the cluster. */
   readonly cluster?: string | undefined;
 }
 
-/** The key pairs of a region. Rejects with `OperationError`. */
+/** Lists the key pairs in the region. Rejects with `OperationError`. */
 export async function listKeyPairs(
   { ec2 }: Pick<Aws, 'ec2'>,
   signal?: AbortSignal,
@@ -41,8 +41,9 @@ export async function listKeyPairs(
 }
 
 /**
- * Lets AWS make a key pair, and writes the private key to a new file that only its owner can read. Rejects with
- * `OperationError`, and leaves nothing then. Not abortable, because AWS tells the private key only once.
+ * Creates an Ed25519 key pair in AWS and writes the private key to a new file with mode 0600. On
+ * failure, cleans up both and rejects with `OperationError`. Can't be aborted, because AWS returns
+ * the private key only once.
  */
 export async function createKeyPair(
   { ec2 }: Pick<Aws, 'ec2'>,
@@ -55,7 +56,8 @@ export async function createKeyPair(
     KeyType: 'ed25519' as const,
     TagSpecifications: tagNew(['key-pair'], clusterTags(cluster)),
   };
-  // Before the request, which could not be repeated if the file cannot be written.
+  // Open the file first, because the request can't be repeated if the file turns out to be
+  // unwritable.
   const file = await openNew(path);
   let isMade = false;
   let isSaved = false;
@@ -66,13 +68,13 @@ export async function createKeyPair(
     }
     const { KeyMaterial } = await ec2.send(new CreateKeyPairCommand(request));
     isMade = true;
-    if (!KeyMaterial) throw new OperationError('FAILED', 'AWS has sent no private key');
-    // ssh does not read a key without a line break at its end.
+    if (!KeyMaterial) throw new OperationError('FAILED', 'AWS did not return a private key');
+    // ssh rejects a key without a trailing newline.
     await file.writeFile(`${KeyMaterial.trimEnd()}\n`);
     await file.sync();
     isSaved = true;
   } catch (error) {
-    // Nobody could use such a key pair.
+    // The key pair is useless without its private key.
     if (isMade) await ec2.send(new DeleteKeyPairCommand({ KeyName: name })).catch(() => {});
     throw toOperationError(error);
   } finally {
@@ -88,15 +90,16 @@ async function openNew(path: string): Promise<FileHandle> {
     const { code, message } = cause as NodeJS.ErrnoException;
     if (code !== 'EEXIST')
       throw new OperationError('FAILED', `cannot write the key: ${message}`, { cause });
-    throw new OperationError('CONFLICT', `${path} exists already`, {
+    throw new OperationError('CONFLICT', `${path} already exists`, {
       remedy: 'choose another file',
     });
   }
 }
 
 /**
- * Gives AWS the public half of an existing key, so that the private half never leaves its machine. Resolves to false if AWS
- * has it already under this name. Rejects with `OperationError`.
+ * Uploads an existing OpenSSH public key to AWS, so that the private key never leaves this machine.
+ * Resolves to `false` if the same key already exists under this name. Rejects with
+ * `OperationError`.
  */
 export async function importKeyPair(
   { ec2 }: Pick<Aws, 'ec2'>,
@@ -109,8 +112,8 @@ export async function importKeyPair(
   });
   const publicKey = publicKeyIn(text);
   if (publicKey === undefined) {
-    const remedy = 'give the file of the public key, which ends in .pub';
-    throw new OperationError('INVALID', `${path} is not a public key of OpenSSH`, { remedy });
+    const remedy = 'pass the public key file, which ends in .pub';
+    throw new OperationError('INVALID', `${path} is not an OpenSSH public key`, { remedy });
   }
   const request = {
     KeyName: name,
@@ -132,10 +135,13 @@ export async function importKeyPair(
   }
 }
 
-/** Type and key, without the comment behind them. */
+/** Extracts the key type and data, without the trailing comment. */
 const publicKeyIn = (text: string) => /^(ssh|ecdsa|sk)-\S+ \S+/.exec(text)?.[0];
 
-/** Removes a key pair that tserf has created. Instances that run with it keep it. Rejects with `OperationError`. */
+/**
+ * Deletes a key pair that tserf created. Running instances keep the key. Rejects with
+ * `OperationError`.
+ */
 export async function removeKeyPair(
   { ec2 }: Pick<Aws, 'ec2'>,
   { name, tags }: KeyPair,

@@ -13,7 +13,7 @@ export interface ScalingGroup {
   readonly min: number;
   readonly max: number;
   readonly desired: number;
-  /** What new instances are created from: a launch template, or an older launch configuration. */
+  /** Name of the launch template or legacy launch configuration used for new instances. */
   readonly madeFrom: string | undefined;
   readonly instances: readonly ScaledInstance[];
   readonly tags: ReadonlyMap<string, string>;
@@ -22,12 +22,12 @@ export interface ScalingGroup {
 export interface ScaledInstance {
   readonly id: string;
   readonly zone: string;
-  /** Such as `InService`. */
+  /** The lifecycle state, such as `InService`. */
   readonly state: string;
   readonly isHealthy: boolean;
 }
 
-/** The older form of launch templates. AWS does not develop them any further. */
+/** The legacy predecessor of launch templates, which AWS no longer develops. */
 export interface LaunchConfiguration {
   readonly name: string;
   readonly image: string;
@@ -35,7 +35,7 @@ export interface LaunchConfiguration {
   readonly key: string | undefined;
 }
 
-/** The scaling groups of a region. Rejects with `OperationError`. */
+/** Lists the Auto Scaling groups in the region. Rejects with `OperationError`. */
 export async function listScalingGroups(
   { autoScaling: client }: Pick<Aws, 'autoScaling'>,
   signal?: AbortSignal,
@@ -44,7 +44,10 @@ export async function listScalingGroups(
   return (await allPages(pages, (page) => page.AutoScalingGroups)).map(toScalingGroup);
 }
 
-/** Rejects with `OperationError` if there is no such group. */
+/**
+ * Looks up an Auto Scaling group by name. Rejects with `OperationError` (`NOT_FOUND`) if it doesn't
+ * exist.
+ */
 export async function findScalingGroup(
   { autoScaling: client }: Pick<Aws, 'autoScaling'>,
   name: string,
@@ -54,11 +57,11 @@ export async function findScalingGroup(
   const pages = paginateDescribeAutoScalingGroups({ client }, query, abortBy(signal));
   const [found] = await allPages(pages, (page) => page.AutoScalingGroups);
   if (found !== undefined) return toScalingGroup(found);
-  const remedy = '"tserf aws asg ls" lists all scaling groups of the region';
+  const remedy = '"tserf aws asg ls" lists the scaling groups in the region';
   throw new OperationError('NOT_FOUND', `there is no scaling group "${name}"`, { remedy });
 }
 
-/** The launch configurations of a region. Rejects with `OperationError`. */
+/** Lists the launch configurations in the region. Rejects with `OperationError`. */
 export async function listLaunchConfigurations(
   { autoScaling: client }: Pick<Aws, 'autoScaling'>,
   signal?: AbortSignal,

@@ -6,7 +6,7 @@ import {
 } from '@aws-sdk/client-ec2';
 import { toOperationError } from '../api/aws-error.js';
 import { type ChangeOptions, sendChange } from '../api/change.js';
-import { type Aws, abortBy, piecesOf } from '../api/client.js';
+import { type Aws, abortBy, chunksOf } from '../api/client.js';
 import { type Instance, refuseEmptyId } from './instance.js';
 
 type Send = (
@@ -23,8 +23,9 @@ const requests = {
 export type InstanceChange = keyof typeof requests;
 
 /**
- * Starts, stops or terminates instances. Resolves when EC2 has accepted it, not when it is done. With `isDryRun`, EC2 only
- * checks whether it would. Rejects with `OperationError`.
+ * Starts, stops or terminates instances. Resolves once EC2 has accepted the request; use
+ * {@link waitForInstances} to wait for the result. With `isDryRun`, only checks whether EC2 would
+ * accept it. Rejects with `OperationError`.
  */
 export async function changeInstances(
   { ec2 }: Pick<Aws, 'ec2'>,
@@ -34,12 +35,15 @@ export async function changeInstances(
 ): Promise<void> {
   const ids = instances.map(({ id }) => id);
   refuseEmptyId(ids);
-  for (const InstanceIds of piecesOf(ids, 1000)) {
+  for (const InstanceIds of chunksOf(ids, 1000)) {
     await sendChange(options, (more) => requests[change](ec2, { InstanceIds, ...more }));
   }
 }
 
-/** What an instance has printed while it started, as far as EC2 has it; empty in its first minutes. Rejects with `OperationError`. */
+/**
+ * Returns an instance's console output, which is empty for the first few minutes after launch.
+ * Rejects with `OperationError`.
+ */
 export async function consoleOutput(
   { ec2 }: Pick<Aws, 'ec2'>,
   { id }: Pick<Instance, 'id'>,
@@ -49,7 +53,7 @@ export async function consoleOutput(
   const read = (Latest: boolean) =>
     ec2.send(new GetConsoleOutputCommand({ InstanceId: id, Latest }), abortBy(signal));
   const { Output = '' } = await read(true).catch((error) => {
-    // Older types of instances only have what AWS has saved after the start.
+    // Older instance types only support the output that AWS buffered after boot.
     if (toOperationError(error).serviceCode !== 'UnsupportedOperation') throw error;
     return read(false);
   });

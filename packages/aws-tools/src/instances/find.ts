@@ -1,6 +1,6 @@
 import { type Filter, paginateDescribeInstances } from '@aws-sdk/client-ec2';
 import { OperationError } from '@tserf/core/internal';
-import { type Aws, abortBy, allPages, piecesOf } from '../api/client.js';
+import { type Aws, abortBy, allPages, chunksOf } from '../api/client.js';
 import { tagKeys } from '../api/tags.js';
 import { type Instance, instanceOf, refuseEmptyId } from './instance.js';
 
@@ -8,7 +8,10 @@ export interface InstanceFilter {
   readonly cluster?: string | undefined;
   /** Tags that an instance must have, with exactly these values. */
   readonly tags?: ReadonlyMap<string, string> | undefined;
-  /** By default all states but `terminated`: AWS lists terminated instances for an hour. */
+  /**
+   * Defaults to all states except `terminated`, because AWS keeps listing terminated instances for
+   * an hour.
+   */
   readonly states?: readonly string[] | undefined;
 }
 
@@ -17,7 +20,10 @@ export const existing = ['pending', 'running', 'stopping', 'stopped', 'shutting-
 
 const allStates = [...existing, 'terminated'];
 
-/** Lists the instances of a region, sorted by name and ID. Without a filter these are all. Rejects with `OperationError`. */
+/**
+ * Lists the instances in the region that match the filter, sorted by name and ID. Rejects with
+ * `OperationError`.
+ */
 export async function listInstances(
   aws: Pick<Aws, 'ec2'>,
   { cluster, tags = new Map(), states = existing }: InstanceFilter = {},
@@ -26,7 +32,7 @@ export async function listInstances(
   const unknown = states.find((state) => !allStates.includes(state));
   if (unknown !== undefined) {
     const remedy = `choose from ${allStates.join(', ')}`;
-    throw new OperationError('INVALID', `instances have no state "${unknown}"`, { remedy });
+    throw new OperationError('INVALID', `unknown instance state "${unknown}"`, { remedy });
   }
   const wanted = [...tags, ...(cluster === undefined ? [] : [[tagKeys.cluster, cluster] as const])];
   const found = await describe(
@@ -37,20 +43,25 @@ export async function listInstances(
     ],
     signal,
   );
-  // EC2 reads `*` and `?` in filters as wildcards.
+  // Filter again, because EC2 treats `*` and `?` as wildcards.
   return found.filter((instance) =>
     wanted.every(([key, value]) => instance.tags.get(key) === value),
   );
 }
 
-/** The instances that an operation is about: some by ID or name, or those of a cluster. There is no way to say "all". */
+/**
+ * Selects instances by ID or name, or by cluster. There is deliberately no way to select all
+ * instances.
+ */
 export type Selection = { readonly instances: readonly string[] } | { readonly cluster: string };
 
 const looksLikeId = (word: string) => /^i-[0-9a-f]+$/.test(word);
 
 /**
- * Finds what is selected. Rejects with `OperationError` if one of several is missing, if a name is ambiguous, and if nothing is
- * selected; a cluster may have no instances.
+ * Resolves a selection to instances. The result for a cluster may be empty.
+ *
+ * @throws {OperationError} With code `NOT_FOUND` if an instance doesn't exist, `CONFLICT` if a name
+ *   is ambiguous, or `INVALID` if the selection is empty.
  */
 export async function findInstances(
   aws: Pick<Aws, 'ec2'>,
@@ -58,12 +69,11 @@ export async function findInstances(
   signal?: AbortSignal,
 ): Promise<readonly Instance[]> {
   if ('cluster' in selection) {
-    if (selection.cluster === '')
-      throw new OperationError('INVALID', 'the name of the cluster is empty');
+    if (selection.cluster === '') throw new OperationError('INVALID', 'the cluster name is empty');
     return listInstances(aws, selection, signal);
   }
   const words = [...new Set(selection.instances)];
-  if (words.length === 0) throw new OperationError('INVALID', 'no instance is given');
+  if (words.length === 0) throw new OperationError('INVALID', 'no instance was specified');
   refuseEmptyId(words);
   const byId = await instancesById(aws, words.filter(looksLikeId), signal);
   const names = words.filter((word) => !looksLikeId(word));
@@ -72,14 +82,14 @@ export async function findInstances(
   for (const word of words) {
     const matches = looksLikeId(word)
       ? byId.filter(({ id }) => id === word)
-      : calledNow(named.filter(({ name }) => name === word));
+      : preferLive(named.filter(({ name }) => name === word));
     if (matches.length === 0) {
       const remedy = `the region is ${await aws.ec2.config.region()}; "tserf aws ls" lists its instances`;
       throw new OperationError('NOT_FOUND', `there is no instance "${word}"`, { remedy });
     }
     if (matches.length > 1) {
       const ids = matches.map(({ id }) => id).join(', ');
-      throw new OperationError('CONFLICT', `several instances are called "${word}"`, {
+      throw new OperationError('CONFLICT', `several instances are named "${word}"`, {
         remedy: `choose one by its ID: ${ids}`,
       });
     }
@@ -88,14 +98,17 @@ export async function findInstances(
   return [...new Map(found.map((instance) => [instance.id, instance])).values()];
 }
 
-/** A new instance takes over the name of a terminated one, which EC2 lists for an hour. */
-function calledNow(namesakes: readonly Instance[]): readonly Instance[] {
-  const living = namesakes.filter(({ state }) => state !== 'terminated');
-  if (living.length > 0) return living;
-  return [...namesakes].sort((a, b) => Number(a.launchedAt) - Number(b.launchedAt)).slice(-1);
+/**
+ * Prefers live instances, because a name can be reused while EC2 still lists the terminated
+ * instance.
+ */
+function preferLive(candidates: readonly Instance[]): readonly Instance[] {
+  const live = candidates.filter(({ state }) => state !== 'terminated');
+  if (live.length > 0) return live;
+  return [...candidates].sort((a, b) => Number(a.launchedAt) - Number(b.launchedAt)).slice(-1);
 }
 
-/** Leaves out what EC2 does not know (yet): it may take seconds until a new instance can be found. */
+/** Omits IDs that EC2 doesn't know. A new instance can take a few seconds to appear. */
 export function instancesById(
   aws: Pick<Aws, 'ec2'>,
   ids: readonly string[],
@@ -104,7 +117,7 @@ export function instancesById(
   return instancesBy(aws, 'instance-id', ids, signal);
 }
 
-/** Without values nothing is asked, because EC2 would answer with all instances. */
+/** Sends no request if `values` is empty, because EC2 would return all instances. */
 async function instancesBy(
   aws: Pick<Aws, 'ec2'>,
   filter: string,
@@ -112,7 +125,7 @@ async function instancesBy(
   signal: AbortSignal | undefined,
 ): Promise<readonly Instance[]> {
   const found: Instance[] = [];
-  for (const Values of piecesOf(values, 200)) {
+  for (const Values of chunksOf(values, 200)) {
     found.push(...(await describe(aws, [{ Name: filter, Values }], signal)));
   }
   return found;
@@ -123,7 +136,7 @@ async function describe(
   Filters: Filter[],
   signal: AbortSignal | undefined,
 ): Promise<readonly Instance[]> {
-  // EC2 throttles requests for everything at once earlier than those for pages.
+  // EC2 throttles unpaginated requests sooner than paginated ones.
   const paging = { client: ec2, pageSize: 1000 };
   const pages = paginateDescribeInstances(paging, { Filters }, abortBy(signal));
   const reservations = await allPages(pages, ({ Reservations }) => Reservations);

@@ -3,18 +3,20 @@ import { OperationError } from '@tserf/core/internal';
 import { tagKeys, tagsOf } from '../api/tags.js';
 
 export interface Instance {
-  /** Such as `i-0123456789abcdef0`. */
+  /** For example, `i-0123456789abcdef0`. */
   readonly id: string;
-  /** Its tag `Name`. */
+  /** Value of the `Name` tag. */
   readonly name: string | undefined;
-  /** The cluster of tserf that it belongs to. */
+  /** The tserf cluster that the instance belongs to. */
   readonly cluster: string | undefined;
-  /** AWS's word: `pending`, `running`, `stopping`, `stopped`, `shutting-down` or `terminated`. */
+  /**
+   * The EC2 state: `pending`, `running`, `stopping`, `stopped`, `shutting-down` or `terminated`.
+   */
   readonly state: string;
-  /** Why it has stopped, if AWS says so. */
+  /** Why the instance stopped, if AWS reports a reason. */
   readonly stateReason: string | undefined;
   readonly type: string;
-  /** Cheaper than on-demand instances, and ended by AWS when it needs the machine. */
+  /** Whether this is a Spot Instance, which AWS can reclaim when it needs the capacity. */
   readonly isSpot: boolean;
   readonly zone: string;
   readonly image: string;
@@ -28,7 +30,7 @@ export interface Instance {
   readonly tags: ReadonlyMap<string, string>;
 }
 
-/** Reads the answer of EC2, in which anything may be missing. */
+/** Converts an EC2 instance description, in which every field is optional. */
 export function instanceOf(description: Description): Instance {
   const { InstanceId: id = '', Placement, State, StateReason, NetworkInterfaces } = description;
   const tags = tagsOf(description.Tags);
@@ -54,13 +56,16 @@ export function instanceOf(description: Description): Instance {
   };
 }
 
-/** AWS's code for an instance that it does not know. For new ones, that changes within seconds. */
+/** The AWS error code for an unknown instance. New instances also cause it for a few seconds. */
 export const unknownInstance = 'InvalidInstanceID.NotFound';
 
-/** What a person calls it. */
+/** Formats an instance for messages. */
 export const labelOf = ({ id, name }: Instance) => (name === undefined ? id : `${name} (${id})`);
 
-/** Throws `OperationError`: a variable of a script that is empty by mistake must never mean other instances. */
+/**
+ * Throws `OperationError` for an empty ID, so that an unset variable in a script never selects
+ * other instances.
+ */
 export function refuseEmptyId(ids: readonly string[]): void {
-  if (ids.includes('')) throw new OperationError('INVALID', 'the ID of an instance is empty');
+  if (ids.includes('')) throw new OperationError('INVALID', 'an instance ID is empty');
 }

@@ -6,23 +6,25 @@ import { OperationError } from '@tserf/core/internal';
 import { type Instance, labelOf } from './instance.js';
 
 export interface SshOptions {
-  /** By default `ubuntu`. */
+  /** Defaults to `ubuntu`. */
   readonly user?: string | undefined;
-  /** By default 22. */
+  /** Defaults to 22. */
   readonly port?: number | undefined;
-  /** File with the private key. By default those of `ssh`. */
+  /** Path of the private key. Defaults to the keys that `ssh` normally tries. */
   readonly identityFile?: string | undefined;
-  /** By default a shell. */
+  /** The remote command. Defaults to an interactive shell. */
   readonly command?: readonly string[] | undefined;
 }
 
 /**
- * Connects this terminal to an instance with the program `ssh`, and resolves with its exit code. Rejects with `OperationError` if
- * there is no way to connect.
+ * Runs `ssh` to an instance in the current terminal and resolves to its exit code.
+ *
+ * @throws {OperationError} If the instance isn't running or has no address, the key file is
+ *   unusable, or `ssh` can't be started.
  */
 export async function openSsh(instance: Instance, options: SshOptions = {}): Promise<number> {
   const args = sshArguments(instance, options);
-  // Without the directory, ssh would forget the keys of the instances.
+  // ssh can't save host keys if this directory is missing.
   mkdirSync(join(homedir(), '.ssh'), { recursive: true, mode: 0o700 });
   return new Promise((resolve, reject) => {
     const child = spawn('ssh', args, { stdio: 'inherit' });
@@ -36,7 +38,10 @@ export async function openSsh(instance: Instance, options: SshOptions = {}): Pro
   });
 }
 
-/** The arguments of `ssh`. Rejects a key file that others can read, as ssh does, but with a way out. */
+/**
+ * Builds the `ssh` arguments. Like ssh, rejects a key file that others can read, but suggests a
+ * fix.
+ */
 export function sshArguments(
   instance: Instance,
   { user = 'ubuntu', port = 22, identityFile, command = [] }: SshOptions,
@@ -54,18 +59,22 @@ export function sshArguments(
   return [
     ...(identityFile === undefined ? [] : ['-i', identityFile]),
     ...['-p', `${port}`],
-    // The first connection trusts the instance. The alias keeps its key apart: AWS gives addresses to other instances later.
+    // Trust on first use. The host key is stored under the instance ID, because AWS reuses
+    // addresses.
     ...['-o', 'StrictHostKeyChecking=accept-new', '-o', `HostKeyAlias=${id}`],
     ...['-o', `UserKnownHostsFile="${join(homedir(), '.ssh', 'tserf_known_hosts')}"`],
     ...['-o', 'ConnectTimeout=15'],
-    // What follows is no option, whatever it begins with.
+    // Prevents a user name or command that starts with a dash from being parsed as an option.
     '--',
     `${user}@${address}`,
     ...command,
   ];
 }
 
-/** Throws `OperationError` if the private key is missing, or if others can read it: `ssh` would ignore it. */
+/**
+ * Throws `OperationError` if the private key is missing or accessible to other users, in which case
+ * `ssh` would ignore it.
+ */
 export function checkKeyFile(file: string): void {
   let mode: number;
   try {
@@ -76,7 +85,7 @@ export function checkKeyFile(file: string): void {
     });
   }
   if (process.platform !== 'win32' && (mode & 0o077) !== 0) {
-    throw new OperationError('INVALID', `others may read the key in ${file}`, {
+    throw new OperationError('INVALID', `other users can read the key in ${file}`, {
       remedy: `chmod 600 ${file}`,
     });
   }

@@ -1,23 +1,26 @@
 import { connect } from 'node:net';
 import { DescribeInstanceStatusCommand } from '@aws-sdk/client-ec2';
 import { OperationError, pause, refuseAborted } from '@tserf/core/internal';
-import { isPassing, toOperationError } from '../api/aws-error.js';
-import { type Aws, abortBy, piecesOf } from '../api/client.js';
+import { isTransient, toOperationError } from '../api/aws-error.js';
+import { type Aws, abortBy, chunksOf } from '../api/client.js';
 import { instancesById } from './find.js';
 import { type Instance, labelOf, refuseEmptyId, unknownInstance } from './instance.js';
 
-/** What to wait for. `reachable`: both of AWS's status checks have passed. `ssh`: an SSH server answers. */
+/**
+ * The state to wait for. `reachable` means that both EC2 status checks have passed, and `ssh` that
+ * an SSH server responds.
+ */
 export type Goal = 'running' | 'reachable' | 'ssh' | 'stopped' | 'terminated';
 
 export interface WaitOptions {
   readonly signal?: AbortSignal | undefined;
-  /** By default ten minutes. */
+  /** Defaults to 10 minutes. */
   readonly timeoutMs?: number | undefined;
-  /** By default 22. */
+  /** Defaults to 22. */
   readonly sshPort?: number | undefined;
 }
 
-/** States from which an instance does not come to the goal by itself. */
+/** States from which an instance can't reach the goal without intervention. */
 const deadEnds: Readonly<Record<Goal, readonly string[]>> = {
   running: ['stopping', 'stopped', 'shutting-down', 'terminated'],
   reachable: ['stopping', 'stopped', 'shutting-down', 'terminated'],
@@ -27,8 +30,10 @@ const deadEnds: Readonly<Record<Goal, readonly string[]>> = {
 };
 
 /**
- * Waits until all instances have reached the goal, and returns them as they are then. Rejects with `OperationError`: with what was
- * seen last if the time is up, and at once if an instance cannot reach the goal any more.
+ * Polls until all instances have reached the goal, and returns their latest descriptions.
+ *
+ * @throws {OperationError} With code `TIMEOUT` and the last observed states if the timeout expires,
+ *   or with `FAILED` as soon as an instance can no longer reach the goal.
  */
 export async function waitForInstances(
   aws: Pick<Aws, 'ec2'>,
@@ -40,7 +45,9 @@ export async function waitForInstances(
   const deadlineMs = performance.now() + timeoutMs;
   try {
     for (let pauseMs = 500; ; pauseMs = Math.min(pauseMs * 1.5, 5_000)) {
-      const { instances, missing } = await look(aws, ids, goal, { signal, sshPort }).catch(goOn);
+      const { instances, missing } = await poll(aws, ids, goal, { signal, sshPort }).catch(
+        tolerateTransient,
+      );
       if (missing.length === 0) return instances;
       const leftMs = deadlineMs - performance.now();
       if (leftMs <= 0) {
@@ -61,21 +68,24 @@ interface View {
   readonly missing: readonly string[];
 }
 
-/** A network that fails for a minute must not end a launch, nor an instance that not all parts of EC2 know yet. */
-function goOn(error: unknown): View {
+/**
+ * Keeps polling through brief network failures, and while a new instance isn't visible throughout
+ * EC2 yet.
+ */
+function tolerateTransient(error: unknown): View {
   const reason = toOperationError(error);
-  if (!isPassing(reason) && reason.serviceCode !== unknownInstance) throw reason;
+  if (!isTransient(reason) && reason.serviceCode !== unknownInstance) throw reason;
   return { instances: [], missing: [reason.message] };
 }
 
-const shownAtMost = 10;
+const maxShownLines = 10;
 
 function firstLines(lines: readonly string[]): string {
-  const more = lines.length - shownAtMost;
-  return `${lines.slice(0, shownAtMost).join('; ')}${more > 0 ? `; and ${more} more` : ''}`;
+  const more = lines.length - maxShownLines;
+  return `${lines.slice(0, maxShownLines).join('; ')}${more > 0 ? `; and ${more} more` : ''}`;
 }
 
-async function look(
+async function poll(
   aws: Pick<Aws, 'ec2'>,
   ids: readonly string[],
   goal: Goal,
@@ -84,11 +94,11 @@ async function look(
   const instances = await instancesById(aws, ids, signal);
   const byId = new Map(instances.map((instance) => [instance.id, instance]));
   const running = instances.filter(({ state }) => state === 'running');
-  const checks = goal === 'reachable' ? await openChecks(aws, running, signal) : undefined;
+  const checks = goal === 'reachable' ? await pendingChecks(aws, running, signal) : undefined;
   const missing = await Promise.all(
     ids.map(async (id) => {
       const instance = byId.get(id);
-      // EC2 forgets terminated instances after an hour, and does not know new ones at once.
+      // EC2 drops terminated instances after an hour, and new ones take a moment to appear.
       if (instance === undefined) return goal === 'terminated' ? [] : [`${id}: not found yet`];
       const problem =
         stateProblem(instance, goal) ??
@@ -100,25 +110,25 @@ async function look(
   return { instances, missing: missing.flat() };
 }
 
-/** The state, unless it is the wanted one. */
+/** Returns the instance's state if it differs from the desired one. */
 function stateProblem(instance: Instance, goal: Goal): string | undefined {
   const { state, stateReason } = instance;
   if (deadEnds[goal].includes(state)) {
     const reason = stateReason === undefined ? '' : `: ${stateReason}`;
     throw new OperationError('FAILED', `${labelOf(instance)} is ${state}${reason}`);
   }
-  const wanted = goal === 'stopped' || goal === 'terminated' ? goal : 'running';
-  return state === wanted ? undefined : state;
+  const desired = goal === 'stopped' || goal === 'terminated' ? goal : 'running';
+  return state === desired ? undefined : state;
 }
 
-/** The status checks that have not passed, by the ID of the instance. */
-async function openChecks(
+/** Returns the status checks that haven't passed yet, keyed by instance ID. */
+async function pendingChecks(
   { ec2 }: Pick<Aws, 'ec2'>,
   instances: readonly Instance[],
   signal: AbortSignal | undefined,
 ): Promise<ReadonlyMap<string, string>> {
   const open = new Map(instances.map(({ id }) => [id, 'no status checks yet']));
-  for (const InstanceIds of piecesOf([...open.keys()], 100)) {
+  for (const InstanceIds of chunksOf([...open.keys()], 100)) {
     const command = new DescribeInstanceStatusCommand({ InstanceIds });
     const { InstanceStatuses = [] } = await ec2.send(command, abortBy(signal));
     for (const { InstanceId = '', SystemStatus, InstanceStatus } of InstanceStatuses) {
@@ -134,21 +144,21 @@ async function openChecks(
   return open;
 }
 
-/** Why there is no SSH server. */
+/** Returns why SSH is unavailable, or `undefined` if a server responds. */
 async function sshProblem(instance: Instance, port: number): Promise<string | undefined> {
   const host = instance.publicAddress ?? instance.privateAddress;
   if (host === undefined) return 'no address yet';
-  const answer = await new Promise<string>((resolve) => {
+  const banner = await new Promise<string>((resolve) => {
     const socket = connect({ host, port, timeout: 5_000 });
-    const end = (text: string) => {
+    const finish = (text: string) => {
       socket.destroy();
       resolve(text);
     };
-    socket.once('data', (bytes) => end(bytes.toString('latin1')));
-    socket.once('timeout', () => end('no answer'));
-    socket.once('error', ({ message }) => end(message));
-    socket.once('close', () => end('closed'));
+    socket.once('data', (bytes) => finish(bytes.toString('latin1')));
+    socket.once('timeout', () => finish('no response'));
+    socket.once('error', ({ message }) => finish(message));
+    socket.once('close', () => finish('closed'));
   });
-  // A proxy in between accepts connections although nothing listens behind it.
-  return /^SSH-/m.test(answer) ? undefined : `no SSH at ${host}:${port} (${answer.slice(0, 80)})`;
+  // Require the SSH banner, because a proxy may accept connections even if its backend is down.
+  return /^SSH-/m.test(banner) ? undefined : `no SSH at ${host}:${port} (${banner.slice(0, 80)})`;
 }

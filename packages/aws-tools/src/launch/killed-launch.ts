@@ -6,20 +6,23 @@ import { listInstances } from '../instances/find.js';
 import type { Instance } from '../instances/instance.js';
 import type { LaunchSettings } from './plan.js';
 
-/** A token that tells which launch it belongs to, and which process runs it. EC2 allows 64 characters. */
+/**
+ * Creates a client token that identifies the launch settings and this process. EC2 allows up to 64
+ * characters.
+ */
 export function newToken(settings: LaunchSettings): string {
   return `${digest(settings)}-${process.pid}-${randomBytes(8).toString('hex')}`;
 }
 
-/** The same for the same settings on the same machine: process IDs of another machine mean nothing here. */
+/** Hashes the settings and the host name, since process IDs are only meaningful on one machine. */
 function digest(settings: LaunchSettings): string {
   const text = JSON.stringify([hostname(), { ...settings, tags: [...(settings.tags ?? [])] }]);
   return createHash('sha256').update(text).digest('hex').slice(0, 16);
 }
 
 /**
- * Finds the instances of a launch with the same settings that was killed on this machine before its end. A launch that still
- * runs keeps its instances for itself.
+ * Finds the instances of an unfinished launch with the same settings whose process was killed on
+ * this machine. Launches that are still running are ignored.
  */
 export async function findKilledLaunch(
   aws: Pick<Aws, 'ec2'>,
@@ -35,7 +38,7 @@ export async function findKilledLaunch(
     if (settingsOfRun !== digest(settings) || instance.tags.has(tagKeys.launched)) continue;
     if (!isRunning(Number(pid))) runs.set(run, [...(runs.get(run) ?? []), instance]);
   }
-  // If some of them have ended since then, somebody has taken care of the rest.
+  // If some of its instances have terminated since, someone has already dealt with that launch.
   return [...runs.values()].find((instances) => instances.length === count) ?? [];
 }
 
@@ -43,7 +46,7 @@ function isRunning(pid: number): boolean {
   try {
     return process.kill(pid, 0);
   } catch (error) {
-    // Processes of other users cannot get signals.
+    // EPERM means that the process exists but belongs to another user.
     return (error as NodeJS.ErrnoException).code === 'EPERM';
   }
 }

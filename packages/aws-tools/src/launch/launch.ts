@@ -11,7 +11,7 @@ import { type WaitOptions, waitForInstances } from '../instances/wait.js';
 import { findKilledLaunch, newToken } from './killed-launch.js';
 import { type LaunchPlan, type LaunchSettings, planLaunch } from './plan.js';
 
-/** What to wait for, by how far to go. */
+/** The states to wait for, in order, for each value of `until`. */
 const goals = {
   none: [],
   running: ['running'],
@@ -20,20 +20,24 @@ const goals = {
 } as const;
 
 export interface LaunchOptions extends OperationOptions, WaitOptions {
-  /** By default `reachable`: AWS's status checks have passed. */
+  /**
+   * The state to wait for. Defaults to `reachable`, meaning that the EC2 status checks have passed.
+   */
   readonly until?: keyof typeof goals | undefined;
-  /** After a failure, leaves the instances as they are. */
+  /** Keeps the instances after a failure instead of terminating them. */
   readonly keepsOnFailure?: boolean | undefined;
   /**
-   * A second call with the same token finds the instances of the first instead of launching more. Without a token, a call
-   * continues one with the same settings whose process was killed on this machine.
+   * An idempotency token. A second call with the same token reuses the first call's instances.
+   * Without a token, a call resumes any launch with the same settings whose process was killed on
+   * this machine.
    */
   readonly token?: string | undefined;
 }
 
 /**
- * Launches instances, names them `<cluster>-001` and so on, and waits until they are up. A failure terminates what this call
- * has launched, and rejects with `OperationError`. `timeoutMs` is for each of the things to wait for.
+ * Launches instances, names them `<cluster>-001` and so on, and waits until they are up. On
+ * failure, terminates the instances that this call launched and rejects with `OperationError`.
+ * `timeoutMs` applies to each waiting stage separately.
  */
 export async function launchInstances(
   aws: Pick<Aws, 'ec2'>,
@@ -51,8 +55,8 @@ export async function launchInstances(
     options.token === undefined
       ? await findKilledLaunch(aws, settings, signal)
       : await launchedWith(aws, cluster, token);
-  const isContinued = earlier.length > 0;
-  if (isContinued) {
+  const isResumed = earlier.length > 0;
+  if (isResumed) {
     refuseOtherLaunch(earlier, count);
     steps = numberSteps(options, total - 1, 1);
     await doStep(steps, 'continue', idsOf(earlier).join(', '), async () => {});
@@ -62,7 +66,7 @@ export async function launchInstances(
 
   let launched = earlier;
   try {
-    if (!isContinued) {
+    if (!isResumed) {
       launched = await doStep(steps, 'launch', cluster, () => requestInstances(aws, plan));
     }
     return await finish(aws, cluster, launched, { ...steps, until });
@@ -72,7 +76,7 @@ export async function launchInstances(
       token,
       launched,
       reason,
-      keepsOnFailure: isContinued || options.keepsOnFailure,
+      keepsOnFailure: isResumed || options.keepsOnFailure,
       onStep: options.onStep,
     });
     const hints = [reason.remedy, advice].filter((remedy) => remedy !== undefined);
@@ -85,18 +89,21 @@ export async function launchInstances(
   }
 }
 
-/** Asks EC2 whether it would launch the instances. Rejects with `OperationError` if not. */
+/** Performs a dry run of the launch. Rejects with `OperationError` if EC2 would refuse it. */
 export async function checkLaunch(
   { ec2 }: Pick<Aws, 'ec2'>,
   { request }: LaunchPlan,
   signal?: AbortSignal,
 ): Promise<void> {
-  // The SDK makes another token: EC2 refuses different requests with the same one.
+  // Let the SDK generate a fresh token, because EC2 rejects different requests with the same token.
   const command = new RunInstancesCommand({ ...request, ClientToken: undefined, DryRun: true });
   await dryRun(() => ec2.send(command, abortBy(signal)));
 }
 
-/** Includes terminated instances, because EC2 would answer with them to another request with their token. */
+/**
+ * Includes terminated instances, because EC2 would return them for another request with the same
+ * token.
+ */
 function launchedWith(aws: Pick<Aws, 'ec2'>, cluster: string, token: string) {
   const tags = new Map([[tagKeys.run, token]]);
   return listInstances(aws, { cluster, tags, states: [...existing, 'terminated'] });
@@ -105,17 +112,21 @@ function launchedWith(aws: Pick<Aws, 'ec2'>, cluster: string, token: string) {
 function refuseOtherLaunch(earlier: readonly Instance[], count: number): void {
   const remedy = 'choose another token';
   if (earlier.some(({ state }) => state === 'shutting-down' || state === 'terminated')) {
-    throw new OperationError('CONFLICT', 'instances of this client token were terminated', {
-      remedy,
-    });
+    throw new OperationError(
+      'CONFLICT',
+      'instances launched with this client token were terminated',
+      {
+        remedy,
+      },
+    );
   }
   if (earlier.length !== count) {
-    const text = `this client token has launched ${earlier.length} instances, not ${count}`;
+    const text = `this client token was used to launch ${earlier.length} instances, not ${count}`;
     throw new OperationError('CONFLICT', text, { remedy });
   }
 }
 
-/** Not abortable: an interrupted request may launch instances all the same. */
+/** Can't be aborted, because an interrupted request might still launch instances. */
 async function requestInstances(
   { ec2 }: Pick<Aws, 'ec2'>,
   { request, zones }: LaunchPlan,
@@ -148,7 +159,8 @@ async function finish(
       waitForInstances(aws, ids, goal, options),
     );
   }
-  // Without this tag, the same launch would only wait for them again. That is no reason to terminate them.
+  // If tagging fails, a rerun merely waits for these instances again, so there is no need to
+  // terminate them.
   await tag(aws, ids, tagKeys.launched, 'yes').catch(() => {});
   return instances;
 }
@@ -157,7 +169,10 @@ async function tag({ ec2 }: Pick<Aws, 'ec2'>, ids: readonly string[], Key: strin
   await ec2.send(new CreateTagsCommand({ Resources: [...ids], Tags: [{ Key, Value }] }));
 }
 
-/** Continues the numbers of the cluster. Until then, new instances are called like their cluster. */
+/**
+ * Numbers the new instances after the cluster's existing ones. Until then, they carry the cluster's
+ * name.
+ */
 async function nameInstances(
   aws: Pick<Aws, 'ec2'>,
   cluster: string,
@@ -171,7 +186,7 @@ async function nameInstances(
     .filter(Number.isSafeInteger);
   let last = Math.max(0, ...numbers);
   const named: Instance[] = [];
-  // One after another: EC2 allows few of these requests in a second.
+  // Tag them serially, because EC2 has a low rate limit for these requests.
   for (const instance of launched) {
     if (instance.name?.startsWith(prefix)) {
       named.push(instance);
@@ -180,7 +195,7 @@ async function nameInstances(
     signal?.throwIfAborted();
     last += 1;
     const name = `${prefix}${String(last).padStart(3, '0')}`;
-    await untilKnown(() => tag(aws, [instance.id], 'Name', name));
+    await retryUntilVisible(() => tag(aws, [instance.id], 'Name', name));
     named.push({ ...instance, name });
   }
   return named;
@@ -188,49 +203,53 @@ async function nameInstances(
 
 interface FailedLaunch extends Pick<LaunchOptions, 'keepsOnFailure' | 'onStep'> {
   readonly token: string;
-  /** Those in EC2's answer. */
+  /** The instances that EC2 reported as launched. */
   readonly launched: readonly Instance[];
   readonly reason: OperationError;
 }
 
-/** What became of the instances of a failed launch. */
+/** What happened to the instances of a failed launch. */
 interface Outcome {
   readonly rolledBack?: readonly string[];
   readonly left?: readonly string[];
   readonly advice?: string;
 }
 
-/** Terminates what the launch has left, unless it is to be kept. Advises to look if that is not certain. */
+/**
+ * Terminates the instances of a failed launch unless they should be kept. If the outcome is
+ * uncertain, advises the user to check.
+ */
 async function rollBack(
   aws: Pick<Aws, 'ec2'>,
   cluster: string,
   { token, launched, reason, keepsOnFailure = false, onStep }: FailedLaunch,
 ): Promise<Outcome> {
-  const look = `"tserf aws ls -cluster=${cluster}" shows whether instances are left`;
+  const checkHint = `"tserf aws ls -cluster=${cluster}" shows whether any instances remain`;
   let found = launched;
   try {
-    // The answer can be lost although EC2 has launched the instances. Then only their tags tell.
+    // EC2 may have launched the instances even though the response was lost, so look them up by
+    // tag.
     if (found.length === 0) found = await launchedWith(aws, cluster, token);
-    if (found.length === 0) return reason.code === 'UNREACHABLE' ? { advice: look } : {};
+    if (found.length === 0) return reason.code === 'UNREACHABLE' ? { advice: checkHint } : {};
     if (keepsOnFailure) {
-      const advice = `the same command continues; ${terminating(found)}`;
+      const advice = `rerun the command to resume; ${terminateHint(found)}`;
       return { left: idsOf(found), advice };
     }
     await doStep({ onStep }, 'terminate', idsOf(found).join(', '), () =>
-      untilKnown(() => changeInstances(aws, 'terminate', found)),
+      retryUntilVisible(() => changeInstances(aws, 'terminate', found)),
     );
     return { rolledBack: idsOf(found) };
   } catch {
-    return { left: idsOf(found), advice: found.length === 0 ? look : terminating(found) };
+    return { left: idsOf(found), advice: found.length === 0 ? checkHint : terminateHint(found) };
   }
 }
 
-const terminating = (instances: readonly Instance[]) =>
+const terminateHint = (instances: readonly Instance[]) =>
   `"tserf aws terminate ${idsOf(instances).join(' ')}" terminates the instances`;
 
 const idsOf = (instances: readonly Instance[]) => instances.map(({ id }) => id);
 
-/** It takes EC2 some seconds until all its parts know a new instance. */
-function untilKnown(task: () => Promise<unknown>): Promise<unknown> {
+/** Retries a task until a new instance is visible throughout EC2, which takes a few seconds. */
+function retryUntilVisible(task: () => Promise<unknown>): Promise<unknown> {
   return retryWhile(({ serviceCode }) => serviceCode === unknownInstance, task);
 }

@@ -15,33 +15,36 @@ import { findGroup } from '../sg/read-groups.js';
 export interface LaunchSettings {
   readonly cluster: string;
   readonly count: number;
-  /** Such as `t3.micro`. */
+  /** The instance type, such as `t3.micro`. */
   readonly type: string;
-  /** An image by its ID, or the newest of an owner whose name matches a pattern with `*`. By default Ubuntu 24.04. */
+  /**
+   * An image ID, or an owner and a name pattern that select the newest matching image. Defaults to
+   * Ubuntu 24.04.
+   */
   readonly image?: string | { readonly owner: string; readonly name: string } | undefined;
-  /** IDs or names of security groups. By default the default group of the VPC. */
+  /** Security group IDs or names. Defaults to the VPC's default group. */
   readonly groups?: readonly string[] | undefined;
-  /** By default one of the default VPC. */
+  /** Defaults to a subnet in the default VPC. */
   readonly subnet?: string | undefined;
   readonly zone?: string | undefined;
-  /** The name of a key pair, for ssh. */
+  /** Name of the SSH key pair. */
   readonly key?: string | undefined;
-  /** An IAM instance profile: what programs on the instances may do in AWS. */
+  /** The IAM instance profile, which determines the instances' AWS permissions. */
   readonly instanceProfile?: string | undefined;
-  /** A script or cloud-init configuration that runs at the first start. */
+  /** A script or cloud-init configuration that runs on first boot. Limited to 16 KiB. */
   readonly userData?: string | undefined;
-  /** More tags. */
+  /** Additional tags. `Name` and the prefixes `aws:` and `tserf:` are reserved. */
   readonly tags?: ReadonlyMap<string, string> | undefined;
 }
 
-/** A launch whose parts exist and fit together. */
+/** A validated launch request. */
 export interface LaunchPlan {
   readonly request: RunInstancesCommandInput;
-  /** The zones of the region that offer this type of instance. */
+  /** The availability zones that offer the instance type. */
   readonly zones: readonly string[];
 }
 
-/** Canonical's account, and its images of Ubuntu 24.04 for all processors. */
+/** Canonical's account ID and its Ubuntu 24.04 images for all architectures. */
 const ubuntu = {
   owner: '099720109477',
   name: 'ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-*-server-*',
@@ -50,8 +53,8 @@ const ubuntu = {
 const userDataLimitBytes = 16_384;
 
 /**
- * Checks what EC2 would notice late or not at all, and writes the request. Requests with the same `run` launch instances only
- * once. Rejects with `OperationError`.
+ * Builds the launch request, after checking for problems that EC2 would report late or not at all.
+ * `run` is the client token that makes the request idempotent. Rejects with `OperationError`.
  */
 export async function planLaunch(
   aws: Pick<Aws, 'ec2'>,
@@ -64,7 +67,7 @@ export async function planLaunch(
   const send = abortBy(signal);
   const { ec2 } = aws;
 
-  // AWS adds types every month, and refuses unknown ones.
+  // AWS adds types every month, so leave it to EC2 to reject unknown ones.
   const InstanceType = type as _InstanceType;
   const types = await ec2.send(
     new DescribeInstanceTypesCommand({ InstanceTypes: [InstanceType] }),
@@ -72,7 +75,7 @@ export async function planLaunch(
   );
   const architectures = types.InstanceTypes?.[0]?.ProcessorInfo?.SupportedArchitectures ?? [];
   const image = await chooseImage(aws, settings, architectures, signal);
-  const place = await findPlace(aws, settings, signal);
+  const placement = await findPlacement(aws, settings, signal);
   const offers = await ec2.send(
     new DescribeInstanceTypeOfferingsCommand({
       LocationType: 'availability-zone',
@@ -81,14 +84,19 @@ export async function planLaunch(
     send,
   );
   const zones = (offers.InstanceTypeOfferings ?? []).map(({ Location = '' }) => Location).sort();
-  if (place.zone !== undefined && !zones.includes(place.zone)) {
-    throw new OperationError('INVALID', `${place.zone} has no instances of type ${type}`, {
-      remedy: zones.length === 0 ? 'choose another type' : `these zones have: ${zones.join(', ')}`,
-    });
+  if (placement.zone !== undefined && !zones.includes(placement.zone)) {
+    throw new OperationError(
+      'INVALID',
+      `${placement.zone} does not offer the instance type ${type}`,
+      {
+        remedy:
+          zones.length === 0 ? 'choose another type' : `it is available in ${zones.join(', ')}`,
+      },
+    );
   }
   if (key !== undefined) await ec2.send(new DescribeKeyPairsCommand({ KeyNames: [key] }), send);
   const groups = await Promise.all(
-    (settings.groups ?? []).map((group) => findGroup(aws, group, place.vpc, signal)),
+    (settings.groups ?? []).map((group) => findGroup(aws, group, placement.vpc, signal)),
   );
 
   const tags = new Map([
@@ -103,7 +111,8 @@ export async function planLaunch(
     InstanceType,
     MinCount: count,
     MaxCount: count,
-    // Without a session token, a web server on the instance could be tricked into giving its credentials away.
+    // Require IMDSv2. Otherwise, a web server on the instance could be tricked into leaking its
+    // credentials.
     MetadataOptions: {
       HttpTokens: 'required',
       HttpEndpoint: 'enabled',
@@ -112,7 +121,7 @@ export async function planLaunch(
     BlockDeviceMappings: [
       {
         DeviceName: image.rootDevice,
-        // Some images leave their disk behind.
+        // Some images keep their root volume after termination by default.
         Ebs: { VolumeSize: image.rootGibibytes, DeleteOnTermination: true },
       },
     ],
@@ -129,7 +138,7 @@ export async function planLaunch(
 
 function checkSettings({ cluster, count, tags, userData = '' }: LaunchSettings): void {
   if (!/^[a-zA-Z0-9][a-zA-Z0-9._-]{0,62}$/.test(cluster)) {
-    throw new OperationError('INVALID', `invalid name of a cluster: "${cluster}"`, {
+    throw new OperationError('INVALID', `invalid cluster name: "${cluster}"`, {
       remedy: 'use up to 63 letters, digits, dots, dashes and underscores',
     });
   }
@@ -140,17 +149,17 @@ function checkSettings({ cluster, count, tags, userData = '' }: LaunchSettings):
     (key) => key === 'Name' || /^(aws|tserf):/.test(key),
   );
   if (taken !== undefined) {
-    throw new OperationError('INVALID', `the tag "${taken}" is set by AWS or tserf`);
+    throw new OperationError('INVALID', `the tag "${taken}" is reserved by AWS or tserf`);
   }
   const bytes = Buffer.byteLength(userData);
   if (bytes > userDataLimitBytes) {
-    throw new OperationError('INVALID', `the user data has ${bytes} bytes`, {
-      remedy: `EC2 allows ${userDataLimitBytes}: let the script download the rest`,
+    throw new OperationError('INVALID', `the user data is too large (${bytes} bytes)`, {
+      remedy: `EC2 allows ${userDataLimitBytes} bytes; have the script download the rest`,
     });
   }
 }
 
-/** The newest image that the processors of this type of instance can run. */
+/** Picks the newest image that matches the instance type's architecture. */
 async function chooseImage(
   aws: Pick<Aws, 'ec2'>,
   { image = ubuntu, type }: LaunchSettings,
@@ -163,13 +172,13 @@ async function chooseImage(
     : await listImages(aws, image, signal);
   const [first] = images;
   if (first === undefined && !isById) {
-    const text = `there is no image of ${image.owner} with a name like "${image.name}"`;
+    const text = `there is no image owned by ${image.owner} that matches "${image.name}"`;
     throw new OperationError('NOT_FOUND', text, { remedy: 'each region has its own images' });
   }
-  const fitting = images.filter(({ architecture }) => architectures.includes(architecture));
-  const chosen = fitting.find(({ state }) => state === 'available');
+  const compatible = images.filter(({ architecture }) => architectures.includes(architecture));
+  const chosen = compatible.find(({ state }) => state === 'available');
   if (chosen !== undefined) return chosen;
-  const [unusable] = fitting;
+  const [unusable] = compatible;
   throw new OperationError(
     'INVALID',
     unusable === undefined
@@ -179,8 +188,8 @@ async function chooseImage(
   );
 }
 
-/** The VPC and, if it is known before, the zone. */
-async function findPlace(
+/** Determines the VPC, and the availability zone if it is known before the launch. */
+async function findPlacement(
   aws: Pick<Aws, 'ec2'>,
   { subnet, zone }: LaunchSettings,
   signal: AbortSignal | undefined,

@@ -8,11 +8,11 @@ const rows: readonly (readonly [LimitService, code: string, name: string])[] = [
   ['ec2', 'L-1216C47A', 'vCPUs of running on-demand standard instances'],
   ['ec2', 'L-0263D0A3', 'elastic IP addresses'],
   ['vpc', 'L-F678F1CE', 'VPCs'],
-  ['vpc', 'L-407747CB', 'subnets of a VPC'],
+  ['vpc', 'L-407747CB', 'subnets per VPC'],
   ['vpc', 'L-E79EC296', 'security groups'],
-  ['vpc', 'L-0EA8095F', 'rules of a security group, per direction'],
-  ['vpc', 'L-2AFB9258', 'security groups of an interface'],
-  ['vpc', 'L-2AEEBF1A', 'rules of a network ACL, per direction'],
+  ['vpc', 'L-0EA8095F', 'rules per security group and direction'],
+  ['vpc', 'L-2AFB9258', 'security groups per interface'],
+  ['vpc', 'L-2AEEBF1A', 'rules per network ACL and direction'],
   ['ebs', 'L-D18FCD1D', 'gp2 storage in TiB'],
   ['ebs', 'L-7A658B76', 'gp3 storage in TiB'],
   ['autoscaling', 'L-CDE20ADC', 'scaling groups'],
@@ -20,8 +20,8 @@ const rows: readonly (readonly [LimitService, code: string, name: string])[] = [
 ];
 
 /**
- * Reads quotas and counts what is in use. What cannot be read is `undefined`, with a reason in `problems`. Rejects with
- * `OperationError` if nothing can be read.
+ * Reads quotas and their current usage. Values that can't be read are `undefined`, with the reasons
+ * in `problems`. Rejects with `OperationError` if nothing can be read.
  */
 export async function readLimits(
   aws: Aws,
@@ -30,7 +30,7 @@ export async function readLimits(
 ): Promise<{ readonly limits: readonly Limit[]; readonly problems: readonly string[] }> {
   await aws.region();
   const readings: readonly Promise<LimitFacts>[] = services.flatMap((service) => [
-    // Auto Scaling tells its quotas together with what is in use.
+    // Auto Scaling reports its quotas together with their usage.
     ...(service === 'autoscaling' ? [] : [readQuotas(aws, service, signal)]),
     ...counters[service].map((count) => count(aws, signal)),
   ]);

@@ -17,7 +17,10 @@ import type { LimitFacts, LimitService } from './limit.js';
 
 type Counter = (aws: Aws, signal: AbortSignal | undefined) => Promise<LimitFacts>;
 
-/** What is in use. Each entry reads one kind of thing, so that a refusal leaves the others. */
+/**
+ * Usage counters. Each reads one resource type, so that a missing permission doesn't affect the
+ * others.
+ */
 export const counters: Readonly<Record<LimitService, readonly Counter[]>> = {
   ec2: [countCpus, countAddresses],
   vpc: [countVpcs, countSubnets, countGroups, countGroupsOfInterfaces, countAclRules],
@@ -29,9 +32,9 @@ async function countCpus(aws: Aws, signal?: AbortSignal): Promise<LimitFacts> {
   const running = await listInstances(aws, { states: ['pending', 'running'] }, signal);
   const types = running.filter(isOnDemandStandard).map(({ type }) => type);
   if (types.length === 0) return { used: { 'L-1216C47A': 0 } };
-  const wanted = { Filters: [{ Name: 'instance-type', Values: [...new Set(types)] }] };
+  const query = { Filters: [{ Name: 'instance-type', Values: [...new Set(types)] }] };
   const described = await allPages(
-    paginateDescribeInstanceTypes({ client: aws.ec2 }, wanted, abortBy(signal)),
+    paginateDescribeInstanceTypes({ client: aws.ec2 }, query, abortBy(signal)),
     (page) => page.InstanceTypes,
   );
   const cpus = new Map<string, number>(
@@ -40,7 +43,10 @@ async function countCpus(aws: Aws, signal?: AbortSignal): Promise<LimitFacts> {
   return { used: { 'L-1216C47A': types.reduce((sum, type) => sum + (cpus.get(type) ?? 0), 0) } };
 }
 
-/** The families A, C, D, H, I, M, R, T and Z, which share one quota. Others, such as `inf1` or `mac2`, begin alike. */
+/**
+ * The families A, C, D, H, I, M, R, T and Z share one quota. Others, such as `inf1` and `mac2`,
+ * start with the same letters but don't count.
+ */
 const standardFamily = /^(a|c|d|h|i|im|is|m|r|t|z)\d/;
 
 export function isOnDemandStandard({ type, isSpot }: Pick<Instance, 'type' | 'isSpot'>): boolean {
@@ -75,7 +81,7 @@ async function countGroupsOfInterfaces(aws: Aws, signal?: AbortSignal): Promise<
 async function countAclRules({ ec2: client }: Aws, signal?: AbortSignal): Promise<LimitFacts> {
   const pages = paginateDescribeNetworkAcls({ client }, {}, abortBy(signal));
   const acls = await allPages(pages, (page) => page.NetworkAcls);
-  // The last rules, which deny the rest, count as well.
+  // The catch-all deny rules also count toward the quota.
   const rules = acls.map(({ Entries = [] }) => largestShare(Entries.map(({ Egress }) => Egress)));
   return { used: { 'L-2AEEBF1A': Math.max(0, ...rules) } };
 }
@@ -91,17 +97,17 @@ async function countStorage({ ec2: client }: Aws, signal?: AbortSignal): Promise
 }
 
 async function readScalingLimits({ autoScaling }: Aws, signal?: AbortSignal): Promise<LimitFacts> {
-  const answer = await autoScaling.send(new DescribeAccountLimitsCommand({}), abortBy(signal));
+  const response = await autoScaling.send(new DescribeAccountLimitsCommand({}), abortBy(signal));
   const quota = (code: string, value?: number): (readonly [string, Quota])[] =>
     value === undefined ? [] : [[code, { value, source: 'applied' }]];
   return {
     quotas: new Map([
-      ...quota('L-CDE20ADC', answer.MaxNumberOfAutoScalingGroups),
-      ...quota('L-6B80B8FA', answer.MaxNumberOfLaunchConfigurations),
+      ...quota('L-CDE20ADC', response.MaxNumberOfAutoScalingGroups),
+      ...quota('L-6B80B8FA', response.MaxNumberOfLaunchConfigurations),
     ]),
     used: {
-      'L-CDE20ADC': answer.NumberOfAutoScalingGroups ?? 0,
-      'L-6B80B8FA': answer.NumberOfLaunchConfigurations ?? 0,
+      'L-CDE20ADC': response.NumberOfAutoScalingGroups ?? 0,
+      'L-6B80B8FA': response.NumberOfLaunchConfigurations ?? 0,
     },
   };
 }

@@ -2,17 +2,17 @@ import { addressText, parseNetwork } from '@tserf/core/internal';
 
 export type IpVersion = 4 | 6;
 
-/** The addresses of a network. Two blocks have no address in common, or one contains the other. */
+/** A CIDR block. Two blocks are either disjoint, or one contains the other. */
 interface Block {
   readonly version: IpVersion;
   readonly start: bigint;
-  /** The number of addresses: a power of two. */
+  /** The number of addresses, always a power of two. */
   readonly size: bigint;
 }
 
 const bitsOf = { 4: 32, 6: 128 } as const;
 
-/** Networks that the internet does not route: private, reserved and multicast addresses. */
+/** Private, reserved and multicast networks, which aren't routed on the internet. */
 const notRouted = [
   '0.0.0.0/8',
   '10.0.0.0/8',
@@ -33,28 +33,28 @@ export function versionOf(network: string): IpVersion {
   return network.includes(':') ? 6 : 4;
 }
 
-/** Writes a network as AWS does: without the bits behind the prefix, and IPv6 in its short form. */
+/** Normalizes a network the way AWS does, with host bits cleared and IPv6 in compressed form. */
 export function canonicalNetwork(network: string): string {
   return textOf(blockOf(network));
 }
 
-/** The part of all public addresses that is in at least one of the networks, from 0 to 1. */
+/** Returns the fraction of all public addresses that the networks cover, from 0 to 1. */
 export function publicShare(networks: readonly string[], version: IpVersion): number {
   const relevant = networks.filter((network) => versionOf(network) === version);
   return relevant.length === 0 ? 0 : countPublic(relevant) / publicCount[version];
 }
 
-/** Whether each address, or each address of a network, is in at least one of `networks`. */
+/** Whether `networks` together cover all the given addresses and networks. */
 export function coverAll(networks: readonly string[], addresses: readonly string[]): boolean {
   return withoutNetworks(addresses, networks).length === 0;
 }
 
-/** What is left of `networks` without the addresses of `others`. */
+/** Subtracts `others` from `networks`. */
 export function withoutNetworks(networks: readonly string[], others: readonly string[]): string[] {
   return subtract(networks.map(blockOf), others.map(blockOf)).map(textOf);
 }
 
-/** The part of `networks` that is in `other`, too. */
+/** Returns the intersection of `networks` and `other`. */
 export function commonNetworks(networks: readonly string[], other: string): string[] {
   const limit = blockOf(other);
   return networks
@@ -63,7 +63,7 @@ export function commonNetworks(networks: readonly string[], other: string): stri
     .map((block) => textOf(block.size < limit.size ? block : limit));
 }
 
-/** The fewest networks with the same addresses. */
+/** Aggregates networks into the fewest CIDR blocks that cover the same addresses. */
 export function mergeNetworks(networks: readonly string[]): string[] {
   return merge(networks.map(blockOf)).map(textOf);
 }
@@ -92,7 +92,7 @@ function cut(block: Block, other: Block): readonly Block[] {
 
 function merge(blocks: readonly Block[]): readonly Block[] {
   const merged: Block[] = [];
-  // A block comes before those that it contains.
+  // Sort each block ahead of the blocks it contains.
   const sorted = blocks.toSorted(
     (a, b) => a.version - b.version || Number(a.start - b.start) || Number(b.size - a.size),
   );
@@ -110,7 +110,7 @@ function merge(blocks: readonly Block[]): readonly Block[] {
   return merged;
 }
 
-/** Whether both are the halves of a larger block. */
+/** Whether `a` and `b` are the two halves of a larger block. */
 function areHalves(a: Block, b: Block): boolean {
   const isNext = a.version === b.version && a.size === b.size && a.start + a.size === b.start;
   return isNext && a.start % (2n * a.size) === 0n;

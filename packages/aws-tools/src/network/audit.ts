@@ -1,41 +1,41 @@
 import { type Finding, isAtLeast, type Severity, severities } from '@tserf/core/internal';
 
-/** A finding about rules of AWS. */
+/** A finding about security group or network ACL rules. */
 export interface RuleFinding<Change = unknown> extends Finding {
   /** The IDs of the security groups or network ACLs. */
   readonly subjects: readonly string[];
-  /** The smallest change towards a remedy; absent if a person has to decide. */
+  /** The smallest change that addresses the finding. Absent if it takes a human decision. */
   readonly change?: Change | undefined;
 }
 
 export interface AuditOptions {
-  /** By default all VPCs of the region. */
+  /** Defaults to all VPCs in the region. */
   readonly vpc?: string | undefined;
-  /** By default 7946. */
+  /** Defaults to 7946. */
   readonly gossipPort?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What an audit has found. */
+/** The result of an audit. */
 export interface Audit {
   readonly findings: readonly RuleFinding[];
-  /** Plans the fewest changes that remove all findings from this severity on, as far as changes can. */
+  /** Plans the fewest changes that resolve all fixable findings of at least this severity. */
   planFix(from: Severity): Fix;
 }
 
 export interface Fix {
-  /** Each change in words. */
+  /** A human-readable description of each change. */
   readonly changes: readonly string[];
-  /** What is left after the changes. */
+  /** The findings that remain after the changes. */
   readonly findings: readonly RuleFinding[];
-  /** Makes the changes in AWS. */
+  /** Applies the changes in AWS. */
   apply(): Promise<void>;
 }
 
-/** How to judge and change one kind of thing. `View` is a copy of what AWS has. */
+/** Evaluates and modifies one resource type. `View` is a local snapshot of the state in AWS. */
 interface Auditor<View, Change> {
-  judge(view: View): readonly RuleFinding<Change>[];
-  /** The view after a change. */
+  evaluate(view: View): readonly RuleFinding<Change>[];
+  /** Returns a copy of the view with the change applied. */
   change(view: View, change: Change): View;
   describe(change: Change): string;
   apply(changes: readonly Change[]): Promise<void>;
@@ -43,7 +43,7 @@ interface Auditor<View, Change> {
 
 export function startAudit<View, Change>(view: View, auditor: Auditor<View, Change>): Audit {
   return {
-    findings: auditor.judge(view),
+    findings: auditor.evaluate(view),
     planFix(from) {
       const { changes, findings } = planChanges(view, from, auditor);
       return {
@@ -56,26 +56,28 @@ export function startAudit<View, Change>(view: View, auditor: Auditor<View, Chan
 }
 
 /**
- * Collects changes until nothing is left that is at least as bad as `from` and has a remedy. Each change is applied to the
- * copy, which is then judged again: one change often settles several findings, or makes another one necessary.
+ * Collects changes until no fixable finding of severity `from` or higher remains. Each change is
+ * applied to the snapshot, which is then reevaluated, because one change often resolves several
+ * findings or requires another change.
  */
 export function planChanges<View, Change>(
   start: View,
   from: Severity,
-  { judge, change: make }: Pick<Auditor<View, Change>, 'judge' | 'change'>,
+  { evaluate, change: applyChange }: Pick<Auditor<View, Change>, 'evaluate' | 'change'>,
 ): { readonly changes: readonly Change[]; readonly findings: readonly RuleFinding<Change>[] } {
   const changes: Change[] = [];
   let view = start;
   for (;;) {
-    const findings = judge(view);
-    // Findings about different things are independent, and judging everything again is slow.
+    const findings = evaluate(view);
+    // Findings about different resources are independent, so batch them to avoid slow
+    // reevaluations.
     const changed = new Set<string>();
     for (const { severity, change, subjects } of findings) {
       if (change === undefined || !isAtLeast(severity, from)) continue;
       if (subjects.some((subject) => changed.has(subject))) continue;
       for (const subject of subjects) changed.add(subject);
       changes.push(change);
-      view = make(view, change);
+      view = applyChange(view, change);
     }
     if (changed.size === 0) return { changes, findings };
   }

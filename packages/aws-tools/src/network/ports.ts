@@ -1,4 +1,4 @@
-/** A range of ports; both ends belong to it. */
+/** An inclusive range of ports. */
 export interface Ports {
   readonly first: number;
   readonly last: number;
@@ -10,8 +10,11 @@ export function containsPorts(outer: Ports, inner: Ports): boolean {
   return outer.first <= inner.first && inner.last <= outer.last;
 }
 
-/** Cuts `whole` where a range begins or ends, so that each piece is entirely inside or entirely outside each range. */
-export function cutPorts(whole: Ports, ranges: readonly Ports[]): Ports[] {
+/**
+ * Splits `whole` at the boundaries of `ranges`, so that each piece lies entirely inside or outside
+ * each range.
+ */
+export function splitPorts(whole: Ports, ranges: readonly Ports[]): Ports[] {
   const starts = new Set([whole.first]);
   for (const { first, last } of ranges) {
     for (const start of [first, last + 1]) {
@@ -26,7 +29,7 @@ export function portsText({ first, last }: Ports): string {
   return first === last ? String(first) : `${first}-${last}`;
 }
 
-/** Protocol and ports in the words of a rule, such as `tcp 22`, `all tcp` or `all traffic`. */
+/** Formats a protocol and port range, such as `tcp 22`, `all tcp` or `all traffic`. */
 export function trafficText(protocol: string, ports: Ports): string {
   if (protocol === 'all') return 'all traffic';
   if (!hasPorts(protocol)) return protocol;
@@ -37,7 +40,7 @@ export function hasPorts(protocol: string): boolean {
   return protocol === 'tcp' || protocol === 'udp';
 }
 
-/** The names that this package uses for protocols. AWS has numbers for some of them, and -1 for all. */
+/** Protocol names, keyed by the number that AWS uses. -1 means all protocols. */
 const protocolNames: Readonly<Record<string, string>> = {
   '-1': 'all',
   '1': 'icmp',
@@ -54,7 +57,10 @@ export function protocolNumber(name: string): string {
   return Object.entries(protocolNames).find(([, known]) => known === name)?.[0] ?? name;
 }
 
-/** The ports of a rule of AWS, which has -1 or nothing for all ports, and types of messages for ICMP. */
+/**
+ * Converts an AWS rule's port range. -1 or a missing value means all ports, and ICMP rules use
+ * these fields for message types.
+ */
 export function portsOf(protocol: string, first = -1, last = -1): Ports {
   return hasPorts(protocol) && first >= 0 ? { first, last } : allPorts;
 }

@@ -15,14 +15,14 @@ export interface Subnet {
   readonly name: string | undefined;
   readonly vpc: string;
   readonly zone: string;
-  /** Its IPv4 network, or that of IPv6 if it has no other. */
+  /** The IPv4 CIDR block, or the IPv6 block of an IPv6-only subnet. */
   readonly network: string;
   readonly freeAddresses: number;
   /** Whether new instances get public addresses. */
   readonly isPublic: boolean;
 }
 
-/** The VPCs of a region. Rejects with `OperationError`. */
+/** Lists the VPCs in the region. Rejects with `OperationError`. */
 export async function listVpcs({ ec2 }: Pick<Aws, 'ec2'>, signal?: AbortSignal): Promise<Vpc[]> {
   const pages = paginateDescribeVpcs({ client: ec2 }, {}, abortBy(signal));
   const vpcs = await allPages(pages, (page) => page.Vpcs);
@@ -37,7 +37,10 @@ export async function listVpcs({ ec2 }: Pick<Aws, 'ec2'>, signal?: AbortSignal):
   }));
 }
 
-/** The VPC that AWS has created for the account. Rejects with `OperationError` if there is none. */
+/**
+ * Returns the ID of the region's default VPC. Rejects with `OperationError` (`NOT_FOUND`) if there
+ * is none.
+ */
 export async function findDefaultVpc(aws: Pick<Aws, 'ec2'>, signal?: AbortSignal): Promise<string> {
   const found = (await listVpcs(aws, signal)).find(({ isDefault }) => isDefault);
   if (found !== undefined) return found.id;
@@ -45,12 +48,12 @@ export async function findDefaultVpc(aws: Pick<Aws, 'ec2'>, signal?: AbortSignal
   throw new OperationError('NOT_FOUND', 'this region has no default VPC', { remedy });
 }
 
-/** Limits a request to one VPC, if there is one. */
+/** Restricts a request to one VPC, if given. */
 export const inVpc = (vpc: string | undefined) => ({
   Filters: vpc === undefined ? [] : [{ Name: 'vpc-id', Values: [vpc] }],
 });
 
-/** The subnets of a region or of one VPC. Rejects with `OperationError`. */
+/** Lists the subnets in the region, or in one VPC. Rejects with `OperationError`. */
 export async function listSubnets(
   { ec2 }: Pick<Aws, 'ec2'>,
   vpc?: string,
@@ -77,6 +80,6 @@ export async function findSubnet(
 ): Promise<Subnet> {
   const found = (await listSubnets(aws, undefined, signal)).find((subnet) => subnet.id === id);
   if (found !== undefined) return found;
-  const remedy = '"tserf aws subnet ls" lists all subnets of the region';
+  const remedy = '"tserf aws subnet ls" lists the subnets in the region';
   throw new OperationError('NOT_FOUND', `there is no subnet "${id}"`, { remedy });
 }

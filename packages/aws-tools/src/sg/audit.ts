@@ -2,12 +2,15 @@ import type { Aws } from '../api/client.js';
 import { readQuotas } from '../api/quotas.js';
 import { type Audit, type AuditOptions, startAudit } from '../network/audit.js';
 import { changeRules } from './change-group.js';
+import { evaluateGroups } from './evaluate.js';
 import { permissionText } from './group.js';
 import { changeView, type GroupChange, type GroupView } from './group-view.js';
-import { judgeGroups } from './judge.js';
 import { listGroups, listInterfaces, withPrefixLists } from './read-groups.js';
 
-/** Finds what security groups open to the world, and what keeps members from each other. Rejects with `OperationError`. */
+/**
+ * Finds security group rules that expose ports to the internet, and missing rules that block
+ * gossip. Rejects with `OperationError`.
+ */
 export async function auditGroups(
   aws: Aws,
   { vpc, gossipPort = 7946, signal }: AuditOptions = {},
@@ -24,7 +27,7 @@ export async function auditGroups(
     gossipPort,
   };
   return startAudit<GroupView, GroupChange>(view, {
-    judge: judgeGroups,
+    evaluate: evaluateGroups,
     change: changeView,
     describe: changeText,
     apply: (changes) => changeRules(aws, changes, { signal }),

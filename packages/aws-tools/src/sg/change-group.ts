@@ -15,7 +15,7 @@ import { hasPorts } from '../network/ports.js';
 import type { GroupRule, Permission, SecurityGroup } from './group.js';
 import type { GroupChange } from './group-view.js';
 
-/** Adds a rule to a security group. Does nothing if the group has it already. Rejects with `OperationError`. */
+/** Adds a rule to a security group, unless it already exists. Rejects with `OperationError`. */
 export async function addRule(
   { ec2 }: Pick<Aws, 'ec2'>,
   groupId: string,
@@ -31,9 +31,9 @@ export async function addRule(
         : ec2.send(new AuthorizeSecurityGroupEgressCommand({ ...rule, ...more }), send),
     );
   } catch (error) {
-    const isThere =
+    const isDuplicate =
       error instanceof OperationError && error.serviceCode === 'InvalidPermission.Duplicate';
-    if (!isThere) throw error;
+    if (!isDuplicate) throw error;
   }
 }
 
@@ -52,7 +52,10 @@ export async function removeRule(
   );
 }
 
-/** Makes several changes. New rules come first, so that members never lose each other in between. */
+/**
+ * Applies several changes. Rules are added before any are removed, so that members never lose
+ * connectivity.
+ */
 export async function changeRules(
   aws: Pick<Aws, 'ec2'>,
   changes: readonly GroupChange[],
@@ -66,7 +69,10 @@ export async function changeRules(
   }
 }
 
-/** Removes a group that tserf has created. AWS refuses while an interface or a rule of another group uses it. */
+/**
+ * Deletes a security group that tserf created. Rejects with `OperationError` if a network interface
+ * or another group's rule still references it.
+ */
 export async function removeGroup(
   { ec2 }: Pick<Aws, 'ec2'>,
   { id, name, tags }: SecurityGroup,
@@ -81,7 +87,7 @@ export async function removeGroup(
 function toIpPermission({ protocol, ports, peer }: Permission): IpPermission {
   return {
     IpProtocol: protocol === 'all' ? '-1' : protocol,
-    // For ICMP, -1 stands for all types of messages.
+    // For ICMP, -1 means all message types.
     FromPort: hasPorts(protocol) ? ports.first : -1,
     ToPort: hasPorts(protocol) ? ports.last : -1,
     ...toPeer(peer),

@@ -13,26 +13,26 @@ import { parseNetwork } from './parse-permission.js';
 import { findGroup } from './read-groups.js';
 
 export interface GossipRules {
-  /** By default 7946. */
+  /** Defaults to 7946. */
   readonly gossipPort?: number | undefined;
   /** Networks or addresses that may use SSH. */
   readonly sshFrom?: readonly string[] | undefined;
   /** Networks or addresses that may use RPC, which is not encrypted. */
   readonly rpcFrom?: readonly string[] | undefined;
-  /** Lets members connect only to each other and to HTTPS servers, instead of everywhere. */
+  /** Restricts outbound traffic to other members and HTTPS. */
   readonly isEgressTight?: boolean | undefined;
 }
 
 export interface GossipGroupOptions extends GossipRules, ChangeOptions {
   readonly vpc: string;
-  /** The group gets the tag of this cluster, and is removed together with it. */
+  /** Tags the group with this cluster, so that it is deleted along with the cluster. */
   readonly cluster?: string | undefined;
-  /** Accepts SSH or RPC from the whole internet. */
+  /** Permits rules that open SSH or RPC to the entire internet, which are otherwise rejected. */
   readonly isOpenToWorld?: boolean | undefined;
 }
 
 export interface GossipGroup {
-  /** `undefined` after a dry run without such a group. */
+  /** `undefined` after a dry run if the group doesn't exist yet. */
   readonly id: string | undefined;
   readonly isNew: boolean;
   readonly added: readonly Permission[];
@@ -40,8 +40,8 @@ export interface GossipGroup {
 }
 
 /**
- * The least open rules with which a cluster forms. `self` is the ID of the group. Throws `OperationError` for an invalid
- * network.
+ * Returns the minimal rules that a cluster needs. `self` is the group's own ID. Throws
+ * `OperationError` for an invalid network.
  */
 export function gossipPermissions(self: string, rules: GossipRules = {}): Permission[] {
   const { gossipPort = 7946, sshFrom = [], rpcFrom = [], isEgressTight = false } = rules;
@@ -72,8 +72,10 @@ export function gossipPermissions(self: string, rules: GossipRules = {}): Permis
 }
 
 /**
- * Makes a security group for a cluster, or gives an existing one exactly these rules. Rejects with `OperationError` if a
- * group of this name exists that tserf has not created, or that belongs to another cluster.
+ * Creates a security group for a cluster, or reconciles an existing group's rules with the options.
+ *
+ * @throws {OperationError} With code `CONFLICT` if a group with this name wasn't created by tserf
+ *   or belongs to another cluster.
  */
 export async function createGossipGroup(
   aws: Pick<Aws, 'ec2'>,
@@ -85,7 +87,7 @@ export async function createGossipGroup(
   const [opening] = findOpenings(permissions);
   if (opening !== undefined && !isOpenToWorld) {
     const text = `this would open port ${portsText(opening.ports)} to the world`;
-    const remedy = 'name the networks of those who need it, or confirm with -i-know';
+    const remedy = 'specify only the networks that need access, or confirm with -i-know';
     throw new OperationError('INVALID', text, { remedy });
   }
   const found = await findGroup(aws, name, vpc, signal).catch((error) => {
@@ -93,12 +95,12 @@ export async function createGossipGroup(
     throw error;
   });
   if (found === undefined) {
-    const id = await makeGroup(aws, name, options);
+    const id = await createGroup(aws, name, options);
     return { id, isNew: true, added: gossipPermissions(id ?? 'self', options), removed: [] };
   }
   refuseForeign(`the security group "${name}"`, found.tags);
   refuseOtherCluster(found, options.cluster);
-  const { added, removed } = await correctRules(aws, found, options);
+  const { added, removed } = await reconcileRules(aws, found, options);
   return { id: found.id, isNew: false, added, removed };
 }
 
@@ -113,8 +115,11 @@ function refuseOtherCluster({ name, tags }: SecurityGroup, cluster: string | und
   });
 }
 
-/** Makes the group with its rules, or nothing. Returns its ID, which a dry run does not have. */
-async function makeGroup(
+/**
+ * Creates the group and its rules, and rolls back on failure. Returns its ID, or `undefined` for a
+ * dry run.
+ */
+async function createGroup(
   aws: Pick<Aws, 'ec2'>,
   name: string,
   options: GossipGroupOptions,
@@ -130,13 +135,13 @@ async function makeGroup(
     await dryRun(() => aws.ec2.send(new CreateSecurityGroupCommand({ ...request, DryRun: true })));
     return undefined;
   }
-  // Not abortable: AWS may make the group all the same, and then it would be left.
+  // Don't abort this request, because AWS might still create the group and we would leak it.
   const { GroupId: id = '' } = await aws.ec2.send(new CreateSecurityGroupCommand(request));
   try {
-    // AWS has given it a rule already: everything may go out.
+    // A new group already has a default rule that allows all outbound traffic.
     await retryWhile(
       ({ code }) => code === 'NOT_FOUND',
-      async () => correctRules(aws, await findGroup(aws, id, vpc, signal), options),
+      async () => reconcileRules(aws, await findGroup(aws, id, vpc, signal), options),
       signal,
     );
     return id;
@@ -145,13 +150,13 @@ async function makeGroup(
     const removing = aws.ec2.send(new DeleteSecurityGroupCommand({ GroupId: id }));
     const outcome = await removing.then(
       () => ({ remedy, rolledBack: [id] }),
-      () => ({ remedy: `remove what is left: "tserf aws sg rm ${id}"`, left: [id] }),
+      () => ({ remedy: `remove the incomplete group: "tserf aws sg rm ${id}"`, left: [id] }),
     );
     throw new OperationError(code, message, { cause: error, serviceCode, ...outcome });
   }
 }
 
-async function correctRules(
+async function reconcileRules(
   aws: Pick<Aws, 'ec2'>,
   group: SecurityGroup,
   options: GossipGroupOptions,
@@ -165,15 +170,15 @@ async function correctRules(
   return { added, removed };
 }
 
-/** What is missing in a group, and what it has beyond the rules for gossip. */
+/** Compares a group's rules with the gossip rules, and returns the missing and the extra ones. */
 export function compareRules(
   { id, rules }: Pick<SecurityGroup, 'id' | 'rules'>,
-  wish: GossipRules,
+  desired: GossipRules,
 ): Pick<GossipGroup, 'added' | 'removed'> {
-  const wanted = gossipPermissions(id, wish);
+  const wanted = gossipPermissions(id, desired);
   const has = new Set(rules.map(permissionText));
   const needs = new Set(wanted.map(permissionText));
-  // AWS adds the same rule for IPv6 where the VPC has it.
+  // AWS adds a matching IPv6 rule if the VPC supports IPv6.
   if (needs.has('all traffic to 0.0.0.0/0')) needs.add('all traffic to ::/0');
   return {
     added: wanted.filter((permission) => !has.has(permissionText(permission))),

@@ -1,6 +1,6 @@
 import type { GroupRule, NetworkInterface, Permission, SecurityGroup } from './group.js';
 
-/** One rule more or less. */
+/** A rule to add or remove. */
 export type GroupChange =
   | { readonly type: 'revoke'; readonly rule: GroupRule }
   | { readonly type: 'allow'; readonly groupId: string; readonly permission: Permission };
@@ -8,18 +8,20 @@ export type GroupChange =
 export interface GroupView {
   readonly groups: readonly SecurityGroup[];
   readonly interfaces: readonly NetworkInterface[];
-  /** The quota of rules in a group, for each direction and IP version; `undefined` if it is unknown. */
+  /** The quota of rules per group, direction and IP version, or `undefined` if unknown. */
   readonly ruleLimit?: number | undefined;
   readonly gossipPort: number;
 }
 
-/** Groups that apply together: one alone, or all those of some interface. */
+/**
+ * Groups that are evaluated together: either a single group or all groups of a network interface.
+ */
 export interface GroupSet {
   readonly groups: readonly SecurityGroup[];
   readonly interfaces: readonly NetworkInterface[];
 }
 
-/** Each group alone, and all combinations of groups that interfaces have. */
+/** Returns each group on its own, plus every combination attached to a network interface. */
 export function groupSets({ groups, interfaces }: GroupView): readonly GroupSet[] {
   const byId = new Map(groups.map((group) => [group.id, group]));
   const users = new Map<string, NetworkInterface[]>(groups.map(({ id }) => [id, []]));
@@ -37,7 +39,7 @@ export function groupSets({ groups, interfaces }: GroupView): readonly GroupSet[
     .filter((set) => set.groups.length > 0);
 }
 
-/** The view after a change. */
+/** Returns a copy of the view with the change applied. */
 export function changeView(view: GroupView, change: GroupChange): GroupView {
   const groupId = change.type === 'revoke' ? change.rule.groupId : change.groupId;
   const changed = (rules: readonly GroupRule[]) =>

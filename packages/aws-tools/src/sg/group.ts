@@ -1,7 +1,7 @@
 import { versionOf } from '../network/addresses.js';
 import { type Ports, trafficText } from '../network/ports.js';
 
-/** Whom a rule is for. */
+/** The source of an inbound rule, or the destination of an outbound rule. */
 export type Peer =
   | { readonly type: 'network'; readonly cidr: string }
   /** All network interfaces that are in a security group. */
@@ -9,13 +9,16 @@ export type Peer =
   | {
       readonly type: 'prefix-list';
       readonly id: string;
-      /** `undefined` if they cannot be read. */
+      /** The list's entries, or `undefined` if they can't be read. */
       readonly networks?: readonly string[] | undefined;
-      /** How many entries it may have; the quota counts all of them. */
+      /** The maximum number of entries, all of which count toward the rule quota. */
       readonly size?: number | undefined;
     };
 
-/** What a rule allows. Rules of security groups never deny, and the answers to allowed packets pass as well. */
+/**
+ * The traffic that a rule allows. Security groups have no deny rules and are stateful, so return
+ * traffic is always allowed.
+ */
 export interface Permission {
   readonly direction: 'in' | 'out';
   /** `tcp`, `udp`, `icmp`, `icmpv6`, `all`, or the number of another protocol. */
@@ -38,16 +41,18 @@ export interface SecurityGroup {
   readonly rules: readonly GroupRule[];
 }
 
-/** What belongs to a machine: its interface with its addresses, and the groups that all apply to it together. */
+/** A network interface, with its addresses and attached security groups. */
 export interface NetworkInterface {
   readonly id: string;
   readonly groups: readonly string[];
   readonly addresses: readonly string[];
-  /** The cluster of tserf that it belongs to. */
+  /** The tserf cluster that the interface belongs to. */
   readonly cluster: string | undefined;
 }
 
-/** A permission in words, such as `tcp 22 from 10.0.0.0/8`. Equal permissions have equal texts. */
+/**
+ * Formats a permission, such as `tcp 22 from 10.0.0.0/8`. Equal permissions produce equal strings.
+ */
 export function permissionText({ direction, protocol, ports, peer }: Permission): string {
   const target = peer.type === 'network' ? peer.cidr : peer.id;
   return `${trafficText(protocol, ports)} ${direction === 'in' ? 'from' : 'to'} ${target}`;
@@ -57,15 +62,15 @@ export function groupText({ id, name }: Pick<SecurityGroup, 'id' | 'name'>): str
   return `${name} (${id})`;
 }
 
-/** The networks that a permission names itself; none for groups and unknown lists. */
+/** Returns the networks that a permission covers. Empty for groups and unreadable prefix lists. */
 export function networksOf({ peer }: Permission): readonly string[] {
   if (peer.type === 'network') return [peer.cidr];
   return peer.type === 'prefix-list' ? (peer.networks ?? []) : [];
 }
 
 /**
- * How many rules of a group count against its quota, in the direction and IP version with the most. A rule for a group
- * counts for both versions, and a prefix list counts with all entries that it may have.
+ * Counts a group's rules toward its quota, for the direction and IP version with the most rules. A
+ * group reference counts for both IP versions, and a prefix list counts as its maximum size.
  */
 export function countRules(rules: readonly Permission[]): number {
   const counts = (['in', 'out'] as const).flatMap((direction) =>

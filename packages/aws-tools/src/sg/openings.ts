@@ -1,5 +1,5 @@
 import { type IpVersion, publicShare } from '../network/addresses.js';
-import { allPorts, containsPorts, cutPorts, type Ports } from '../network/ports.js';
+import { allPorts, containsPorts, type Ports, splitPorts } from '../network/ports.js';
 import { type GroupRule, networksOf, type Permission } from './group.js';
 
 /** Ports that a large part of the internet can reach. */
@@ -7,21 +7,21 @@ export interface Opening<Rule extends Permission = GroupRule> {
   readonly version: IpVersion;
   readonly protocol: string;
   readonly ports: Ports;
-  /** The part of all public addresses that gets in, from 0 to 1. */
+  /** The fraction of all public addresses that have access, from 0 to 1. */
   readonly share: number;
-  /** The rules that let them in, the one for most addresses first. */
+  /** The rules that grant the access, broadest first. */
   readonly rules: readonly Rule[];
 }
 
 /**
- * From this share on, ports count as open to the world. The largest companies have less than a hundredth of the public
- * addresses, and attacks come from everywhere.
+ * Ports count as open to the world if at least this fraction of public addresses has access. Even
+ * the largest companies own less than 1%, and attacks come from everywhere.
  */
 const openShare = 0.05;
 
 /**
- * Finds what rules open to the world together. Addresses are added up, so two halves of the internet in two rules are
- * the whole internet.
+ * Finds the ports that the rules open to the world in combination. For example, two rules that each
+ * cover half of the internet count as covering all of it.
  */
 export function findOpenings<Rule extends Permission>(rules: readonly Rule[]): Opening<Rule>[] {
   const inbound = rules.filter(({ direction }) => direction === 'in');
@@ -38,17 +38,17 @@ function openingsOf<Rule extends Permission>(
 ): Opening<Rule>[] {
   const relevant = inbound.filter((rule) => rule.protocol === protocol || rule.protocol === 'all');
   const openings: Opening<Rule>[] = [];
-  for (const ports of cutPorts(
+  for (const ports of splitPorts(
     allPorts,
     relevant.map((rule) => rule.ports),
   )) {
     const matching = relevant.filter((rule) => containsPorts(rule.ports, ports));
-    const opening = { version, protocol, ports, ...decide(matching, version) };
+    const opening = { version, protocol, ports, ...measureExposure(matching, version) };
     if (opening.share < openShare) continue;
-    // Rules for all protocols have an opening of their own.
+    // Rules for all protocols are reported separately.
     if (protocol !== 'all' && opening.rules.every((rule) => rule.protocol === 'all')) continue;
     const before = openings.at(-1);
-    if (before !== undefined && isContinued(before, opening)) {
+    if (before !== undefined && isContiguous(before, opening)) {
       openings.pop();
       openings.push({ ...opening, ports: { first: before.ports.first, last: ports.last } });
     } else {
@@ -58,7 +58,7 @@ function openingsOf<Rule extends Permission>(
   return openings;
 }
 
-function isContinued(before: Opening<Permission>, next: Opening<Permission>): boolean {
+function isContiguous(before: Opening<Permission>, next: Opening<Permission>): boolean {
   return (
     before.ports.last + 1 === next.ports.first &&
     before.rules.length === next.rules.length &&
@@ -66,8 +66,10 @@ function isContinued(before: Opening<Permission>, next: Opening<Permission>): bo
   );
 }
 
-/** The share that all rules let in together, and the rules that matter for it. */
-function decide<Rule extends Permission>(rules: readonly Rule[], version: IpVersion) {
+/**
+ * Returns the fraction of public addresses that the rules admit, and the rules mainly responsible.
+ */
+function measureExposure<Rule extends Permission>(rules: readonly Rule[], version: IpVersion) {
   const share = publicShare(rules.flatMap(networksOf), version);
   if (share < openShare) return { share, rules: [] };
   const largestFirst = rules
@@ -76,7 +78,7 @@ function decide<Rule extends Permission>(rules: readonly Rule[], version: IpVers
   const deciding: Rule[] = [];
   let decided = 0;
   for (const { rule } of largestFirst) {
-    // The rest, such as the addresses of an office, makes no difference.
+    // The remaining rules, such as one for an office network, are negligible.
     if (decided > 0.99 * share) break;
     const more = publicShare([...deciding, rule].flatMap(networksOf), version);
     if (more === decided) continue;

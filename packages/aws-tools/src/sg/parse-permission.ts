@@ -7,13 +7,16 @@ export interface PermissionText {
   readonly direction: 'in' | 'out';
   /** `tcp`, `udp`, `icmp`, `all`, or a number. */
   readonly protocol: string;
-  /** `22` or `7000-8000`; needed for TCP and UDP. */
+  /** A port or range, such as `22` or `7000-8000`. Required for TCP and UDP. */
   readonly ports: string | undefined;
   /** An address, a network, the ID of a group or of a prefix list, or `self`. */
   readonly peer: string;
 }
 
-/** Reads what a person has written about a rule of the group `self`. Throws `OperationError`. */
+/**
+ * Parses a rule from user input. `self` is the ID of the group that the rule is for. Throws
+ * `OperationError` (`INVALID`) for an invalid port or network.
+ */
 export function parsePermission(text: PermissionText, self: string): Permission {
   const protocol = protocolName(text.protocol);
   return {
@@ -32,7 +35,7 @@ function parsePorts(protocol: string, text: string | undefined): Ports {
   const [, first = '', last = first] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(text ?? '') ?? [];
   const ports = { first: Number(first), last: Number(last) };
   if (first !== '' && ports.first <= ports.last && ports.last <= allPorts.last) return ports;
-  const message = text === undefined ? 'no port is given' : `invalid port "${text}"`;
+  const message = text === undefined ? 'no port was specified' : `invalid port "${text}"`;
   throw new OperationError('INVALID', message, { remedy: 'examples: 22, 7000-8000' });
 }
 
@@ -43,7 +46,10 @@ function parsePeer(text: string, self: string): Peer {
   return { type: 'network', cidr: parseNetwork(text) };
 }
 
-/** Checks a network or a single address, and writes it as AWS does. Throws `OperationError`. */
+/**
+ * Validates a network or single address and normalizes it the way AWS does. Throws
+ * `OperationError`.
+ */
 export function parseNetwork(text: string): string {
   try {
     return canonicalNetwork(text);

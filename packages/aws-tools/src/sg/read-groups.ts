@@ -15,7 +15,10 @@ import { portsOf, protocolName } from '../network/ports.js';
 import { inVpc } from '../network/vpcs.js';
 import type { GroupRule, NetworkInterface, Peer, SecurityGroup } from './group.js';
 
-/** All groups with their rules, of one VPC or of all. */
+/**
+ * Lists the security groups in the region, or in one VPC, with their rules. Rejects with
+ * `OperationError`.
+ */
 export function listGroups(
   aws: Pick<Aws, 'ec2'>,
   vpc?: string,
@@ -24,7 +27,10 @@ export function listGroups(
   return readGroups(aws, inVpc(vpc).Filters, signal);
 }
 
-/** Finds a group with its rules by its ID or name. Rejects with `OperationError` if there is none, or more than one. */
+/**
+ * Looks up a security group and its rules by ID or name. Rejects with `OperationError` unless
+ * exactly one group matches.
+ */
 export async function findGroup(
   aws: Pick<Aws, 'ec2'>,
   idOrName: string,
@@ -33,14 +39,14 @@ export async function findGroup(
 ): Promise<SecurityGroup> {
   const by = idOrName.startsWith('sg-') ? 'group-id' : 'group-name';
   const filters = [{ Name: by, Values: [idOrName] }, ...inVpc(vpc).Filters];
-  // AWS reads `*` and `?` in names as wildcards.
+  // Filter again, because AWS treats `*` and `?` in names as wildcards.
   const found = (await readGroups(aws, filters, signal)).filter(
     ({ id, name }) => id === idOrName || name === idOrName,
   );
   const [group] = found;
   if (group === undefined) {
     const place = vpc === undefined ? '' : ` in ${vpc}`;
-    const remedy = '"tserf aws sg ls" lists all groups of the region';
+    const remedy = '"tserf aws sg ls" lists the groups in the region';
     throw new OperationError('NOT_FOUND', `there is no security group "${idOrName}"${place}`, {
       remedy,
     });
@@ -66,7 +72,7 @@ async function readGroups(
   );
   const [group] = groups;
   if (group === undefined) return [];
-  // One filter takes at most 200 values, so the rules of several groups are chosen here.
+  // A filter takes at most 200 values, so for several groups, fetch all rules and filter locally.
   const one = { Filters: [{ Name: 'group-id', Values: [group.GroupId ?? ''] }] };
   const query = groups.length === 1 ? one : {};
   const rules = await allPages(
@@ -115,7 +121,10 @@ function peerOf({
   return { type: 'network', cidr: CidrIpv4 || CidrIpv6 || '' };
 }
 
-/** Reads the addresses of prefix lists into the rules that name them. Lists that cannot be read stay unknown. */
+/**
+ * Resolves the prefix lists that rules reference to their networks. Unreadable lists stay
+ * unresolved.
+ */
 export async function withPrefixLists(
   { ec2: client }: Pick<Aws, 'ec2'>,
   groups: readonly SecurityGroup[],
@@ -139,7 +148,7 @@ export async function withPrefixLists(
       type: 'prefix-list',
       id,
       networks: entries?.map(({ Cidr = '' }) => Cidr),
-      // Lists of AWS have no maximum.
+      // AWS-managed lists have no maximum size.
       size: described?.find((list) => list.PrefixListId === id)?.MaxEntries ?? entries?.length,
     });
   }

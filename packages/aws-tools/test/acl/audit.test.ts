@@ -2,7 +2,10 @@ import { expect, test } from 'vitest';
 import { auditAcls } from '../../src/index.js';
 import { fakeAws } from '../fake-aws.js';
 
-/** Three subnets of one VPC. The ACL of `subnet-a` denies everything, that of the others nothing. */
+/**
+ * Three subnets in one VPC. The ACL of `subnet-a` denies everything, and the others' ACL allows
+ * everything.
+ */
 const aws = fakeAws({
   DescribeSubnets: () => ({
     Subnets: ['a', 'b', 'c'].map((name, index) => ({
@@ -30,10 +33,10 @@ const aws = fakeAws({
   }),
 });
 
-test('the ACL of one subnet is judged by the traffic with all others', async () => {
+test("a subnet's ACL is evaluated against traffic with all other subnets", async () => {
   const { findings } = await auditAcls(aws, { subnets: ['subnet-a'] });
 
-  expect(findings[0]?.text).toMatch(/^acl-a: gossip over UDP cannot enter from 10\.0\.1\.0\/24/);
+  expect(findings[0]?.text).toMatch(/^acl-a: gossip over UDP is blocked from 10\.0\.1\.0\/24/);
   expect((await auditAcls(aws, { subnets: ['subnet-b'] })).findings).toEqual([]);
 });
 

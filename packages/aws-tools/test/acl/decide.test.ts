@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { AclRule } from '../../src/acl/acl.js';
 import { findDenial } from '../../src/acl/decide.js';
 
-/** Rules for parts of a network with eight addresses and five ports. */
+/** Rules that cover parts of a network with eight addresses and five ports. */
 const rules = fc
   .uniqueArray(
     fc.record({
@@ -30,7 +30,7 @@ const rules = fc
     ),
   );
 
-/** What AWS does with one packet. */
+/** A reference model of how AWS evaluates one packet. */
 function deciding(all: readonly AclRule[], address: number, port: number): AclRule | undefined {
   return all
     .toSorted((a, b) => a.number - b.number)
@@ -46,7 +46,7 @@ function deciding(all: readonly AclRule[], address: number, port: number): AclRu
     });
 }
 
-test('finds the first rule that denies a part of the traffic, as if each packet were sent', () => {
+test('finds the same first denial as evaluating each packet individually', () => {
   fc.assert(
     fc.property(rules, (all) => {
       const packets = [0, 1, 2, 3, 4, 5, 6, 7].flatMap((address) =>

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isPassing, toOperationError } from '../../src/api/aws-error.js';
+import { isTransient, toOperationError } from '../../src/api/aws-error.js';
 import { refusal } from '../fake-aws.js';
 
 test.each([
@@ -21,7 +21,7 @@ test.each([
   expect(error).toMatchObject({ code, serviceCode: name, message: `The reason (${name})` });
 });
 
-test('the encoded part of a refusal is left out', () => {
+test('strips the encoded part of an authorization failure', () => {
   const message = 'You are not authorized. Encoded authorization failure message: c2VjcmV0';
 
   const error = toOperationError(refusal('UnauthorizedOperation', message, 403));
@@ -29,13 +29,13 @@ test('the encoded part of a refusal is left out', () => {
   expect(error.message).toBe('You are not authorized (UnauthorizedOperation)');
 });
 
-test('an answer that is not one of AWS is reported with its status', () => {
+test('reports the status of a response that is not from AWS', () => {
   const error = toOperationError(refusal('SyntaxError', 'char "<" is not expected.:1:1', 500));
 
   expect(error.message).toMatch(/HTTP status 500/);
 });
 
-test('the command line of a program that provides credentials is not shown', () => {
+test('hides the credential_process command line', () => {
   const message = 'Command failed: vault-login --token=hunter2';
 
   const error = toOperationError(
@@ -47,7 +47,7 @@ test('the command line of a program that provides credentials is not shown', () 
   expect(error.message).not.toMatch(/hunter2/);
 });
 
-test('a profile without credentials is named', () => {
+test('names the profile that has no credentials', () => {
   const error = Object.assign(new Error('None found.'), { name: 'CredentialsProviderError' });
 
   expect(toOperationError(error, 'wrok').message).toBe(
@@ -73,5 +73,5 @@ test.each([
   [refusal('InvalidParameterValue'), false],
   [Object.assign(new Error('x'), { name: 'CredentialsProviderError' }), false],
 ])('whether a retry may help after %s: %s', (error, isExpected) => {
-  expect(isPassing(toOperationError(error))).toBe(isExpected);
+  expect(isTransient(toOperationError(error))).toBe(isExpected);
 });

@@ -4,12 +4,12 @@ import { type AddressInfo, createServer, type Server } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { type Aws, connectAws, listInstances } from '../../src/index.js';
 
-test('a server that accepts connections but never answers is an error', async () => {
+test('a server that accepts connections but never responds causes an error', async () => {
   const aws = await connectTo(createServer());
 
   await expect(listInstances(aws)).rejects.toMatchObject({
     code: 'UNREACHABLE',
-    message: 'AWS does not answer (timeout)',
+    message: 'cannot reach AWS (timeout)',
   });
 });
 
@@ -18,16 +18,19 @@ test.each([
   [200, {}, ''],
   [302, { location: '/login' }, ''],
   [404, { 'content-type': 'text/html' }, 'not found'],
-])('a web page with status %d is not an empty list of instances', async (status, headers, page) => {
-  const aws = await connectTo(
-    createWebServer((_, response) => void response.writeHead(status, headers).end(page)),
-  );
+])(
+  'a web page with status %d is not parsed as an empty instance list',
+  async (status, headers, page) => {
+    const aws = await connectTo(
+      createWebServer((_, response) => void response.writeHead(status, headers).end(page)),
+    );
 
-  await expect(listInstances(aws)).rejects.toMatchObject({
-    code: 'UNREACHABLE',
-    message: `the answer is not from AWS (HTTP status ${status})`,
-  });
-});
+    await expect(listInstances(aws)).rejects.toMatchObject({
+      code: 'UNREACHABLE',
+      message: `the response is not from AWS (HTTP status ${status})`,
+    });
+  },
+);
 
 async function connectTo(server: Server): Promise<Aws> {
   server.listen(0, '127.0.0.1');

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { removeClusterParts, type SecurityGroup } from '../../src/index.js';
 import { fakeAws, refusal } from '../fake-aws.js';
 
-/** A group of the cluster `lab` with one rule, which lets another group in. */
+/** A group in the cluster `lab`, with one rule that allows traffic from another group. */
 const group = (id: string, peer: string): SecurityGroup => ({
   id,
   name: id,
@@ -21,7 +21,7 @@ const group = (id: string, peer: string): SecurityGroup => ({
   ],
 });
 
-test('groups whose rules name each other are removed', async () => {
+test('removes groups whose rules reference each other', async () => {
   const rules = new Set(['sgr-sg-1', 'sgr-sg-2']);
   const removed: unknown[] = [];
   const aws = fakeAws({

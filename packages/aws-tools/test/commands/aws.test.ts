@@ -5,8 +5,8 @@ import { command as aws } from '../../src/commands/index.js';
 import { policyCommands } from '../../src/index.js';
 
 test.each([
-  [['terminate'], 'Expected instances, by ID or name, or -cluster.'],
-  [['stop', 'lab-001', '-cluster=lab'], 'Expected instances, by ID or name, or -cluster.'],
+  [['terminate'], 'Expected either instance IDs or names, or -cluster.'],
+  [['stop', 'lab-001', '-cluster=lab'], 'Expected either instance IDs or names, or -cluster.'],
   [['down'], 'missing option: -cluster'],
   [['launch', '-ami-owner=1'], 'Expected -ami-owner and -ami-name together.'],
   [
@@ -16,8 +16,8 @@ test.each([
   [['launch', '-wait=soon'], 'invalid value "soon" for flag -wait'],
   [['wait', 'lab-001', '-for=ever'], 'invalid value "ever" for flag -for'],
   [['ips', '-private', '-v6'], 'Expected only one of -public, -private and -v6.'],
-  [['console'], 'Expected instances, by ID or name, or -cluster.'],
-])('%j explains its arguments', async (args, message) => {
+  [['console'], 'Expected either instance IDs or names, or -cluster.'],
+])('%j prints a usage error', async (args, message) => {
   const { code, stdout, stderr } = await invokeCommand(aws, [...args]);
 
   expect(code).toBe(2);
@@ -26,12 +26,12 @@ test.each([
 });
 
 test.each([
-  [['terminate', '-format=json'], 'Expected instances, by ID or name, or -cluster.'],
+  [['terminate', '-format=json'], 'Expected either instance IDs or names, or -cluster.'],
   [
     ['ls', '--format', 'json', '-clustre=lab'],
     'flag provided but not defined: -clustre. Did you mean "-cluster"?',
   ],
-])('%j explains a wrong command line as JSON', async (args, message) => {
+])('%j reports a usage error as JSON', async (args, message) => {
   const { code, stdout, stderr } = await invokeCommand(aws, [...args]);
 
   expect(code).toBe(2);
@@ -39,7 +39,7 @@ test.each([
   expect(stderr).toBe('');
 });
 
-test('an unknown format is explained on stderr', async () => {
+test('reports an unknown format on stderr', async () => {
   const { code, stdout, stderr } = await invokeCommand(aws, ['ips', '-format=yaml']);
 
   expect([code, stdout]).toEqual([2, '']);
@@ -58,7 +58,7 @@ test.each([
   expect(await invokeCommand(aws, [...args])).toMatchObject({ code });
 });
 
-test('prints the smallest policy for a command', async () => {
+test('prints the least-privilege policy for a command', async () => {
   const { stdout } = await invokeCommand(aws, ['policy', 'ls']);
 
   expect(JSON.parse(stdout)).toEqual({
@@ -67,7 +67,7 @@ test('prints the smallest policy for a command', async () => {
   });
 });
 
-test('the policy for instance profiles allows to pass one role only', async () => {
+test('the policy for instance profiles only allows passing one role', async () => {
   const { stdout } = await invokeCommand(aws, ['policy', 'launch -instance-profile']);
 
   expect(JSON.parse(stdout).Statement[1]).toEqual({
@@ -90,7 +90,7 @@ async function namesOf(commands: readonly CommandEntry[] = []): Promise<readonly
 test('every command has a policy', async () => {
   const names = (await namesOf(aws.commands)).filter((name) => name !== 'policy');
 
-  // Some need more with a flag, such as "sg audit -apply".
+  // Some commands need more permissions with a flag, such as "sg audit -apply".
   const plain = policyCommands.filter((name) => !name.includes(' -'));
   expect([...plain].sort()).toEqual([...names].sort());
 });

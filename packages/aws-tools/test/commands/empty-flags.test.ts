@@ -8,7 +8,7 @@ test.each([
   ['sg audit', '-vpc='],
   ['launch', '-sg=lab', '-sg='],
 ])('tserf aws %s refuses an empty flag', async (command, ...flags) => {
-  // If it were accepted, this address would refuse the connection.
+  // If the flag were accepted, the command would fail to connect to this address.
   const endpoint = '-endpoint-url=http://127.0.0.1:1';
   const { code, stderr } = await invokeCommand(aws, [...command.split(' '), ...flags, endpoint]);
 

@@ -9,7 +9,7 @@ test.each([
   [['key', 'create', 'lab'], 'missing option: -out'],
   [['key', 'import', 'lab'], 'missing argument: file.pub'],
   [['launch', '-progress=bogus'], 'invalid value "bogus" for flag -progress'],
-])('%j explains its arguments', async (args, message) => {
+])('%j prints a usage error', async (args, message) => {
   const { code, stdout, stderr } = await invokeCommand(aws, [...args]);
 
   expect(code).toBe(2);
@@ -22,7 +22,7 @@ test.each([
   [['launch', '-timeout=-5s'], '-timeout must not be negative'],
   [['launch', '-agent-package=x'], '-agent-package needs -agent'],
   [['ls', '-max-attempts=-3'], '-max-attempts must not be negative'],
-  [['ls', '-state=bogus'], 'instances have no state "bogus"'],
+  [['ls', '-state=bogus'], 'unknown instance state "bogus"'],
 ])('%j is refused before anything is sent', async (args, message) => {
   const { code, stderr } = await invokeCommand(aws, [...args, '-endpoint-url=http://127.0.0.1:1']);
 

@@ -5,17 +5,17 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { userDataOf } from '../../src/commands/common/user-data.js';
 import * as tools from '../../src/index.js';
 
-let folder: string;
+let dir: string;
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-agent-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-agent-'));
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(dir, { recursive: true }));
 
 function launching(
   config: string,
   { name = 'agent.yaml', userData = '', packages = ['https://example.com/tserf.tgz'] } = {},
 ) {
-  const agent = join(folder, name);
+  const agent = join(dir, name);
   writeFileSync(agent, config);
   return userDataOf(tools, {
     agent,
@@ -26,7 +26,7 @@ function launching(
   });
 }
 
-test('the script has the configuration, and the printed one does not', async () => {
+test('the script contains the configuration, but the printed version does not', async () => {
   const userData = await launching('rpc_auth: hush');
 
   expect(userData?.script).toContain('rpc_auth: hush');
@@ -36,10 +36,10 @@ test('the script has the configuration, and the printed one does not', async () 
 
 test.each([
   ['nodename: a', {}, /agent\.yaml:1:1: 'nodename' is not a known key/],
-  ['node_name: a', {}, /sets node_name, but 3 instances get this file/],
+  ['node_name: a', {}, /sets node_name, but 3 instances would share this file/],
   ['{}', { name: 'agent.json' }, /agent\.json must be a YAML file/],
   ['', { packages: [] }, /-agent needs -agent-package/],
-  ['', { userData: 'x.sh' }, /-agent and -user-data exclude each other/],
+  ['', { userData: 'x.sh' }, /-agent and -user-data are mutually exclusive/],
 ])('%j with %j is refused', async (config, options, message) => {
   await expect(launching(config, options)).rejects.toMatchObject({
     name: 'OperationError',

@@ -8,7 +8,7 @@ import { invokeCommand, nonSnakeCaseKeys } from '@tserf/command/testing';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest';
 import { command as aws } from '../../src/commands/index.js';
 
-/** An EC2 with one instance, which tserf has not launched. It refuses all changes. */
+/** A fake EC2 with one instance that tserf didn't launch. It rejects all changes. */
 const ec2 = createServer(async (request, response) => {
   const body = await text(request);
   response.statusCode = body.includes('Action=DescribeInstances&') ? 200 : 400;
@@ -30,14 +30,14 @@ beforeEach(() => {
   vi.stubEnv('AWS_ACCESS_KEY_ID', 'test');
   vi.stubEnv('AWS_SECRET_ACCESS_KEY', 'test');
   vi.stubEnv('AWS_REGION', 'us-east-1');
-  // Otherwise, the AWS SDK may look for credentials in the network.
+  // Otherwise, the AWS SDK may look for credentials over the network.
   vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true');
 });
 afterEach(() => {
   vi.unstubAllEnvs();
 });
 
-test('does not terminate instances that tserf has not launched', async () => {
+test('does not terminate instances that tserf did not launch', async () => {
   const { code, stderr } = await invokeCommand(aws, [
     'terminate',
     'web',
@@ -45,7 +45,7 @@ test('does not terminate instances that tserf has not launched', async () => {
     `-endpoint-url=${url}`,
   ]);
 
-  expect(stderr).toContain('Error: the instance "web" was not made by tserf\n');
+  expect(stderr).toContain('Error: the instance "web" was not created by tserf\n');
   expect(code).toBe(5);
 });
 
@@ -59,7 +59,7 @@ test.each(['ls', 'show web'])('%s -format=json prints keys in snake_case', async
   expect(nonSnakeCaseKeys(instances)).toEqual(['0.tags.Name']);
 });
 
-test('ssh reads flags behind the instance, but not those of the program', async () => {
+test('ssh parses flags after the instance, but not those of the remote command', async () => {
   const flags = [`-endpoint-url=${url}`, 'web', '-format=json', '--', 'grep', '-v', '-h', 'x'];
   const { code, stdout } = await invokeCommand(aws, ['ssh', ...flags]);
 
@@ -67,9 +67,9 @@ test('ssh reads flags behind the instance, but not those of the program', async 
   expect(code).toBe(1);
 });
 
-test('-profile also chooses the endpoint', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-profile-'));
-  const file = join(folder, 'config');
+test('-profile also selects the endpoint', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-profile-'));
+  const file = join(dir, 'config');
   const keys = 'aws_access_key_id = test\naws_secret_access_key = test';
   writeFileSync(
     file,
@@ -81,7 +81,7 @@ test('-profile also chooses the endpoint', async () => {
 
   const { stdout, stderr } = await invokeCommand(aws, ['ls', '-profile=local', '-max-attempts=1']);
 
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
   expect(stdout, stderr).toMatch(/^web +i-1 /m);
 });
 

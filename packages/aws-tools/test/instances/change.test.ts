@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { consoleOutput } from '../../src/index.js';
 import { fakeAws, refusal } from '../fake-aws.js';
 
-test('the latest output is read, or the saved one where AWS has no other', async () => {
+test('reads the latest console output, and falls back to the buffered output', async () => {
   const newer = fakeAws({
     GetConsoleOutput: ({ Latest }) => ({ Output: btoa(Latest ? 'latest' : 'saved') }),
   });

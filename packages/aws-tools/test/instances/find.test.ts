@@ -33,7 +33,7 @@ test('an ambiguous name is refused, with the IDs to choose from', async () => {
   });
 });
 
-test('a terminated instance does not keep its name', async () => {
+test('a live instance takes precedence over a terminated one with the same name', async () => {
   const Instances = [instance('i-1', 'web', 'terminated'), instance('i-2', 'web')];
   const aws = fakeAws({ DescribeInstances: () => ({ Reservations: [{ Instances }] }) });
 
@@ -42,7 +42,7 @@ test('a terminated instance does not keep its name', async () => {
   expect(found.map(({ id }) => id)).toEqual(['i-2']);
 });
 
-test('the last instance of a name can be found after it has terminated', async () => {
+test('finds the most recent instance with a name after it has terminated', async () => {
   const ended = (id: string, day: number) => ({
     ...instance(id, 'web', 'terminated'),
     LaunchTime: new Date(2026, 0, day),

@@ -15,7 +15,7 @@ test.each([{ instances: [] }, { instances: [''] }, { instances: ['i-1', ''] }, {
   },
 );
 
-test('an empty list changes nothing, and there is nothing to wait for', async () => {
+test('changing or waiting for an empty list is a no-op', async () => {
   for (const change of ['start', 'stop', 'terminate'] as const) {
     await expect(changeInstances(aws, change, [])).resolves.toBeUndefined();
     const missing = changeInstances(aws, change, [{ id: '' }]);

@@ -12,33 +12,33 @@ const running = instanceOf({
   PrivateIpAddress: '10.0.0.7',
 });
 
-test('ssh knows an instance by its ID, because its address may have belonged to another', () => {
+test('ssh stores host keys by instance ID, because addresses are reused', () => {
   const line = sshArguments(running, { command: ['uptime', '-p'] }).join(' ');
 
   expect(line).toContain('HostKeyAlias=i-0123456789abcdef0');
   expect(line).toMatch(/ -- ubuntu@192\.0\.2\.7 uptime -p$/);
 });
 
-test('an instance without a public address is reached by its private one', () => {
+test('uses the private address of an instance that has no public one', () => {
   const args = sshArguments({ ...running, publicAddress: undefined }, { user: 'admin' });
 
   expect(args.at(-1)).toBe('admin@10.0.0.7');
 });
 
-test('an instance that has stopped is not dialled at its private address', () => {
+test('does not connect to the private address of a stopped instance', () => {
   const stopped = { ...running, state: 'stopped', publicAddress: undefined };
 
   expect(() => sshArguments(stopped, {})).toThrow('i-0123456789abcdef0 is stopped');
 });
 
-test('a key file that others may read is refused', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-key-'));
-  const identityFile = join(folder, 'key');
+test('a key file that other users can read is refused', () => {
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-key-'));
+  const identityFile = join(dir, 'key');
   writeFileSync(identityFile, '');
 
   chmodSync(identityFile, 0o644);
-  expect(() => sshArguments(running, { identityFile })).toThrow(`others may read`);
+  expect(() => sshArguments(running, { identityFile })).toThrow(`other users can read`);
   chmodSync(identityFile, 0o600);
   expect(sshArguments(running, { identityFile })).toContain(identityFile);
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });

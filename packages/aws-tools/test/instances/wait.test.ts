@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { waitForInstances } from '../../src/index.js';
 import { fakeAws, refusal } from '../fake-aws.js';
 
-/** Describes an instance by one state after another; the last one stays. */
+/** Reports an instance in each of the given states in turn, then keeps repeating the last one. */
 function inStates(...states: readonly (string | Error)[]) {
   let at = 0;
   return () => {
@@ -12,7 +12,7 @@ function inStates(...states: readonly (string | Error)[]) {
   };
 }
 
-test('waiting continues while AWS throttles or does not answer', async () => {
+test('keeps waiting while AWS throttles requests or is unreachable', async () => {
   const lost = Object.assign(new Error('connect'), { code: 'ENETUNREACH' });
   const throttled = refusal('RequestLimitExceeded', 'Slow down.', 503);
   const aws = fakeAws({ DescribeInstances: inStates('pending', lost, throttled, 'running') });
@@ -22,7 +22,7 @@ test('waiting continues while AWS throttles or does not answer', async () => {
   expect(instance?.state).toBe('running');
 });
 
-test('a timeout says what was seen last', async () => {
+test('a timeout reports the last observed state', async () => {
   const aws = fakeAws({ DescribeInstances: inStates('pending') });
 
   await expect(
@@ -33,7 +33,7 @@ test('a timeout says what was seen last', async () => {
   });
 });
 
-test('an instance that has ended is reported at once', async () => {
+test('fails immediately if an instance has terminated', async () => {
   const aws = fakeAws({ DescribeInstances: inStates('pending', 'shutting-down') });
 
   await expect(waitForInstances(aws, ['i-1'], 'reachable')).rejects.toMatchObject({
@@ -42,7 +42,7 @@ test('an instance that has ended is reported at once', async () => {
   });
 });
 
-test('refused credentials end the waiting', async () => {
+test('stops waiting if the credentials are rejected', async () => {
   const aws = fakeAws({ DescribeInstances: inStates('pending', refusal('ExpiredToken')) });
 
   await expect(waitForInstances(aws, ['i-1'], 'running')).rejects.toMatchObject({

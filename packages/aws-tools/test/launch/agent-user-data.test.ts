@@ -5,17 +5,17 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { agentUserData } from '../../src/launch/agent-user-data.js';
 
-test('the script is valid, and writes the configuration to the letter', () => {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-user-data-'));
+test('the script is valid and writes the configuration verbatim', () => {
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-user-data-'));
   const config = `tags: { price: "$5 \`date\` 'x'" }\nEND\nlog_level: debug`;
   const script = agentUserData({ config, cluster: 'lab', packages: ["it's"] });
   execFileSync('bash', ['-n'], { input: script });
 
   const [, write = ''] = /(cat > \/etc\/tserf\/agent\.yaml[\s\S]*?)\nchgrp/.exec(script) ?? [];
-  execFileSync('bash', ['-e'], { input: write.replace('/etc/tserf', folder) });
+  execFileSync('bash', ['-e'], { input: write.replace('/etc/tserf', dir) });
 
-  expect(readFileSync(join(folder, 'agent.yaml'), 'utf8')).toBe(`${config}\n`);
-  rmSync(folder, { recursive: true });
+  expect(readFileSync(join(dir, 'agent.yaml'), 'utf8')).toBe(`${config}\n`);
+  rmSync(dir, { recursive: true });
 });
 
 test.each([

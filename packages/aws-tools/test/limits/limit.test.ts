@@ -5,7 +5,7 @@ import { isOnDemandStandard, largestShare, sumTebibytes } from '../../src/limits
 import { countRules } from '../../src/sg/group.js';
 import { group, withPeer } from '../sg/groups.js';
 
-test('100 % means that nothing is left, and less that something is', () => {
+test('reports 100% only when the quota is exhausted', () => {
   fc.assert(
     fc.property(fc.nat(10_000), fc.nat(10_000), (value, used) => {
       const percent = percentUsed({ value, used }) ?? Number.NaN;
@@ -17,12 +17,12 @@ test('100 % means that nothing is left, and less that something is', () => {
   expect(percentUsed({ value: 3, used: undefined })).toBeUndefined();
 });
 
-test('the fullest VPC counts', () => {
+test('reports the VPC with the highest usage', () => {
   expect(largestShare(['a', 'b', 'a'])).toBe(2);
   expect(largestShare([])).toBe(0);
 });
 
-test('rules of one direction and IP version count, and rules for groups count for both versions', () => {
+test('counts rules per direction and IP version, and group references for both versions', () => {
   const rules = [
     'tcp 1 from 10.0.0.0/8',
     'tcp 2 from ::/0',
@@ -49,7 +49,7 @@ test.each([
   expect(isOnDemandStandard({ type, isSpot: true })).toBe(false);
 });
 
-test('storage counts in TiB, by type', () => {
+test('sums storage in TiB by volume type', () => {
   const volumes = [
     { VolumeType: 'gp3', Size: 512 },
     { VolumeType: 'gp3', Size: 1_024 },

@@ -5,7 +5,7 @@ import { fakeAws, refusal } from '../fake-aws.js';
 const vpcs = 'L-F678F1CE';
 const quota = (Value: number) => () => ({ Quotas: [{ QuotaCode: vpcs, Value }] });
 
-test('a quota that has been raised comes before the default', async () => {
+test('a raised quota takes precedence over the default', async () => {
   const denied = () => {
     throw refusal('AccessDeniedException');
   };
@@ -29,7 +29,7 @@ test('a quota that has been raised comes before the default', async () => {
   expect(problems).toEqual(['The reason (AccessDeniedException)']);
 });
 
-test('Auto Scaling tells its quotas and what is in use', async () => {
+test('reads quotas and usage from Auto Scaling', async () => {
   const aws = fakeAws({
     DescribeAccountLimits: () => ({
       MaxNumberOfAutoScalingGroups: 500,

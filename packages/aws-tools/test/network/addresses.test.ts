@@ -20,7 +20,7 @@ test.each([
   expect(publicShare(networks, version)).toBe(1);
 });
 
-test('private networks are no part of the internet, and IP versions are apart', () => {
+test('private networks are not part of the internet, and IP versions are separate', () => {
   expect(publicShare(['10.0.0.0/8', '192.168.0.0/16', '::/0'], 4)).toBe(0);
   expect(publicShare(['fd00::/8', '0.0.0.0/0'], 6)).toBe(0);
 });
@@ -42,7 +42,7 @@ const network = fc
   .map(([first, bits]) => ({ first: first & (0xff << (8 - bits)), bits }));
 const textOf = ({ first, bits }: { first: number; bits: number }) => `${first}.0.0.0/${bits}`;
 
-test('cutting networks in halves, in any order, changes nothing', () => {
+test('splitting networks into halves in any order does not change the result', () => {
   fc.assert(
     fc.property(fc.array(network, { maxLength: 8 }), (networks) => {
       const halves = networks.flatMap(({ first, bits }) =>
@@ -56,7 +56,7 @@ test('cutting networks in halves, in any order, changes nothing', () => {
   );
 });
 
-test('networks cover an address if one of them has it', () => {
+test('networks cover an address if any of them contains it', () => {
   fc.assert(
     fc.property(fc.array(network, { maxLength: 8 }), fc.nat(255), (networks, first) => {
       const isCovered = networks.some((each) => (first & (0xff << (8 - each.bits))) === each.first);
@@ -66,7 +66,7 @@ test('networks cover an address if one of them has it', () => {
   );
 });
 
-test('what two lists have in common, and what is left, are the whole', () => {
+test('intersection and difference add up to the original networks', () => {
   fc.assert(
     fc.property(fc.array(network, { maxLength: 8 }), network, (networks, other) => {
       const all = networks.map(textOf);

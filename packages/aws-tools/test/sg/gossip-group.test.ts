@@ -7,7 +7,7 @@ import { group } from './groups.js';
 const textsOf = (...arguments_: Parameters<typeof gossipPermissions>) =>
   gossipPermissions(...arguments_).map(permissionText);
 
-test('the least open rules are gossip between the members, and everything outwards', () => {
+test('the minimal rules allow gossip between members and all outbound traffic', () => {
   expect(textsOf('sg-a')).toEqual([
     'tcp 7946 from sg-a',
     'udp 7946 from sg-a',
@@ -15,15 +15,15 @@ test('the least open rules are gossip between the members, and everything outwar
   ]);
 });
 
-test('SSH and RPC are open to named networks only, and HTTPS outwards is enough for tight groups', () => {
-  const wish = {
+test('SSH and RPC are open only to the given networks, and tight egress allows HTTPS', () => {
+  const desired = {
     gossipPort: 7000,
     sshFrom: ['203.0.113.7'],
     rpcFrom: ['10.1.2.3/8'],
     isEgressTight: true,
   };
 
-  expect(textsOf('sg-a', wish)).toEqual([
+  expect(textsOf('sg-a', desired)).toEqual([
     'tcp 7000 from sg-a',
     'udp 7000 from sg-a',
     'tcp 22 from 203.0.113.7/32',
@@ -34,7 +34,7 @@ test('SSH and RPC are open to named networks only, and HTTPS outwards is enough 
   ]);
 });
 
-test('only differences are changed, and the rule that AWS adds for IPv6 stays', () => {
+test('changes only what differs, and keeps the IPv6 rule that AWS adds', () => {
   const rules = ['tcp 7946 from self', 'tcp 80 from 0.0.0.0/0', 'all to 0.0.0.0/0', 'all to ::/0'];
 
   const { added, removed } = compareRules(group('sg-a', rules), {});
@@ -46,25 +46,30 @@ test('only differences are changed, and the rule that AWS adds for IPv6 stays', 
 test.each([
   ['a', 'belongs to the cluster "a"'],
   [undefined, 'belongs to no cluster'],
-])('a group of the cluster %s is not taken for another one', async (cluster, message) => {
-  const Tags = [
-    { Key: 'tserf:created-by', Value: 'tserf/0.1.0' },
-    ...(cluster === undefined ? [] : [{ Key: 'tserf:cluster', Value: cluster }]),
-  ];
-  const aws = fakeAws({
-    DescribeSecurityGroups: () => ({ SecurityGroups: [{ GroupId: 'sg-1', GroupName: 'g', Tags }] }),
-    DescribeSecurityGroupRules: () => ({ SecurityGroupRules: [] }),
-  });
+])(
+  'a group that belongs to cluster %s is not reused for another cluster',
+  async (cluster, message) => {
+    const Tags = [
+      { Key: 'tserf:created-by', Value: 'tserf/0.1.0' },
+      ...(cluster === undefined ? [] : [{ Key: 'tserf:cluster', Value: cluster }]),
+    ];
+    const aws = fakeAws({
+      DescribeSecurityGroups: () => ({
+        SecurityGroups: [{ GroupId: 'sg-1', GroupName: 'g', Tags }],
+      }),
+      DescribeSecurityGroupRules: () => ({ SecurityGroupRules: [] }),
+    });
 
-  const created = createGossipGroup(aws, 'g', { vpc: 'vpc-1', cluster: 'b' });
+    const created = createGossipGroup(aws, 'g', { vpc: 'vpc-1', cluster: 'b' });
 
-  await expect(created).rejects.toMatchObject({
-    code: 'CONFLICT',
-    message: expect.stringContaining(message),
-  });
-});
+    await expect(created).rejects.toMatchObject({
+      code: 'CONFLICT',
+      message: expect.stringContaining(message),
+    });
+  },
+);
 
-test('a network that cannot be read is refused', () => {
+test('rejects an invalid network', () => {
   for (const network of [
     '',
     'me',

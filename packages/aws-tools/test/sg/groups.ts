@@ -1,7 +1,10 @@
 import type { GroupRule, NetworkInterface, Peer, SecurityGroup } from '../../src/sg/group.js';
 import { parsePermission } from '../../src/sg/parse-permission.js';
 
-/** Makes a group of rules such as `tcp 22 from 0.0.0.0/0`, `all from self` and `udp 7946 to self`. */
+/**
+ * Builds a group from rules such as `tcp 22 from 0.0.0.0/0`, `all from self` and `udp 7946 to
+ * self`.
+ */
 export function group(id: string, texts: readonly string[], name = id.slice(3)): SecurityGroup {
   const rules = texts.map((text, index): GroupRule => {
     const [, protocol = '', ports, way, peer = ''] =

@@ -28,7 +28,7 @@ test('a rule for all protocols opens all of them once', () => {
   ]);
 });
 
-test('rules that make no difference are not named', () => {
+test('negligible rules are not reported', () => {
   expect(openingsOf('tcp 22 from 198.51.100.0/24', 'tcp 22 from 0.0.0.0/0')).toEqual([
     { what: 'tcp 22-22 over IPv4', percent: 100, rules: ['sg-a-2'] },
   ]);
@@ -43,7 +43,10 @@ test.each([
   expect(openingsOf(text)).toEqual([]);
 });
 
-/** Each of these ten blocks has 3.6 % of the public addresses: one is not the world, two are. */
+/**
+ * Each of these ten blocks has 3.6% of the public addresses, so it takes two to cross the
+ * threshold.
+ */
 const rule = fc
   .record({ block: fc.integer({ min: 2, max: 11 }), first: fc.nat(9), length: fc.nat(9) })
   .map(({ block, first, length }) => ({
@@ -56,7 +59,7 @@ const rule = fc
     } satisfies Permission,
   }));
 
-test('a port is open if all rules for it together let enough addresses in', () => {
+test('a port is open if its rules together admit enough addresses', () => {
   fc.assert(
     fc.property(fc.array(rule, { maxLength: 6 }), fc.nat(20), (rules, port) => {
       const has = ({ first, last }: { first: number; last: number }) =>

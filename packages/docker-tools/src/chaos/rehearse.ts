@@ -5,45 +5,55 @@ import type { PlannedStep } from '../cluster/preview.js';
 import { toOperationError } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
 import { type Cluster, type ClusterNode, requireCluster } from '../inventory/find.js';
-import { losePackets } from '../network/packet-loss.js';
+import { dropPackets } from '../network/packet-loss.js';
 import { type TimedSighting, Watch } from './watch.js';
 
 /**
- * What can happen to nodes: they are paused, they are killed, or all or some of the packets between them and the others get lost.
- * Nodes that are cut off together still reach each other.
+ * A fault to inject. Nodes can be paused or killed, or lose all (`cut`) or some (`lossy`) of the
+ * packets they exchange with the other nodes. Nodes that are cut off together can still reach each
+ * other.
  */
 export type Fault = 'pause' | 'kill' | 'cut' | 'lossy';
 
 export interface RecoveryOptions extends OperationOptions {
-  /** How long the agents may take to find each other after the repair. By default a minute. */
+  /** How long to wait for the cluster to converge after the repair. Defaults to 1 minute. */
   readonly timeoutMs?: number;
-  /** Called at once when an agent notices something. */
+  /** Called as soon as an agent observes a change in a member's status. */
   readonly onSighting?: (sighting: TimedSighting) => void;
 }
 
 export interface RehearsalOptions extends RecoveryOptions {
-  /** How many percent of the packets a lossy node loses. By default 30. */
+  /** The percentage of packets that a lossy node drops. Defaults to 30. */
   readonly lossPercent?: number;
-  /** How long the fault lasts if not all others notice it. By default 30 seconds. */
+  /** How long to keep the fault if not all other nodes detect it. Defaults to 30 seconds. */
   readonly lastsMs?: number;
-  /** Leaves the nodes as they are then. `clusterHeal` and `watchRecovery` repair them. */
+  /**
+   * Leaves the fault in place. Use {@link clusterHeal} or {@link watchRecovery} to repair it later.
+   */
   readonly keepsFault?: boolean;
 }
 
 export interface Recovery {
-  /** How long after the repair began the last agent saw the last member come back; `undefined` if none had missed one. */
+  /**
+   * Time from the start of the repair until all agents saw all members alive again, or `undefined`
+   * if no member had been marked as failed.
+   */
   readonly recoveredMs: number | undefined;
   readonly sightings: readonly TimedSighting[];
 }
 
 export interface Rehearsal extends Recovery {
-  /** How long after the fault the last of the other agents considered the last node as failed; `undefined` if one did not. */
+  /**
+   * Time from the fault until all other agents had marked all affected nodes as failed, or
+   * `undefined` if that didn't happen.
+   */
   readonly detectedMs: number | undefined;
 }
 
 /**
- * Lets nodes of a cluster fail, waits until all others have noticed, repairs the nodes, and waits until all agents see each
- * other again. Rejects with `OperationError`; the nodes are then repaired, too.
+ * Injects a fault into some nodes of a cluster, waits for the other nodes to detect it, repairs it,
+ * and waits for the cluster to converge. On failure, repairs the nodes and rejects with
+ * `OperationError`.
  */
 export async function rehearseFailure(
   docker: Docker,
@@ -56,14 +66,14 @@ export async function rehearseFailure(
   const { cluster, chosen, others } = await chooseNodes(docker, name, nodes);
   const watch = await startWatch(docker, cluster, onSighting);
   try {
-    await inflict(docker, fault, [chosen, others], options);
+    await injectFault(docker, fault, [chosen, others], options);
     const detectedMs = () => watch.detectedMs(others.map(nameOf), chosen.map(nameOf));
     await watch.until(() => detectedMs() !== undefined, lastsMs, signal);
     const result = { detectedMs: detectedMs(), sightings: watch.sightings };
     if (keepsFault) return { ...result, recoveredMs: undefined };
     return { ...result, recoveredMs: await recover(docker, name, watch, options) };
   } catch (error) {
-    // The reason matters more than a repair that fails, too.
+    // Report the original error even if the repair also fails.
     await repairNodes(docker, name).catch(() => {});
     throw toOperationError(error);
   } finally {
@@ -71,7 +81,10 @@ export async function rehearseFailure(
   }
 }
 
-/** The steps that `rehearseFailure` would take. Rejects with `OperationError` if it would fail at once. */
+/**
+ * Returns the steps that {@link rehearseFailure} would take. Rejects with `OperationError` if the
+ * arguments are invalid.
+ */
 export async function previewRehearsal(
   docker: Docker,
   name: string,
@@ -90,7 +103,10 @@ export async function previewRehearsal(
   ];
 }
 
-/** Repairs a cluster like `clusterHeal`, and tells when its agents notice. Rejects with `OperationError`. */
+/**
+ * Repairs a cluster like {@link clusterHeal}, and measures how long its agents take to notice.
+ * Rejects with `OperationError`.
+ */
 export async function watchRecovery(
   docker: Docker,
   name: string,
@@ -106,30 +122,37 @@ export async function watchRecovery(
   }
 }
 
-/** The nodes that shall fail, and those that watch them. */
+/** Splits the running nodes into those to fail and those that observe the failure. */
 async function chooseNodes(docker: Docker, name: string, nodes: readonly string[]) {
   const cluster = await requireCluster(docker, name);
   const chosen = [...new Set(nodes)].map((node) => runningNode(cluster, node));
   const others = cluster.nodes.filter((node) => node.state === 'running' && !chosen.includes(node));
   if (chosen.length === 0 || others.length === 0) {
-    throw new OperationError('INVALID', 'one node must fail, and another one must watch it');
+    throw new OperationError(
+      'INVALID',
+      'at least one node must fail, and at least one other must be running to observe it',
+    );
   }
   return { cluster, chosen, others };
 }
 
 const nameOf = ({ name }: ClusterNode) => name;
 
-function runningNode({ name, nodes }: Cluster, wanted: string): ClusterNode {
-  const node = nodes.find((each) => each.name === wanted);
+function runningNode({ name, nodes }: Cluster, nodeName: string): ClusterNode {
+  const node = nodes.find((each) => each.name === nodeName);
   if (node === undefined) {
-    throw new OperationError('NOT_FOUND', `${name} has no node "${wanted}"`, {
-      remedy: `its nodes: ${nodes.map(nameOf).join(', ')}`,
+    throw new OperationError('NOT_FOUND', `${name} has no node "${nodeName}"`, {
+      remedy: `choose from ${nodes.map(nameOf).join(', ')}`,
     });
   }
   if (node.state !== 'running') {
-    throw new OperationError('CONFLICT', `${wanted} does not run: its container is ${node.state}`, {
-      remedy: `tserf docker cluster heal ${name}`,
-    });
+    throw new OperationError(
+      'CONFLICT',
+      `${nodeName} is not running: its container is ${node.state}`,
+      {
+        remedy: `tserf docker cluster heal ${name}`,
+      },
+    );
   }
   return node;
 }
@@ -142,7 +165,7 @@ async function startWatch(
   return Watch.start(docker, nodes, onSighting);
 }
 
-async function inflict(
+async function injectFault(
   docker: Docker,
   fault: Fault,
   [chosen, others]: readonly [readonly ClusterNode[], readonly ClusterNode[]],
@@ -151,17 +174,17 @@ async function inflict(
   if (fault === 'cut' || fault === 'lossy') {
     const percent = fault === 'cut' ? 100 : lossPercent;
     await doStep(options, fault, chosen.map(nameOf).join(', '), () =>
-      losePackets(docker, [chosen, others], percent),
+      dropPackets(docker, [chosen, others], percent),
     );
     return;
   }
-  const hit = ({ name, containerId }: ClusterNode) => {
+  const inject = ({ name, containerId }: ClusterNode) => {
     const container = docker.getContainer(containerId);
     return doStep(options, fault, name, () =>
       fault === 'pause' ? container.pause() : container.kill(),
     );
   };
-  await inParallel(chosen, chosen.length, hit);
+  await inParallel(chosen, chosen.length, inject);
 }
 
 async function recover(
@@ -172,7 +195,7 @@ async function recover(
 ): Promise<number | undefined> {
   const startedMs = watch.elapsedMs;
   await clusterHeal(docker, name, options);
-  // The last lines of the logs may still be on their way.
+  // The last log lines may still be in flight.
   await watch.until(() => !watch.hasFailures, 2_000);
   const recoveredMs = watch.recoveredMs(startedMs);
   return recoveredMs === undefined ? undefined : recoveredMs - startedMs;

@@ -3,12 +3,12 @@ import { PassThrough } from 'node:stream';
 import type Docker from 'dockerode';
 import type { ClusterNode } from '../inventory/find.js';
 
-/** What one agent has noticed about a member of its cluster. */
+/** A change in a member's status, as observed by one agent. */
 export interface Sighting {
-  /** The agent. */
+  /** Name of the observing agent. */
   readonly observer: string;
   readonly member: string;
-  /** `suspect`: a ping was not answered. The others are the states in the list of members. */
+  /** `suspect` means that a ping went unanswered. The other values are member statuses. */
   readonly status: 'suspect' | 'failed' | 'left' | 'alive';
 }
 
@@ -19,8 +19,8 @@ const statuses: Readonly<Record<string, Sighting['status']>> = {
 };
 
 /**
- * Follows the logs of agents, and reports what they notice from now on, at the moment when they notice it. Asking them would cost
- * them time, and miss short failures. It does not work if they log only warnings.
+ * Follows the agents' logs and reports status changes as they happen. Polling would add load to the
+ * agents and miss short failures. Requires a log level of INFO or lower.
  */
 export async function followSightings(
   docker: Docker,
@@ -33,7 +33,7 @@ export async function followSightings(
     const log = await docker.getContainer(containerId).logs({ ...options, follow: true });
     const text = new PassThrough();
     docker.modem.demuxStream(log, text, text);
-    // The signal ends it with an error.
+    // Aborting the signal makes the stream emit an error.
     log.on('error', () => {}).on('close', () => text.end());
     createInterface({ input: text }).on('line', (line) => {
       const seen = readSighting(line);
@@ -43,7 +43,7 @@ export async function followSightings(
   await Promise.all(nodes.map(follow));
 }
 
-/** Reads a line of the log of tserf or Serf. */
+/** Parses a tserf or Serf log line. */
 export function readSighting(line: string): Omit<Sighting, 'observer'> | undefined {
   const [, event = '', member] = /serf: EventMember(Failed|Leave|Join): (\S+)/.exec(line) ?? [];
   const status = statuses[event];

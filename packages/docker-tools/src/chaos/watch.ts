@@ -5,20 +5,20 @@ import type { ClusterNode } from '../inventory/find.js';
 import { followSightings, type Sighting } from './sightings.js';
 
 export interface TimedSighting extends Sighting {
-  /** Since the watch began, which is just before the fault or the repair. */
+  /** Time since the watch started, which is just before the fault or the repair. */
   readonly afterMs: number;
 }
 
-/** Collects what the agents of a cluster notice about each other. */
+/** Collects the status changes that a cluster's agents observe. */
 export class Watch {
   readonly sightings: TimedSighting[] = [];
-  /** The latest state of each member in the eyes of each agent, if it has changed. */
+  /** The most recent status change for each pair of observer and member. */
   readonly #latest = new Map<string, TimedSighting>();
   readonly #end = new AbortController();
   readonly #onSighting: (sighting: TimedSighting) => void;
   #startedMs = performance.now();
 
-  /** Resolves when nothing is missed from now on. */
+  /** Resolves once the logs of all agents are being followed. */
   static async start(
     docker: Docker,
     nodes: readonly ClusterNode[],
@@ -38,7 +38,7 @@ export class Watch {
 
   constructor(onSighting: (sighting: TimedSighting) => void = () => {}) {
     this.#onSighting = onSighting;
-    // There is one for each agent.
+    // Each agent's log stream adds a listener.
     setMaxListeners(0, this.#end.signal);
   }
 
@@ -49,14 +49,17 @@ export class Watch {
   add(sighting: Sighting, afterMs = this.elapsedMs): void {
     const timed = { ...sighting, afterMs };
     this.sightings.push(timed);
-    // A suspicion may turn out to be wrong.
+    // A suspicion may still be refuted.
     if (timed.status !== 'suspect') {
       this.#latest.set(`${timed.observer} ${timed.member}`, timed);
     }
     this.#onSighting(timed);
   }
 
-  /** When the last of `observers` saw the last of `members` fail; `undefined` while one of them sees one of these alive. */
+  /**
+   * Returns the time at which all `observers` had seen all `members` fail, or `undefined` if they
+   * haven't yet.
+   */
   detectedMs(observers: readonly string[], members: readonly string[]): number | undefined {
     let lastMs = 0;
     for (const observer of observers) {
@@ -69,18 +72,18 @@ export class Watch {
     return lastMs;
   }
 
-  /** When the last agent saw the last member come back, since `sinceMs`; `undefined` if none had missed one. */
+  /** Returns the time of the last recovery since `sinceMs`, or `undefined` if there was none. */
   recoveredMs(sinceMs: number): number | undefined {
     const isBack = ({ status, afterMs }: TimedSighting) => status === 'alive' && afterMs >= sinceMs;
     return this.sightings.findLast(isBack)?.afterMs;
   }
 
-  /** Whether an agent still misses a member. */
+  /** Whether any agent still considers a member failed or left. */
   get hasFailures(): boolean {
     return [...this.#latest.values()].some(({ status }) => status !== 'alive');
   }
 
-  /** Waits for `condition`, but not longer than `withinMs`. */
+  /** Waits up to `withinMs` for `condition` to become true. */
   async until(condition: () => boolean, withinMs: number, signal?: AbortSignal): Promise<void> {
     const deadlineMs = this.elapsedMs + withinMs;
     while (!condition() && this.elapsedMs < deadlineMs) {

@@ -8,8 +8,9 @@ import { expectedNodes, waitForLeave } from './members.js';
 import { clusterUp, type UpOptions } from './up.js';
 
 /**
- * Gives a cluster another number of nodes: creates more with the settings of the first, or lets the last ones leave. Resolves when
- * all agents see each other, and know who has left. Rejects with `OperationError`.
+ * Scales a cluster to `nodes` nodes. New nodes get the cluster's existing settings, and the
+ * highest-numbered nodes leave first. Resolves once all agents agree on the membership. Rejects
+ * with `OperationError`.
  */
 export async function clusterScale(
   docker: Docker,
@@ -30,8 +31,8 @@ export async function clusterScale(
 }
 
 /**
- * Repairs a cluster: starts what has stopped, creates what has been removed, and ends pauses and packet loss. Resolves when all
- * agents see each other. Rejects with `OperationError`.
+ * Repairs a cluster by starting stopped containers, recreating removed ones, and undoing pauses and
+ * packet loss. Resolves once all agents see each other. Rejects with `OperationError`.
  */
 export async function clusterHeal(
   docker: Docker,
@@ -44,7 +45,7 @@ export async function clusterHeal(
   return clusterUp(docker, name, nodes, cluster.settings, options);
 }
 
-/** Repairs the existing nodes, and does not wait for their agents. Rejects with `OperationError`. */
+/** Repairs the existing nodes without waiting for their agents. Rejects with `OperationError`. */
 export async function repairNodes(
   docker: Docker,
   name: string,

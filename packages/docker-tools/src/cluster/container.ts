@@ -3,7 +3,7 @@ import { statusOf } from '../engine/engine-error.js';
 import { labels } from '../inventory/find.js';
 import {
   type ClusterSettings,
-  mostSeeds,
+  maxSeeds,
   networkName,
   nodeName,
   type Publishable,
@@ -18,17 +18,19 @@ const ports: Readonly<Record<Publishable, readonly string[]>> = {
   rpc: [`${rpcPort}/tcp`],
 };
 
-/** Init processes that images have themselves. Most of them must be the first process. */
+/** Matches init processes that are built into an image. Most of them must run as PID 1. */
 const ownInit = /(^|\/)(tini|dumb-init|init)$/;
 
 /**
- * Whether the containers of an image need Docker's init process, which reaps what the scripts of event handlers leave behind.
- * `undefined` if the engine does not have the image. Rejects with the engine's error.
+ * Whether containers of this image need Docker's init process to reap the orphans of event handler
+ * scripts. Returns `undefined` if the engine doesn't have the image. Rejects with the engine's
+ * error.
  */
 export async function needsInit(docker: Docker, image: string): Promise<boolean | undefined> {
   try {
     const { Entrypoint } = (await docker.getImage(image).inspect()).Config;
-    // Without one, the image has no agent. The engine says so, but an init process would hide it.
+    // An image without an entrypoint has no agent. An init process would mask the engine's error
+    // about that.
     const [program] = [Entrypoint ?? []].flat();
     return program !== undefined && !ownInit.test(program);
   } catch (error) {
@@ -37,7 +39,7 @@ export async function needsInit(docker: Docker, image: string): Promise<boolean 
   }
 }
 
-/** What the engine needs to know to make one node of a cluster with `nodes` nodes. */
+/** Builds the container options for one node of a cluster with `nodes` nodes. */
 export function containerOptions(
   cluster: string,
   index: number,
@@ -45,9 +47,9 @@ export function containerOptions(
   settings: ClusterSettings,
   hasInit?: boolean,
 ): Docker.ContainerCreateOptions {
-  const { image, agentArgs = [], seeds = mostSeeds, publish = [] } = settings;
+  const { image, agentArgs = [], seeds = maxSeeds, publish = [] } = settings;
   const name = nodeName(cluster, settings, index);
-  // The search for a name that does not exist may take long.
+  // Only list seeds that exist, because DNS lookups of unknown names can be slow.
   const join = Array.from({ length: Math.min(seeds, nodes) }, (_, at) =>
     nodeName(cluster, settings, at + 1),
   )
@@ -56,7 +58,7 @@ export function containerOptions(
   const isSecret = hasSecrets(settings);
   const hasRpc = publish.includes('rpc');
   const published = publish.flatMap((each) => ports[each]);
-  // Without a port, the engine chooses a free one.
+  // An empty host port makes the engine pick a free one.
   const binding = { HostIp: settings.publishAddress ?? '127.0.0.1', HostPort: '' };
   return {
     name,
@@ -68,7 +70,7 @@ export function containerOptions(
       ...join,
       '-retry-interval=1s',
       ...(isSecret ? [secretsOption] : []),
-      // By default, RPC listens inside the container only.
+      // By default, RPC only listens on the container's loopback interface.
       ...(hasRpc ? [`-rpc-addr=0.0.0.0:${rpcPort}`] : []),
       ...agentArgs,
     ],
@@ -80,7 +82,7 @@ export function containerOptions(
       [labels.node]: name,
       [labels.settings]: JSON.stringify(settings),
     },
-    // Agents leave the cluster on SIGINT. After SIGTERM, the others consider them failed.
+    // Agents leave gracefully on SIGINT, whereas SIGTERM makes the others mark them as failed.
     StopSignal: 'SIGINT',
     HostConfig: {
       Init: hasInit,

@@ -3,20 +3,30 @@ import type Docker from 'dockerode';
 import { statusOf } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
 import type { ClusterNode } from '../inventory/find.js';
-import { askAgent, askedAtOnce, type MemberView, pollMs, tellAgent, textOf } from './members.js';
+import {
+  type MemberView,
+  pollAgent,
+  pollConcurrency,
+  pollMs,
+  runOnAgent,
+  textOf,
+} from './members.js';
 
-/** The latest member list of each agent that answers, by the agent's name. */
+/** The latest member list of each responsive agent, keyed by agent name. */
 type Views = ReadonlyMap<string, MemberView>;
 
-/** What Serf and tserf log before they exit because the others know their name at another address. */
-const lostNameVote = 'minority in name conflict resolution';
+/**
+ * Serf and tserf log this before exiting when the cluster knows their name at a different address.
+ */
+const nameConflictMessage = 'minority in name conflict resolution';
 
 /**
- * Waits until each of `nodes` sees all of them alive, at their current addresses. Rejects with `OperationError` if a container
- * exits, or after `timeoutMs` with what each agent has seen.
+ * Waits until every node sees all `nodes` alive at their current addresses. Rejects with
+ * `OperationError` if a container exits, or after `timeoutMs` with a summary of each agent's view.
  *
- * A container that restarts after a crash may get another address. The others accept it only after they have declared the old one
- * failed, and Serf exits if it meets them earlier. So such a node is started and joined again until they do.
+ * A container that restarts after a crash may get a new address. The others accept it only after
+ * declaring the old one failed, and Serf exits if it contacts them before then. Such a node is
+ * restarted and rejoined until it is accepted.
  */
 export async function waitForMembers(
   docker: Docker,
@@ -27,10 +37,10 @@ export async function waitForMembers(
   const views = new Map<string, MemberView>();
   const aliveFor = (observer: ClusterNode) =>
     nodes.filter(({ name }) => seesAlive(views, observer.name, name)).length;
-  let asked = nodes;
+  let toPoll = nodes;
   for (;;) {
-    await inParallel(asked, askedAtOnce, async (node) => {
-      const { members } = await askAgent(docker, node, signal);
+    await inParallel(toPoll, pollConcurrency, async (node) => {
+      const { members } = await pollAgent(docker, node, signal);
       if (members === undefined) views.delete(node.name);
       else views.set(node.name, members);
     });
@@ -51,20 +61,20 @@ export async function waitForMembers(
         `after ${seconds} s, not all agents see ${nodes.length} members alive: ${seen}`,
       );
     }
-    // Whether an agent that has exited can be restarted depends on all the others.
-    asked = views.size < nodes.length ? nodes : waiting;
+    // Poll all agents, because their views determine when an exited agent can be restarted.
+    toPoll = views.size < nodes.length ? nodes : waiting;
     await pause(pollMs, signal);
     refuseAborted(signal);
   }
 }
 
-/** Whether `observer` lists `member` as alive, and at no other address than the member itself does. */
+/** Whether `observer` lists `member` as alive at the address that the member itself reports. */
 export function seesAlive(views: Views, observer: string, member: string): boolean {
   const isAlive = views.get(observer)?.get(member)?.status === 'alive';
   return isAlive && !staleObservers(views, member).includes(observer);
 }
 
-/** The agents that know `member` at another address than it has now. */
+/** Returns the agents that have an outdated address for `member`. */
 function staleObservers(views: Views, member: string): string[] {
   const own = ownAddress(views, member);
   if (own === undefined) return [];
@@ -86,13 +96,16 @@ async function announceAddress(docker: Docker, node: ClusterNode, views: Views):
   const stale = staleObservers(views, node.name);
   if (stale.length === 0 || isListedAlive(views, stale, node.name)) return;
   const addresses = stale.flatMap((observer) => ownAddress(views, observer) ?? []);
-  await tellAgent(docker, node, ['join', ...addresses]).catch((error) => {
-    // The container has exited meanwhile, which the next round notices.
+  await runOnAgent(docker, node, ['join', ...addresses]).catch((error) => {
+    // The container has exited in the meantime. The next round handles that.
     if (statusOf(error) !== 409) throw error;
   });
 }
 
-/** Restarts an agent that lost the vote on its name. For any other exit, throws the end of the log, which is lost with the container. */
+/**
+ * Restarts an agent that lost a name conflict. For any other exit, throws an error with the tail of
+ * the log, which would otherwise be lost with the container.
+ */
 async function handleExit(
   docker: Docker,
   { name, containerId }: ClusterNode,
@@ -103,8 +116,8 @@ async function handleExit(
   const { State } = await container.inspect();
   if (State.Running) return;
   const log = textOf(await container.logs({ stdout: true, stderr: true, tail: 20 })).trimEnd();
-  if (isLate || !log.includes(lostNameVote)) {
-    const text = `the agent of ${name} exited with code ${State.ExitCode}`;
+  if (isLate || !log.includes(nameConflictMessage)) {
+    const text = `the agent in ${name} exited with code ${State.ExitCode}`;
     throw new OperationError('FAILED', log === '' ? text : `${text}:\n${log}`);
   }
   if (!isListedAlive(views, [...views.keys()], name)) await container.start();

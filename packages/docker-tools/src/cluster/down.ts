@@ -5,21 +5,22 @@ import { inParallel } from '../engine/in-parallel.js';
 import { type ClusterNode, findCluster } from '../inventory/find.js';
 import { type StopOptions, stopNodes } from './lifecycle.js';
 
-interface Thing {
+interface Resource {
   readonly id: string;
   readonly name: string;
 }
 
-/** What belongs to a cluster. */
-export interface Made {
-  readonly containers: Thing[];
-  readonly networks: Thing[];
-  readonly volumes: Thing[];
+/** The Docker resources of a cluster. */
+export interface Resources {
+  readonly containers: Resource[];
+  readonly networks: Resource[];
+  readonly volumes: Resource[];
 }
 
 /**
- * Lets all agents leave, and removes the containers, their volumes and the network. Returns the number of removed containers,
- * which is 0 if there was nothing. Rejects with `OperationError`.
+ * Stops all agents gracefully and removes the containers, their volumes and the network. Returns
+ * the number of containers removed, which is 0 if the cluster doesn't exist. Rejects with
+ * `OperationError`.
  */
 export async function clusterDown(
   docker: Docker,
@@ -37,11 +38,14 @@ export async function clusterDown(
   return cluster.nodes.length;
 }
 
-/** Lets the agents of `nodes` leave, and removes their containers, then what they shared. Rejects with `OperationError`. */
+/**
+ * Stops the agents gracefully, then removes their containers and the shared resources. Rejects with
+ * `OperationError`.
+ */
 export async function removeNodes(
   docker: Docker,
   nodes: readonly Pick<ClusterNode, 'name' | 'containerId' | 'state'>[],
-  shared: Omit<Made, 'containers'>,
+  shared: Omit<Resources, 'containers'>,
   options: StopOptions,
 ): Promise<void> {
   await stopNodes(docker, nodes, options);
@@ -55,28 +59,31 @@ export async function removeNodes(
 }
 
 interface Removal {
-  /** Names of what is gone. */
+  /** Names of the removed resources. */
   readonly removed: readonly string[];
-  /** Names of what is still there, with the reasons. */
+  /** The resources that couldn't be removed, and why. */
   readonly left: readonly { readonly name: string; readonly reason: string }[];
 }
 
-/** Removes containers with their own volumes, then networks and shared volumes. Continues after a failure. */
+/**
+ * Removes containers and their anonymous volumes, then networks and shared volumes. Continues after
+ * a failure.
+ */
 export async function remove(
   docker: Docker,
-  { containers, networks, volumes }: Made,
+  { containers, networks, volumes }: Resources,
   options: OperationOptions,
   step: 'remove' | 'undo' = 'remove',
 ): Promise<Removal> {
   const removed: string[] = [];
   const left: { name: string; reason: string }[] = [];
   const steps = numberSteps(options, containers.length + networks.length + volumes.length);
-  const attempt = async ({ name }: Thing, task: () => Promise<unknown>) => {
+  const attempt = async ({ name }: Resource, task: () => Promise<unknown>) => {
     try {
       await doStep(steps, step, name, task);
       removed.push(name);
     } catch (error) {
-      // 404: it has been removed in the meantime.
+      // 404 means that it has already been removed.
       if (statusOf(error) !== 404) left.push({ name, reason: toOperationError(error).message });
     }
   };

@@ -2,8 +2,11 @@ import { OperationError } from '@tserf/core/internal';
 import { decodeKeyText } from '@tserf/core/pure';
 
 /**
- * Reads the encryption keys in the text of a file, the primary first: a line of `tserf keygen`, a keyring file, or a configuration
- * file with `encrypt_key`. Throws `OperationError`, which never contains the text.
+ * Parses encryption keys from the output of `tserf keygen`, a keyring file, or a JSON configuration
+ * with `encrypt_key`. The primary key comes first.
+ *
+ * @throws {OperationError} With code `INVALID` if there is no valid key. The message never includes
+ *   the input.
  */
 export function parseKeys(text: string): readonly Uint8Array[] {
   const keys = textsIn(text.trim()).map((each) => {
@@ -15,8 +18,7 @@ export function parseKeys(text: string): readonly Uint8Array[] {
   });
   if (keys.length > 0 && keys.every(({ length }) => [16, 24, 32].includes(length))) return keys;
   throw new OperationError('INVALID', 'the file contains no encryption key', {
-    remedy:
-      'it must have a line of "tserf keygen", or be a keyring file or a configuration in JSON',
+    remedy: 'use the output of "tserf keygen", a keyring file or a JSON configuration',
   });
 }
 

@@ -7,27 +7,27 @@ import type { ClusterNode } from '../inventory/find.js';
 type Nodes = readonly Pick<ClusterNode, 'name' | 'containerId' | 'state'>[];
 
 export interface StopOptions extends OperationOptions {
-  /** How long an agent may take to leave before it is killed. By default ten seconds. */
+  /** How long an agent has to leave before it is killed. Defaults to 10 seconds. */
   readonly timeoutMs?: number | undefined;
 }
 
 export interface StartOptions extends OperationOptions {
-  /** How many containers are created or started at the same time. By default 4. */
-  readonly atOnce?: number | undefined;
+  /** The number of containers to create or start concurrently. Defaults to 4. */
+  readonly concurrency?: number | undefined;
 }
 
-/** The engine does not create or start more containers per second if it is asked for more at the same time. */
-export const usuallyAtOnce = 4;
+/** The engine's throughput doesn't improve with higher concurrency. */
+export const defaultConcurrency = 4;
 
-/** Starts the containers that have stopped, and lets paused ones continue. Rejects with `OperationError`. */
+/** Starts stopped containers and unpauses paused ones. Rejects with `OperationError`. */
 export async function startNodes(
   docker: Docker,
   nodes: Nodes,
   options: StartOptions = {},
 ): Promise<void> {
   const idle = nodes.filter(({ state }) => state !== 'running');
-  const { atOnce = usuallyAtOnce } = options;
-  await change('start', idle, atOnce, options, async ({ containerId, state }) => {
+  const { concurrency = defaultConcurrency } = options;
+  await change('start', idle, concurrency, options, async ({ containerId, state }) => {
     const container = docker.getContainer(containerId);
     await (state === 'paused' ? container.unpause() : container.start());
     const { Networks } = (await container.inspect()).NetworkSettings;
@@ -35,7 +35,10 @@ export async function startNodes(
   });
 }
 
-/** Lets the agents leave the cluster, and stops their containers. Rejects with `OperationError`. */
+/**
+ * Stops the containers, giving their agents time to leave the cluster. Rejects with
+ * `OperationError`.
+ */
 export async function stopNodes(
   docker: Docker,
   nodes: Nodes,
@@ -43,7 +46,7 @@ export async function stopNodes(
 ): Promise<void> {
   const active = nodes.filter(({ state }) => ['running', 'paused', 'restarting'].includes(state));
   const t = Math.ceil((options.timeoutMs ?? 10_000) / 1_000);
-  // All at once: they mostly wait.
+  // Stop them all concurrently, since most of the time is spent waiting.
   await change('stop', active, active.length, options, ({ containerId }) =>
     docker.getContainer(containerId).stop({ t }),
   );
@@ -52,15 +55,16 @@ export async function stopNodes(
 async function change(
   step: 'start' | 'stop',
   nodes: Nodes,
-  atOnce: number,
+  concurrency: number,
   options: OperationOptions,
   task: (node: Nodes[number]) => Promise<unknown>,
 ): Promise<void> {
   const steps = numberSteps(options, nodes.length);
-  await inParallel(nodes, atOnce, (node) =>
+  await inParallel(nodes, concurrency, (node) =>
     doStep(steps, step, node.name, () =>
       task(node).catch((error) => {
-        // 304: the container has that state already. 404: it has been removed, so it does not run.
+        // 304 means that the container is already in that state. 404 means that it was removed,
+        // which counts as stopped.
         const isDone = statusOf(error) === 304 || (step === 'stop' && statusOf(error) === 404);
         if (!isDone) throw error;
       }),

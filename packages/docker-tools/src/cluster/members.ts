@@ -3,44 +3,44 @@ import type Docker from 'dockerode';
 import { statusOf } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
 import type { Cluster, ClusterNode } from '../inventory/find.js';
-import { type ClusterSettings, mostNodes, nodeName } from '../inventory/settings.js';
+import { type ClusterSettings, maxNodes, nodeName } from '../inventory/settings.js';
 import { readSecrets, tokenVariable } from './secrets.js';
 
 export const pollMs = 300;
 
-/** An agent that hangs must not hang its observer. */
-const answerWithinMs = 15_000;
+/** Keeps a hung agent from blocking the caller. */
+const responseTimeoutMs = 15_000;
 
-/** How many containers are asked at the same time. */
-export const askedAtOnce = 4;
+/** The number of containers to poll concurrently. */
+export const pollConcurrency = 4;
 
-/** Several times the list of the largest cluster. */
-const mostOutputBytes = 16 * 1_024 * 1_024;
+/** Several times the size of the largest cluster's member list. */
+const maxOutputBytes = 16 * 1_024 * 1_024;
 
-/** The member list of one agent, by name. An address is `host:port`. */
+/** One agent's member list, keyed by name. Addresses have the form `host:port`. */
 export type MemberView = ReadonlyMap<string, { readonly status: string; readonly address: string }>;
 
-/** What is known of an agent. */
+/** The observed state of an agent. */
 interface AgentState {
   /** Result of the image's health check: `healthy`, `unhealthy` or `starting`; `undefined` if the image has none. */
   readonly health: string | undefined;
-  /** `undefined` if the agent does not answer. */
+  /** `undefined` if the agent doesn't respond. */
   readonly members: MemberView | undefined;
 }
 
 /**
- * Asks an agent for its members, with the program of its own image. It may end at any time: then it does not answer. Rejects with
- * the engine's error.
+ * Fetches an agent's member list by running the CLI in its container. An agent that exits during
+ * the call counts as unresponsive. Rejects with the engine's error.
  */
-export async function askAgent(
+export async function pollAgent(
   docker: Docker,
   { containerId }: Pick<ClusterNode, 'containerId'>,
   signal?: AbortSignal,
 ): Promise<AgentState> {
   const container = docker.getContainer(containerId);
   let health: string | undefined;
-  const late = AbortSignal.timeout(answerWithinMs);
-  const abortSignal = signal === undefined ? late : AbortSignal.any([late, signal]);
+  const timeout = AbortSignal.timeout(responseTimeoutMs);
+  const abortSignal = signal === undefined ? timeout : AbortSignal.any([timeout, signal]);
   try {
     const details = await container.inspect();
     health = details.State.Health?.Status;
@@ -48,24 +48,27 @@ export async function askAgent(
     return { health, members: output === undefined ? undefined : viewOf(output) };
   } catch (error) {
     refuseAborted(signal);
-    // So the engine answers if the container has been removed, has ended, or is paused.
+    // The engine returns these statuses if the container has been removed, has exited or is paused.
     const isGone = [404, 409, 500].includes(statusOf(error) ?? 0);
-    if (late.aborted || isGone) return { health, members: undefined };
+    if (timeout.aborted || isGone) return { health, members: undefined };
     throw error;
   }
 }
 
 /** Runs a command such as `join` on an agent, and ignores its result. Rejects with the engine's error. */
-export async function tellAgent(
+export async function runOnAgent(
   docker: Docker,
   { containerId }: Pick<ClusterNode, 'containerId'>,
   command: readonly string[],
 ): Promise<void> {
   const details = await docker.getContainer(containerId).inspect();
-  await runAgentCommand(docker, details, command, AbortSignal.timeout(answerWithinMs));
+  await runAgentCommand(docker, details, command, AbortSignal.timeout(responseTimeoutMs));
 }
 
-/** Runs a command of the agent's own program in its container. Returns the output, or `undefined` if the command fails. */
+/**
+ * Runs a tserf or Serf command in the agent's container. Returns its output, or `undefined` if it
+ * fails.
+ */
 async function runAgentCommand(
   docker: Docker,
   { Id, Path, Args, Config }: Docker.ContainerInspectInfo,
@@ -75,7 +78,7 @@ async function runAgentCommand(
   const container = docker.getContainer(Id);
   const exec = await container.exec({
     Cmd: [...programOf([Path, ...Args]), ...command],
-    Env: await accessTo(container, Config.Env),
+    Env: await authEnvironment(container, Config.Env),
     AttachStdout: true,
     abortSignal,
   });
@@ -83,8 +86,11 @@ async function runAgentCommand(
   return (await exec.inspect()).ExitCode === 0 ? output : undefined;
 }
 
-/** What the program needs if the agent wants a token. Serf does not know the file that the commands of tserf read. */
-async function accessTo(
+/**
+ * Returns the environment variable with the RPC token, if the agent requires one. Unlike tserf,
+ * Serf can't read the token from a file.
+ */
+async function authEnvironment(
   container: Docker.Container,
   environment: readonly string[] | null,
 ): Promise<string[]> {
@@ -94,8 +100,8 @@ async function accessTo(
 }
 
 /**
- * How many nodes a cluster should have. Its agents remember members whose containers somebody has removed, unless they left.
- * Rejects with the engine's error.
+ * Returns the number of nodes that a cluster should have. Its agents remember members whose
+ * containers were removed without a graceful leave. Rejects with the engine's error.
  */
 export async function expectedNodes(
   docker: Docker,
@@ -103,21 +109,23 @@ export async function expectedNodes(
   signal?: AbortSignal,
 ): Promise<number> {
   const running = nodes.filter(({ state }) => state === 'running');
-  const agents = await inParallel(running, askedAtOnce, (node) => askAgent(docker, node, signal));
-  const isMissed = (index: number) => {
+  const agents = await inParallel(running, pollConcurrency, (node) =>
+    pollAgent(docker, node, signal),
+  );
+  const isRemembered = (index: number) => {
     const member = nodeName(name, settings, index);
     return agents.some(({ members }) =>
       ['alive', 'failed'].includes(members?.get(member)?.status ?? ''),
     );
   };
   const last = nodes.at(-1)?.index ?? 1;
-  for (let index = mostNodes; index > last; index--) if (isMissed(index)) return index;
+  for (let index = maxNodes; index > last; index--) if (isRemembered(index)) return index;
   return last;
 }
 
 /**
- * Waits until all `observers` know that other members have left. Those that were killed could not tell them, so one of the
- * observers does. Rejects with `OperationError` after `timeoutMs`.
+ * Waits until all `observers` know that `members` have left. Members that were killed couldn't
+ * announce it, so they are force-left. Rejects with `OperationError` after `timeoutMs`.
  */
 export async function waitForLeave(
   docker: Docker,
@@ -127,8 +135,8 @@ export async function waitForLeave(
 ): Promise<void> {
   const deadline = performance.now() + timeoutMs;
   for (;;) {
-    const agents = await inParallel(observers, askedAtOnce, (node) =>
-      askAgent(docker, node, signal),
+    const agents = await inParallel(observers, pollConcurrency, (node) =>
+      pollAgent(docker, node, signal),
     );
     const present = members.filter((name) =>
       agents.some((agent) => ![undefined, 'left'].includes(agent.members?.get(name)?.status)),
@@ -137,22 +145,25 @@ export async function waitForLeave(
     if (present.length === 0 || first === undefined) return;
     if (performance.now() > deadline) {
       const seconds = Math.round(timeoutMs / 1_000);
-      const text = `after ${seconds} s, not all agents know that these have left: ${present.join(', ')}`;
+      const text = `after ${seconds} s, not all agents know that these members have left: ${present.join(', ')}`;
       throw new OperationError('TIMEOUT', text);
     }
-    for (const name of present) await tellAgent(docker, first, ['force-leave', name]);
+    for (const name of present) await runOnAgent(docker, first, ['force-leave', name]);
     await pause(pollMs, signal);
     refuseAborted(signal);
   }
 }
 
-/** The words before `agent`, without an init process such as `tini --`. */
+/** Returns the command line up to `agent`, without an init process such as `tini --`. */
 export function programOf(command: readonly string[]): readonly string[] {
   const program = command.slice(0, Math.max(0, command.indexOf('agent')));
   return program.slice(program.lastIndexOf('--') + 1);
 }
 
-/** The output of a program without a terminal: the engine puts eight bytes before each piece, the last four with its length. */
+/**
+ * Demultiplexes the output of a process without a TTY. The engine prefixes each frame with an
+ * 8-byte header that ends with its length.
+ */
 export function textOf(output: Buffer): string {
   const pieces: Buffer[] = [];
   for (let at = 8; at <= output.length; ) {
@@ -163,7 +174,10 @@ export function textOf(output: Buffer): string {
   return Buffer.concat(pieces).toString();
 }
 
-/** `undefined` for anything but a list of members: any program can be in the image. */
+/**
+ * Parses a member list. Returns `undefined` for any other output, since the image could contain
+ * anything.
+ */
 export function viewOf(output: string): MemberView | undefined {
   try {
     const { members } = JSON.parse(output) as {
@@ -180,7 +194,7 @@ async function readOutput(stream: NodeJS.ReadableStream): Promise<string> {
   let length = 0;
   for await (const chunk of stream) {
     length += chunk.length;
-    if (length > mostOutputBytes) return '';
+    if (length > maxOutputBytes) return '';
     chunks.push(chunk as Buffer);
   }
   return textOf(Buffer.concat(chunks));

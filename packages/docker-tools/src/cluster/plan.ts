@@ -12,17 +12,17 @@ import {
 import { checkSubnet, findNetwork } from '../network/networks.js';
 import { hasSecrets } from './secrets.js';
 
-/** A cluster that somebody wants. */
-export interface Wanted {
+/** The desired state of a cluster. */
+export interface DesiredCluster {
   readonly name: string;
-  /** How many. */
+  /** The number of nodes. */
   readonly nodes: number;
   readonly settings: ClusterSettings;
-  /** What will be there already. */
+  /** The resources that already exist and will be kept. */
   readonly existing: Cluster | undefined;
 }
 
-/** What has to be created for it. */
+/** What has to be created or started to reach the desired state. */
 export interface Plan {
   readonly needsNetwork: boolean;
   readonly needsVolume: boolean;
@@ -32,9 +32,12 @@ export interface Plan {
   readonly stopped: readonly ClusterNode[];
 }
 
-/** Finds out what is missing, and what would be in the way. Changes nothing. Rejects with `OperationError` or the engine's error. */
-export async function planCluster(docker: Docker, wanted: Wanted): Promise<Plan> {
-  const { name, nodes, settings, existing } = wanted;
+/**
+ * Determines what is missing and checks for conflicts, without changing anything. Rejects with
+ * `OperationError` or the engine's error.
+ */
+export async function planCluster(docker: Docker, desired: DesiredCluster): Promise<Plan> {
+  const { name, nodes, settings, existing } = desired;
   checkCluster(name, nodes);
   checkSettings(settings);
   if (existing !== undefined) checkSame(existing, nodes, settings);
@@ -46,7 +49,7 @@ export async function planCluster(docker: Docker, wanted: Wanted): Promise<Plan>
   const needsNetwork = network === undefined && existing?.network === undefined;
   if (network !== undefined) await checkNetwork(docker, network);
   if (needsNetwork && subnet !== undefined) {
-    // If the cluster is created anew, its old network is gone by then.
+    // Ignore the cluster's own network, which is removed first if the cluster is recreated.
     await checkSubnet(docker, subnet, sharedName(name));
     checkRoom(subnet, nodes);
   }
@@ -56,66 +59,70 @@ export async function planCluster(docker: Docker, wanted: Wanted): Promise<Plan>
   return { needsNetwork, needsVolume, missing, stopped };
 }
 
-function checkSame({ name, nodes, settings }: Cluster, wanted: number, next: ClusterSettings) {
-  if (nodes.length > wanted) {
-    throw new OperationError('CONFLICT', `${name} has ${nodes.length} nodes, not ${wanted}`, {
-      remedy: `tserf docker cluster scale ${name} -n=${wanted}`,
+function checkSame({ name, nodes, settings }: Cluster, desired: number, next: ClusterSettings) {
+  if (nodes.length > desired) {
+    throw new OperationError('CONFLICT', `${name} has ${nodes.length} nodes, not ${desired}`, {
+      remedy: `tserf docker cluster scale ${name} -n=${desired}`,
     });
   }
   const changes = settings === undefined ? [] : differences(next, settings);
   if (changes.length === 0) return;
-  throw new OperationError('CONFLICT', `${name} has other settings: ${changes.join('; ')}`, {
-    remedy: 'add -recreate to make it anew, or choose another name',
+  throw new OperationError('CONFLICT', `${name} has different settings: ${changes.join('; ')}`, {
+    remedy: 'add -recreate to replace the cluster, or choose another name',
   });
 }
 
-/** Containers of others can have the names that the nodes need. */
+/** Checks that no unrelated container uses one of the node names. */
 async function checkNames(docker: Docker, cluster: string, names: readonly string[]) {
   if (names.length === 0) return;
   for (const { Names, Labels } of await docker.listContainers({ all: true })) {
     const taken = names.find((name) => Names.includes(`/${name}`));
     if (taken === undefined || Labels[labels.cluster] === cluster) continue;
-    throw new OperationError('CONFLICT', `another container has the name ${taken}`, {
+    throw new OperationError('CONFLICT', `the name ${taken} is in use by another container`, {
       remedy: 'choose another name for the cluster, or another prefix for its nodes',
     });
   }
 }
 
-/** Asked for a new volume, the engine would return an existing one of this name. */
+/** Checks for an unrelated volume with the same name, which the engine would silently reuse. */
 async function checkVolume(docker: Docker, cluster: string): Promise<void> {
   const name = sharedName(cluster);
   const { Volumes: volumes } = await docker.listVolumes();
   const found = volumes.find((volume) => volume.Name === name);
   if (found === undefined || found.Labels?.[labels.cluster] === cluster) return;
-  throw new OperationError('CONFLICT', `tserf has not created the volume ${name}`, {
+  throw new OperationError('CONFLICT', `the volume ${name} was not created by tserf`, {
     remedy: 'choose another name for the cluster',
   });
 }
 
-/** Agents find each other by name, and need traffic between the containers. */
+/** Agents need name resolution and inter-container traffic to find each other. */
 async function checkNetwork(docker: Docker, name: string): Promise<void> {
   const network = await findNetwork(docker, name);
   if (network === undefined) {
     throw new OperationError('NOT_FOUND', `no network "${name}"`, {
-      remedy: 'without -network, the cluster gets one of its own',
+      remedy: 'omit -network to create a dedicated network',
     });
   }
   if (['bridge', 'host', 'none'].includes(network.name)) {
-    throw new OperationError('INVALID', `containers have no names in the network "${name}"`, {
-      remedy: 'make one for the cluster, or leave out -network',
+    throw new OperationError('INVALID', `container names do not resolve in the network "${name}"`, {
+      remedy: 'create a network for the cluster, or omit -network',
     });
   }
   if (!network.allowsTraffic) {
-    throw new OperationError('CONFLICT', `${name} keeps its containers apart (icc is off)`, {
-      remedy: 'gossip needs traffic between containers: choose another network',
-    });
+    throw new OperationError(
+      'CONFLICT',
+      `${name} blocks traffic between its containers (icc is off)`,
+      {
+        remedy: 'gossip needs that traffic, so choose another network',
+      },
+    );
   }
 }
 
-/** Three addresses of each subnet are taken: its own, that of the bridge, and the broadcast address. */
+/** Each subnet reserves its network, gateway and broadcast addresses. */
 const takenAddresses = 3;
 
-/** The engine notices only after it has begun. */
+/** The engine would only fail after some of the containers had been created. */
 function checkRoom(subnet: string, nodes: number): void {
   const room = Math.max(0, 2 ** (32 - Number(subnet.split('/')[1])) - takenAddresses);
   if (room >= nodes) return;

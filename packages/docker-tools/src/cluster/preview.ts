@@ -1,22 +1,25 @@
 import type { Step } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { needsDownload } from '../image/docker-program.js';
+import { needsDownload } from '../image/docker-cli.js';
 import { type Cluster, findCluster, requireCluster, requireContainers } from '../inventory/find.js';
 import { type ClusterSettings, nodeName, sharedName } from '../inventory/settings.js';
 import { containerOptions, needsInit } from './container.js';
 import { expectedNodes } from './members.js';
-import { planCluster, type Wanted } from './plan.js';
+import { type DesiredCluster, planCluster } from './plan.js';
 import type { UpOptions } from './up.js';
 
 /** A step that an operation would take. */
 export interface PlannedStep extends Pick<Step, 'name' | 'subject'> {
-  /** What the engine would be asked for, if there is a choice. */
+  /** The parameters of the request to the engine, if the step has any. */
   readonly parameters?: unknown;
-  /** What a person wants to know of the parameters. */
+  /** A human-readable summary of the parameters. */
   readonly summary?: string;
 }
 
-/** What `clusterUp` would do. Changes nothing, and rejects with `OperationError` if it would fail at once. */
+/**
+ * Returns the steps that {@link clusterUp} would take, without changing anything. Rejects with
+ * `OperationError` if its preflight checks fail.
+ */
 export async function previewUp(
   docker: Docker,
   name: string,
@@ -29,11 +32,11 @@ export async function previewUp(
   return [
     ...((await needsDownload(docker, settings.image, pull)) ? [step('pull', settings.image)] : []),
     ...(isRecreated && found !== undefined ? removalOf(found) : []),
-    ...(await previewMaking(docker, { name, nodes, settings, existing })),
+    ...(await previewCreation(docker, { name, nodes, settings, existing })),
   ];
 }
 
-/** The same for `clusterScale`. */
+/** Returns the steps that {@link clusterScale} would take, without changing anything. */
 export async function previewScale(
   docker: Docker,
   name: string,
@@ -45,24 +48,27 @@ export async function previewScale(
   const existing = { ...cluster, settings, nodes: staying };
   return [
     ...removalOf({ nodes: leaving, network: undefined, volume: undefined }),
-    ...(await previewMaking(docker, { name, nodes, settings, existing })),
+    ...(await previewCreation(docker, { name, nodes, settings, existing })),
   ];
 }
 
-/** The same for `clusterHeal`. */
+/** Returns the steps that {@link clusterHeal} would take, without changing anything. */
 export async function previewHeal(docker: Docker, name: string): Promise<readonly PlannedStep[]> {
   const cluster = await requireContainers(docker, name);
   return previewScale(docker, name, await expectedNodes(docker, cluster));
 }
 
-/** The same for `clusterDown`. */
+/** Returns the steps that {@link clusterDown} would take, without changing anything. */
 export async function previewDown(docker: Docker, name: string): Promise<readonly PlannedStep[]> {
   return removalOf(await requireCluster(docker, name));
 }
 
-async function previewMaking(docker: Docker, wanted: Wanted): Promise<readonly PlannedStep[]> {
-  const { name, nodes, settings } = wanted;
-  const { needsNetwork, needsVolume, missing, stopped } = await planCluster(docker, wanted);
+async function previewCreation(
+  docker: Docker,
+  desired: DesiredCluster,
+): Promise<readonly PlannedStep[]> {
+  const { name, nodes, settings } = desired;
+  const { needsNetwork, needsVolume, missing, stopped } = await planCluster(docker, desired);
   const hasInit = await needsInit(docker, settings.image);
   const shared = sharedName(name);
   const started = [

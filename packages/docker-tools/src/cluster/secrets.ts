@@ -6,22 +6,22 @@ import { extract, pack } from 'tar-stream';
 import { statusOf } from '../engine/engine-error.js';
 import type { ClusterSettings } from '../inventory/settings.js';
 
-/** What only the containers of a cluster know. */
+/** Secrets that are shared with a cluster's containers. */
 export interface ClusterSecrets {
-  /** Has 16, 24 or 32 bytes. */
+  /** The gossip encryption key: 16, 24 or 32 bytes. */
   readonly encryptionKey?: Uint8Array | undefined;
-  /** What clients of RPC must show. */
+  /** The token that RPC clients must present. */
   readonly rpcToken?: string | undefined;
 }
 
 /**
- * In a volume that all containers of the cluster share. Options and variables would be no place for secrets: everybody who can
- * inspect the containers sees them.
+ * The mount point of the volume that all containers of a cluster share. Secrets aren't passed as
+ * flags or environment variables, which are visible to anyone who can inspect the containers.
  */
 export const secretsDir = '/run/tserf-secrets';
-/** A configuration file for agents of tserf and Serf. */
+/** A configuration file for tserf and Serf agents. */
 const configFile = 'secrets.json';
-/** Only the token, for the commands of tserf in the container. */
+/** Contains just the token, for tserf commands that run in the container. */
 const tokenFile = 'rpc-token';
 
 export const secretsOption = `-config-file=${secretsDir}/${configFile}`;
@@ -31,7 +31,10 @@ export function hasSecrets({ isEncrypted, publish }: ClusterSettings): boolean {
   return isEncrypted === true || publish?.includes('rpc') === true;
 }
 
-/** Puts secrets into the volume, unless it has them already. New ones take the place of those that are not `given`. */
+/**
+ * Writes the secrets to the volume, unless it already has them. Generates any that aren't in
+ * `given`.
+ */
 export async function provideSecrets(
   container: Docker.Container,
   { isEncrypted, publish }: ClusterSettings,
@@ -47,14 +50,15 @@ export async function provideSecrets(
     ...(hasToken ? { rpc_auth: rpcToken } : {}),
   };
   const archive = pack();
-  // Agents run as any user, and nobody else has the volume.
+  // The files are world-readable because agents may run as any user. Only this cluster mounts the
+  // volume.
   archive.entry({ name: configFile, mode: 0o444 }, JSON.stringify(config));
   if (hasToken) archive.entry({ name: tokenFile, mode: 0o444 }, rpcToken);
   archive.finalize();
   await container.putArchive(await buffer(archive), { path: secretsDir });
 }
 
-/** The secrets that a container of a cluster has got; `undefined` if it has none. */
+/** Reads the secrets from a cluster's container. Returns `undefined` if it has none. */
 export async function readSecrets(
   container: Docker.Container,
 ): Promise<ClusterSecrets | undefined> {
@@ -77,13 +81,13 @@ function checkSame({ encryptionKey, rpcToken }: ClusterSecrets, existing: Cluste
     encryptionKey !== undefined &&
     Buffer.compare(encryptionKey, existing.encryptionKey ?? new Uint8Array()) !== 0;
   if (hasOtherKey) {
-    throw new OperationError('CONFLICT', 'the cluster has another encryption key', {
-      remedy: 'add -recreate to make it anew, or leave out the key',
+    throw new OperationError('CONFLICT', 'the cluster has a different encryption key', {
+      remedy: 'add -recreate to replace the cluster, or omit the key',
     });
   }
   if (rpcToken !== undefined && rpcToken !== existing.rpcToken) {
-    throw new OperationError('CONFLICT', 'the cluster has another token for RPC', {
-      remedy: 'add -recreate to make it anew',
+    throw new OperationError('CONFLICT', 'the cluster has a different RPC token', {
+      remedy: 'add -recreate to replace the cluster',
     });
   }
 }

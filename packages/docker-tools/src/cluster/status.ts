@@ -4,27 +4,32 @@ import { type Cluster, type ClusterNode, requireCluster } from '../inventory/fin
 import { mapContainers, vethOf } from '../network/container-map.js';
 import { readTraffic, type Traffic } from '../network/host-interfaces.js';
 import { seesAlive } from './converge.js';
-import { askAgent, type MemberView } from './members.js';
+import { type MemberView, pollAgent } from './members.js';
 
 export interface NodeStatus extends ClusterNode {
   /** Result of the image's health check: `healthy`, `unhealthy` or `starting`; `undefined` if the image has none. */
   readonly health: string | undefined;
-  /** The interface of this machine that leads to the container; `undefined` if it is unknown. */
+  /** The host side of the container's veth pair, or `undefined` if unknown. */
   readonly veth: string | undefined;
-  /** What has passed this interface; `undefined` if it is unknown. */
+  /** The traffic counters of that interface, or `undefined` if unknown. */
   readonly traffic: Traffic | undefined;
-  /** How many of the other agents have answered, and how many of them see this node alive. */
+  /**
+   * The number of other agents that responded. `seenAliveBy` counts those that see this node alive.
+   */
   readonly askedOthers: number;
   readonly seenAliveBy: number;
 }
 
 export interface ClusterStatus extends Omit<Cluster, 'nodes'> {
   readonly nodes: readonly NodeStatus[];
-  /** All agents answer and see all nodes alive. */
+  /** Whether all agents respond and see all nodes alive. */
   readonly isComplete: boolean;
 }
 
-/** Asks every running agent for its members. Rejects with `OperationError`. */
+/**
+ * Returns a cluster's status, based on the member list of every running agent. Rejects with
+ * `OperationError`.
+ */
 export async function clusterStatus(
   docker: Docker,
   name: string,
@@ -35,7 +40,7 @@ export async function clusterStatus(
   const health = new Map<string, string>();
   const running = cluster.nodes.filter(({ state }) => state === 'running');
   await inParallel(running, 4, async (node) => {
-    const agent = await askAgent(docker, node, signal);
+    const agent = await pollAgent(docker, node, signal);
     if (agent.health !== undefined) health.set(node.name, agent.health);
     if (agent.members !== undefined) views.set(node.name, agent.members);
   });

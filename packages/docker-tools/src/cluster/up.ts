@@ -8,33 +8,40 @@ import {
   type PullPolicy,
   pullImage,
   type TransferOptions,
-} from '../image/docker-program.js';
+} from '../image/docker-cli.js';
 import { type Cluster, findCluster, labels } from '../inventory/find.js';
 import { type ClusterSettings, nodeName, sharedName } from '../inventory/settings.js';
 import { containerOptions, needsInit } from './container.js';
 import { waitForMembers } from './converge.js';
-import { clusterDown, type Made, remove } from './down.js';
-import { type StartOptions, startNodes, usuallyAtOnce } from './lifecycle.js';
+import { clusterDown, type Resources, remove } from './down.js';
+import { defaultConcurrency, type StartOptions, startNodes } from './lifecycle.js';
 import { type Plan, planCluster } from './plan.js';
 import { type ClusterSecrets, hasSecrets, provideSecrets } from './secrets.js';
 
 export interface UpOptions extends StartOptions, ClusterSecrets, TransferOptions {
-  /** By default, the image is downloaded if it is missing. */
+  /** When to pull the image. Defaults to `missing`. */
   readonly pull?: PullPolicy | undefined;
-  /** How long the agents may take to find each other. By default a minute. */
+  /** How long to wait for the agents to find each other. Defaults to 1 minute. */
   readonly timeoutMs?: number;
-  /** After a failure, leaves everything as it is: for a look at it, or for another `clusterUp`, which continues. */
+  /**
+   * Skips the rollback after a failure, so that you can inspect the containers or resume with
+   * another call.
+   */
   readonly keepsOnFailure?: boolean;
-  /** The label `tserf.run` of all that this call makes. By default a new UUID. */
+  /**
+   * The value of the `tserf.run` label on everything that this call creates. Defaults to a random
+   * UUID.
+   */
   readonly runId?: string;
-  /** Removes an existing cluster of this name first. */
+  /** Removes any existing cluster with this name first. */
   readonly isRecreated?: boolean;
 }
 
 /**
- * Creates a cluster of `nodes` containers in a network of their own, and resolves when every agent sees all of them alive. What
- * exists already stays: a second call creates what is missing and starts what has stopped. A failure removes what this call has
- * made, and rejects with `OperationError`.
+ * Creates a cluster of `nodes` containers (1 to 250) in a dedicated network, and resolves once
+ * every agent sees all of them alive. Idempotent: a second call creates missing containers and
+ * starts stopped ones. On failure, removes what this call created and rejects with
+ * `OperationError`.
  */
 export async function clusterUp(
   docker: Docker,
@@ -43,11 +50,14 @@ export async function clusterUp(
   settings: ClusterSettings,
   options: UpOptions = {},
 ): Promise<Cluster> {
-  return makeCluster(docker, name, nodes, settings, options, async (cluster) => cluster);
+  return createCluster(docker, name, nodes, settings, options, async (cluster) => cluster);
 }
 
-/** The same with a last step, whose result it returns. If `finish` rejects, what this call has created is removed, too. */
-export async function makeCluster<T>(
+/**
+ * Like `clusterUp`, but runs `finish` as a final step and returns its result. Also rolls back if
+ * `finish` rejects.
+ */
+export async function createCluster<T>(
   docker: Docker,
   name: string,
   nodes: number,
@@ -55,66 +65,71 @@ export async function makeCluster<T>(
   options: UpOptions,
   finish: (cluster: Cluster) => Promise<T>,
 ): Promise<T> {
-  const { signal, onStep, isRecreated = false, atOnce = usuallyAtOnce } = options;
+  const { signal, onStep, isRecreated = false, concurrency = defaultConcurrency } = options;
   const { runId = randomUUID() } = options;
-  const made: Made = { containers: [], networks: [], volumes: [] };
+  const created: Resources = { containers: [], networks: [], volumes: [] };
   try {
     const existing = isRecreated ? undefined : await findCluster(docker, name);
     const plan = await planCluster(docker, { name, nodes, settings, existing });
-    await provideImage(docker, settings.image, options);
+    await ensureImage(docker, settings.image, options);
     if (isRecreated) await clusterDown(docker, name, { signal, onStep });
     const steps = numberSteps(options, countSteps(plan));
-    const run: Run = { docker, name, nodes, settings, options: steps, made, runId };
-    await makeShared(run, plan);
+    const run: Run = { docker, name, nodes, settings, options: steps, created, runId };
+    await createShared(run, plan);
     const hasInit = await needsInit(docker, settings.image);
-    await inParallel(plan.missing, atOnce, (index) => createNode(run, index, hasInit));
+    await inParallel(plan.missing, concurrency, (index) => createNode(run, index, hasInit));
     await startAll(run);
-    return await finish(await joined(run));
+    return await finish(await waitUntilJoined(run));
   } catch (error) {
     const { code, message, remedy } = toOperationError(error);
     if (options.keepsOnFailure === true) {
       throw new OperationError(code, message, {
         cause: error,
-        remedy: `the same command continues; "tserf docker cluster down ${name}" removes what is there`,
-        left: [made.containers, made.networks, made.volumes].flat().map((each) => each.name),
+        remedy: `rerun the command to resume; "tserf docker cluster down ${name}" removes the partial cluster`,
+        left: [created.containers, created.networks, created.volumes]
+          .flat()
+          .map((each) => each.name),
       });
     }
-    const { removed, left } = await remove(docker, made, { onStep }, 'undo');
+    const { removed, left } = await remove(docker, created, { onStep }, 'undo');
     const list = left.map((each) => `${each.name} (${each.reason})`).join(', ');
     throw new OperationError(code, message, {
       cause: error,
-      remedy: left.length === 0 ? remedy : `remove what is left: ${list}`,
+      remedy: left.length === 0 ? remedy : `remove these manually: ${list}`,
       rolledBack: removed,
       left: left.map((each) => each.name),
     });
   }
 }
 
-/** One call of `clusterUp`. */
+/** The state of one `clusterUp` call. */
 interface Run {
   readonly docker: Docker;
   readonly name: string;
   readonly nodes: number;
   readonly settings: ClusterSettings;
   readonly options: UpOptions;
-  /** What to remove if the call fails. */
-  readonly made: Made;
+  /** The resources to remove if the call fails. */
+  readonly created: Resources;
   readonly runId: string;
 }
 
-/** Each missing node is created and started, and all join in one step. */
+/**
+ * Each missing node takes two steps, create and start. Joining is a single step for the whole
+ * cluster.
+ */
 function countSteps({ needsNetwork, needsVolume, missing, stopped }: Plan): number {
   return Number(needsNetwork) + Number(needsVolume) + 2 * missing.length + stopped.length + 1;
 }
 
-async function provideImage(docker: Docker, image: string, options: UpOptions): Promise<void> {
+async function ensureImage(docker: Docker, image: string, options: UpOptions): Promise<void> {
   if (!(await needsDownload(docker, image, options.pull))) return;
   await doStep(options, 'pull', image, () => pullImage(docker, image, options));
 }
 
-/** Makes the network and the volume for secrets, unless they exist. */
-async function makeShared(
-  { docker, name, settings: { subnet }, options, made, runId }: Run,
+/** Creates the network and the secrets volume, unless they exist. */
+async function createShared(
+  { docker, name, settings: { subnet }, options, created, runId }: Run,
   { needsNetwork, needsVolume }: Plan,
 ): Promise<void> {
   const shared = sharedName(name);
@@ -128,7 +143,7 @@ async function makeShared(
         Labels: own,
         ...(subnet === undefined ? {} : { IPAM: { Config: [{ Subnet: subnet }] } }),
       });
-      made.networks.push({ id, name: shared });
+      created.networks.push({ id, name: shared });
       return id;
     });
   }
@@ -136,12 +151,12 @@ async function makeShared(
     await doStep(options, 'volume', shared, () =>
       docker.createVolume({ Name: shared, Labels: own }),
     );
-    made.volumes.push({ id: shared, name: shared });
+    created.volumes.push({ id: shared, name: shared });
   }
 }
 
 async function createNode(
-  { docker, name, nodes, settings, options, made, runId }: Run,
+  { docker, name, nodes, settings, options, created, runId }: Run,
   index: number,
   hasInit: boolean | undefined,
 ) {
@@ -153,10 +168,11 @@ async function createNode(
         ...container,
         Labels: { ...Labels, [labels.run]: runId },
       });
-      made.containers.push({ id, name: node });
+      created.containers.push({ id, name: node });
       return id;
     } catch (error) {
-      // 409: the name is in use, perhaps since a killed run has asked for the same container.
+      // 409 means that the name is taken, possibly because a killed run requested the same
+      // container.
       if (statusOf(error) !== 409) throw error;
       const cluster = await findCluster(docker, name);
       const existing = cluster?.nodes.find((other) => other.index === index);
@@ -166,7 +182,7 @@ async function createNode(
   });
 }
 
-/** Gives the agents their secrets before the first one starts. */
+/** Writes the secrets, then starts the containers. */
 async function startAll({ docker, name, settings, options }: Run): Promise<void> {
   const { nodes = [] } = (await findCluster(docker, name)) ?? {};
   const [first] = nodes;
@@ -177,9 +193,10 @@ async function startAll({ docker, name, settings, options }: Run): Promise<void>
 }
 
 /** Waits until all agents see each other, and returns the cluster with its addresses. */
-async function joined({ docker, name, options }: Run): Promise<Cluster> {
+async function waitUntilJoined({ docker, name, options }: Run): Promise<Cluster> {
   const cluster = await findCluster(docker, name);
-  if (cluster === undefined) throw new OperationError('FAILED', `somebody has removed ${name}`);
+  if (cluster === undefined)
+    throw new OperationError('FAILED', `${name} was removed during startup`);
   await doStep(options, 'join', name, () =>
     waitForMembers(docker, cluster.nodes, { timeoutMs: 60_000, ...options }),
   );

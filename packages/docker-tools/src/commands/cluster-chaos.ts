@@ -1,49 +1,52 @@
 import { bool, duration, integer, printText, showValue, toJson } from '@tserf/command';
 import { progressFlag, stepPrinter } from '@tserf/command/operations';
 import type { Fault, Recovery, Rehearsal, TimedSighting } from '../index.js';
+import { dryRunFlag, planResult, refreshSetup } from './common/creation.js';
 import { defineEngineCommand } from './common/engine.js';
-import { dryRunFlag, planResult, refreshSetup } from './common/making.js';
 
-/** The faults of `@tserf/docker-tools`, which is loaded only when the command runs, and their end. */
+/** The `Fault` values plus `heal`. They are listed here because the library is loaded lazily. */
 const actions: readonly (Fault | 'heal')[] = ['pause', 'kill', 'cut', 'lossy', 'heal'];
 
 export const command = defineEngineCommand({
   usage: 'docker cluster chaos [options] name pause|kill|cut|lossy|heal [node ...]',
   description: [
-    'Rehearses a failure: lets nodes fail, shows when each of the others notices, repairs the nodes, and shows when they are seen alive again.',
-    '"pause" stops the processes of a node, as a machine without free CPU would. "kill" kills them without a graceful leave. "cut" separates the chosen nodes from the others, and "lossy" loses some of the packets between them. With -keep, the nodes stay like that until "heal".',
-    '"cut" and "lossy" need root, iptables and nsenter on the machine of the engine. Their rules are in the containers\' own network, so they disappear with the containers.',
-    'What the agents notice is read from their logs, so their log level must be INFO or lower, as it is by default.',
+    'Injects a fault into nodes and shows when each of the others detects it. Then repairs the nodes and shows when they are seen alive again.',
+    '"pause" freezes the processes of a node, like a CPU-starved machine. "kill" kills them without a graceful leave. "cut" partitions the chosen nodes from the others, and "lossy" drops some of the packets between them. With -keep, the fault stays in place until "heal".',
+    '"cut" and "lossy" require root, iptables and nsenter on the Docker host. Their rules live in the network namespaces of the containers and disappear with them.',
+    'Status changes are read from the agent logs, so the log level must be INFO (the default) or lower.',
   ],
   flags: {
-    loss: integer('PERCENT', 'How many packets between a lossy node and the others get lost.', 30),
+    loss: integer(
+      'PERCENT',
+      'Percentage of packets to drop between a lossy node and the others.',
+      30,
+    ),
     for: duration(
       'DURATION',
-      'Repair the nodes after this time, even if not all others have noticed. Default: 30s.',
+      'Repair the nodes after this time, even if not all other nodes have detected the fault. Default: 30s.',
       30_000,
     ),
     keep: bool('Do not repair the nodes.', false),
     timeout: duration(
       'DURATION',
-      'How long the agents may take to find each other after the repair. Default: 2m.',
+      'How long to wait for the agents to find each other after the repair. Default: 2m.',
       120_000,
     ),
     ...progressFlag,
     ...dryRunFlag,
   },
   examples: [
-    ['tserf docker cluster chaos lab kill lab-002', 'How long until all notice a crash?'],
+    ['tserf docker cluster chaos lab kill lab-002', 'Measure how fast a crash is detected.'],
     ['tserf docker cluster chaos lab cut lab-001 lab-002', 'Split the cluster in two.'],
-    ['tserf docker cluster chaos lab lossy lab-003 -loss=50 -for=1m', 'Try a bad connection.'],
+    ['tserf docker cluster chaos lab lossy lab-003 -loss=50 -for=1m', 'Simulate a bad connection.'],
   ],
   check({ args: [, action, ...nodes], flags: { loss } }) {
     if (!(actions as readonly unknown[]).includes(action))
       return `Expected a cluster and one of: ${actions.join(', ')}.`;
     if (action === 'heal' && nodes.length > 0)
-      return '"heal" repairs all nodes. Leave out their names.';
-    if (action !== 'heal' && nodes.length === 0)
-      return `Expected names of nodes after "${action}".`;
-    return loss < 1 || loss > 100 ? '-loss is 1 to 100.' : undefined;
+      return '"heal" repairs all nodes. Omit the node names.';
+    if (action !== 'heal' && nodes.length === 0) return `Expected node names after "${action}".`;
+    return loss < 1 || loss > 100 ? '-loss must be between 1 and 100.' : undefined;
   },
   async run(context, session) {
     const { args, flags, io } = context;
@@ -86,15 +89,15 @@ export const command = defineEngineCommand({
 const seconds = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
 
 function sightingText({ afterMs, observer, member, status }: TimedSighting): string {
-  const what = status === 'suspect' ? 'gets no answer from' : 'sees';
+  const what = status === 'suspect' ? 'gets no response from' : 'sees';
   const state = status === 'suspect' ? '' : ` ${status}`;
   return `${seconds(afterMs).padStart(7)}  ${observer} ${what} ${showValue(member)}${state}`;
 }
 
 function detectionText({ detectedMs }: Rehearsal, lastedMs: number): string {
   return detectedMs === undefined
-    ? `After ${seconds(lastedMs)}, not all others had reported a failure.`
-    : `All others had noticed after ${seconds(detectedMs)}.`;
+    ? `After ${seconds(lastedMs)}, not all other nodes had reported a failure.`
+    : `All other nodes detected the failure after ${seconds(detectedMs)}.`;
 }
 
 function recoveryText({ recoveredMs }: Recovery): string {

@@ -8,10 +8,10 @@ import { renderStatus } from './common/watch-status.js';
 export const command = defineEngineCommand({
   usage: 'docker cluster status [options] name',
   description:
-    'Shows each container of a cluster, the result of its health check, the interface of this machine that leads to it, and how many of the other agents see its member alive. Exits with 1 unless all of them see all members alive.',
+    'Shows each container of a cluster with its health, its host interface, and the number of other agents that see it alive. Exits with 1 unless all agents see all members alive.',
   flags: {
     watch: bool(
-      'Go on until Ctrl-C: live on a terminal, with the packets that each node sends and receives; otherwise a new table after each change.',
+      'Keep watching until Ctrl-C. On a terminal, shows a live view with packet rates. Otherwise, prints a new table after each change.',
       false,
     ),
   },

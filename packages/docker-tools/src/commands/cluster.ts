@@ -8,20 +8,20 @@ import {
 } from '@tserf/command';
 import { progressFlag, stepPrinter } from '@tserf/command/operations';
 import { clusterJson, clusterTable, nodeTable } from './common/cluster-text.js';
-import { defineEngineCommand } from './common/engine.js';
 import {
+  creationFlags,
+  creationOptions,
   dryRunFlag,
-  makingFlags,
-  makingOptions,
   noteUnchanged,
   planResult,
   refreshSetup,
-} from './common/making.js';
+} from './common/creation.js';
+import { defineEngineCommand } from './common/engine.js';
 
 const ls = defineEngineCommand({
   usage: 'docker cluster ls [options]',
-  description: 'Lists the clusters on a Docker Engine that tserf has created.',
-  changesNothing: true,
+  description: 'Lists the clusters that tserf created on a Docker Engine.',
+  isReadOnly: true,
   async run(_, { tools, engine }) {
     const clusters = await tools.listClusters(engine);
     const text = clusters.length === 0 ? 'There are no clusters.' : clusterTable(clusters);
@@ -32,11 +32,11 @@ const ls = defineEngineCommand({
 const scale = defineEngineCommand({
   usage: 'docker cluster scale -n=N [options] name',
   description: [
-    'Creates more containers like the first ones, or lets the last ones leave and removes them. Returns when every agent sees all members alive.',
-    'If there is a setup.db about the cluster in the current directory, it is updated.',
+    'Adds containers with the same settings, or gracefully removes the highest-numbered ones. Waits until every agent sees all members alive.',
+    "Updates the cluster's setup.db in the current directory, if there is one.",
   ],
-  flags: { n: integer('N', 'The new number of nodes.'), ...makingFlags },
-  examples: [['tserf docker cluster scale lab -n=5', 'Let a cluster have five nodes.']],
+  flags: { n: integer('N', 'The new number of nodes.'), ...creationFlags },
+  examples: [['tserf docker cluster scale lab -n=5', 'Scale a cluster to five nodes.']],
   check: ({ flags }) => (flags.n === undefined ? 'missing option: -n' : undefined),
   async run(context, session) {
     const { args, flags, io } = context;
@@ -44,7 +44,7 @@ const scale = defineEngineCommand({
     const { n = 0 } = flags;
     const { tools, engine } = session;
     if (flags['dry-run']) return planResult(await tools.previewScale(engine, name, n));
-    const options = makingOptions(context, session);
+    const options = creationOptions(context, session);
     const cluster = await tools.clusterScale(engine, name, n, options);
     noteUnchanged(io, name, options);
     await refreshSetup(session, name, io);
@@ -55,16 +55,16 @@ const scale = defineEngineCommand({
 const heal = defineEngineCommand({
   usage: 'docker cluster heal [options] name',
   description: [
-    'Starts the containers that have stopped, creates those again that have been removed, and undoes what "tserf docker cluster chaos" has done. Returns when every agent sees all members alive.',
-    'If there is a setup.db about the cluster in the current directory, it is updated: restarted containers have other interfaces.',
+    'Starts stopped containers, recreates removed ones, and undoes the faults from "tserf docker cluster chaos". Waits until every agent sees all members alive.',
+    "Updates the cluster's setup.db in the current directory, if there is one, since restarted containers get new interfaces.",
   ],
-  flags: makingFlags,
+  flags: creationFlags,
   async run(context, session) {
     const { args, flags, io } = context;
     const [name = ''] = args;
     const { tools, engine } = session;
     if (flags['dry-run']) return planResult(await tools.previewHeal(engine, name));
-    const cluster = await tools.clusterHeal(engine, name, makingOptions(context, session));
+    const cluster = await tools.clusterHeal(engine, name, creationOptions(context, session));
     await refreshSetup(session, name, io);
     return { text: nodeTable(cluster.nodes), json: clusterJson(cluster) };
   },
@@ -73,11 +73,11 @@ const heal = defineEngineCommand({
 const down = defineEngineCommand({
   usage: 'docker cluster down [options] name',
   description:
-    'Lets all agents leave, and removes the containers of the cluster, their volumes and its network.',
+    "Stops all agents gracefully and removes the cluster's containers, volumes and network.",
   flags: {
     timeout: duration(
       'DURATION',
-      'After this time, agents that have not left are killed. Default: 10s.',
+      'Kill agents that have not left after this time. Default: 10s.',
       10_000,
     ),
     ...progressFlag,
@@ -101,20 +101,17 @@ const down = defineEngineCommand({
 export const command = defineCommandGroup({
   name: 'docker cluster',
   description:
-    'Creates, shows and removes clusters. Each has a network of its own. Clusters are found by labels of their containers, so these commands need no file and touch nothing else.',
+    'Creates, shows and removes clusters. Each cluster has a dedicated network. Clusters are identified by container labels, so these commands need no state file and touch nothing else.',
   commands: commandTable({
-    chaos: [
-      'Lets nodes fail, and shows when the others notice',
-      () => import('./cluster-chaos.js'),
-    ],
-    down: ['Lets all agents leave and removes the cluster', async () => down],
-    heal: ['Starts stopped containers, and creates missing ones again', async () => heal],
+    chaos: ['Injects faults and shows when they are detected', () => import('./cluster-chaos.js')],
+    down: ['Stops all agents and removes the cluster', async () => down],
+    heal: ['Starts stopped containers and recreates missing ones', async () => heal],
     ls: ['Lists the clusters on an engine', async () => ls],
     scale: ['Changes the number of nodes', async () => scale],
     status: [
       'Shows the containers of a cluster, and which agents see each other',
       () => import('./cluster-status.js'),
     ],
-    up: ['Creates a cluster, or completes one', () => import('./cluster-up.js')],
+    up: ['Creates a cluster, or adds its missing nodes', () => import('./cluster-up.js')],
   }),
 });

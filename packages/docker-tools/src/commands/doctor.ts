@@ -7,7 +7,7 @@ import { connect, engineFlags, loadDockerTools } from './common/engine.js';
 export const command = defineCommand({
   usage: 'docker doctor [options]',
   description:
-    'Checks the Docker Engine, and what the other commands need on this machine. Exits with 1 if something is missing.',
+    'Checks the Docker Engine and the local prerequisites of the other commands. Exits with 1 if something is missing.',
   flags: engineFlags,
   async run(context) {
     const { io } = context;

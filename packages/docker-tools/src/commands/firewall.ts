@@ -12,9 +12,9 @@ import { defineEngineCommand } from './common/engine.js';
 const audit = defineEngineCommand({
   usage: 'docker firewall audit [options]',
   description:
-    'Looks for gaps between the containers on this machine. Follows the rules of the packet filter for packets within and between all networks, and names the rule that lets them through. Also checks published ports and settings, and tries whether agents take commands without a key. Needs root, iptables, and the engine on this machine.',
+    'Looks for gaps in container isolation. Evaluates the firewall rules for traffic within and between all networks, and reports the rule that allows it. Also checks published ports and settings, and tests whether agents accept unauthenticated RPC. Requires root, iptables and a local engine.',
   flags: { ...failOnFlag('medium') },
-  changesNothing: true,
+  isReadOnly: true,
   async run({ flags }, { tools, engine }) {
     const findings = await tools.auditFirewall(engine);
     const json = findings.map((finding) => ({ ...finding }));
@@ -25,15 +25,12 @@ const audit = defineEngineCommand({
 const show = defineEngineCommand({
   usage: 'docker firewall show [options]',
   description:
-    "Lists the rules of this machine's packet filter, chain by chain, with the number of packets that have matched. Needs root, iptables and the engine on this machine.",
+    "Lists this machine's firewall rules by chain, with their packet counters. Requires root, iptables and a local engine.",
   flags: {
-    table: choice('TABLE', 'filter decides what may pass, nat changes addresses.', [
-      'filter',
-      'nat',
-    ]),
+    table: choice('TABLE', 'The iptables table: filter or nat.', ['filter', 'nat']),
     ipv6: bool('Show the rules for IPv6.', false),
   },
-  changesNothing: true,
+  isReadOnly: true,
   async run({ flags }, { tools, engine }) {
     const kind = flags.ipv6 ? 'ipv6' : 'ipv4';
     const { policies, rules, warning } = await tools.firewallRules(engine, flags.table, kind);
@@ -49,7 +46,7 @@ export const command = defineCommandGroup({
   name: 'docker firewall',
   description: 'Checks how well the containers on this machine are isolated.',
   commands: commandTable({
-    audit: ['Finds networks that reach each other, and open ports', async () => audit],
-    show: ['Lists the rules of the packet filter, with their counters', async () => show],
+    audit: ['Finds open ports and networks that are not isolated', async () => audit],
+    show: ['Lists firewall rules with their counters', async () => show],
   }),
 });

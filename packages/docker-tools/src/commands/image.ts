@@ -5,22 +5,22 @@ const build = defineEngineCommand({
   usage: 'docker image build -tserf [options] [-plugins package ...]',
   description: [
     'Builds an image of this version of tserf from its own files, and prints its name. "tserf docker cluster up" does the same when the image is missing.',
-    'Without -tserf, -plugins and -base, the command is passed on to docker: "docker image build --help" explains it.',
+    'Without -tserf, -plugins or -base, the command is forwarded to docker; see "docker image build --help".',
   ],
   flags: {
     tserf: bool('Build an image of tserf. -plugins and -base imply it.', false),
     plugins: list(
       'PACKAGE',
-      'Packages with plugins for the image, such as -plugins a b. They must be installed here.',
+      'Plugin packages to include, such as -plugins a b. They must be installed locally.',
     ),
     base: text(
       'IMAGE',
-      "An image with Node.js. It needs Alpine's apk, or tini. Default: node:24-alpine.",
+      "The base image. It needs Node.js and either Alpine's apk or tini. Default: node:24-alpine.",
     ),
     t: list('NAME', 'A name for the image. Default: tserf:VERSION.'),
   },
   examples: [
-    ['tserf docker image build -plugins=@acme/pager', 'Let all clusters have a plugin.'],
+    ['tserf docker image build -plugins=@acme/pager', 'Add a plugin to the default image.'],
     ['tserf docker image build -base=registry.example/node:24-alpine', 'Use a private registry.'],
   ],
   async run(context, { tools, engine, signal }) {
@@ -40,6 +40,6 @@ const build = defineEngineCommand({
 export const command = defineCommandGroup({
   name: 'docker image',
   description:
-    'Builds the image that clusters use unless they are told another. All other commands, such as "ls" and "push", are passed on to "docker image"; "docker image -h" lists them.',
-  commands: commandTable({ build: ['With -tserf: builds an image of tserf', async () => build] }),
+    'Builds the default image for clusters. All other commands, such as "ls" and "push", are forwarded to "docker image"; "docker image -h" lists them.',
+  commands: commandTable({ build: ['Builds a tserf image (with -tserf)', async () => build] }),
 });

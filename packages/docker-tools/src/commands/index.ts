@@ -1,8 +1,11 @@
 import type { Command } from '@tserf/command';
 import { commandTable, defineCommandGroup } from '@tserf/command';
 
-/** Commands of the program `docker` that people use most, for completion. All others are passed on, too. */
-const passedOn = [
+/**
+ * The most common `docker` commands, listed for completion. Unlisted commands are forwarded as
+ * well.
+ */
+const forwardedCommands = [
   'attach',
   'build',
   'compose',
@@ -35,38 +38,32 @@ const passedOn = [
 
 const ownCommands = commandTable({
   cluster: ['Creates, shows and removes clusters', () => import('./cluster.js')],
-  doctor: ['Checks the Docker Engine, and what this machine needs', () => import('./doctor.js')],
+  doctor: ['Checks the Docker Engine and local prerequisites', () => import('./doctor.js')],
   firewall: ['Checks how well containers are isolated', () => import('./firewall.js')],
   image: ['Builds an image of tserf and its plugins', () => import('./image.js')],
-  init: ['Creates a cluster and writes setup.db and setup.log about it', () => import('./init.js')],
-  listen: [
-    'Shows the packets of a container, with the gossip in them',
-    () => import('./listen.js'),
-  ],
-  map: [
-    'Shows which network interface of this machine leads to which container',
-    () => import('./map.js'),
-  ],
-  network: ['Shows which networks let their containers gossip', () => import('./network.js')],
+  init: ['Creates a cluster and writes setup.db and setup.log', () => import('./init.js')],
+  listen: ['Captures packets and decodes the gossip in them', () => import('./listen.js')],
+  map: ['Maps containers to host network interfaces', () => import('./map.js')],
+  network: ['Shows which networks allow gossip', () => import('./network.js')],
   ping: ['Checks whether one container reaches another', () => import('./ping.js')],
 });
 
 const own = defineCommandGroup({
   name: 'docker',
   description: [
-    'Runs clusters of tserf or Serf in Docker containers, on this machine or another, and looks at their network.',
-    'All other commands are passed on to the docker CLI: "tserf docker run ..." is the same as "docker run ...". Of "image" and "network", only "image build -tserf" and "network ls" belong to tserf.',
+    'Runs clusters of tserf or Serf in Docker containers, on this machine or another, and inspects their networks.',
+    'All other commands are forwarded to the docker CLI: "tserf docker run ..." is the same as "docker run ...". Of "image" and "network", only "image build -tserf" and "network ls" belong to tserf.',
   ],
   usageCode: 2,
   commands: ownCommands,
 });
 
-const elsewhere: Command = {
+const forwarded: Command = {
   flags: {},
   help: async (args = []) => `This command is part of the docker CLI: docker ${args[0]} --help`,
   async run(args, { io }) {
-    const { passOnToDocker } = await import('./common/pass-on.js');
-    return passOnToDocker(args, io);
+    const { forwardToDocker } = await import('./common/forward.js');
+    return forwardToDocker(args, io);
   },
 };
 
@@ -74,20 +71,20 @@ export const command: Command = {
   ...own,
   commands: [
     ...ownCommands,
-    ...passedOn.map((name) => ({
+    ...forwardedCommands.map((name) => ({
       name,
-      summary: `Passed on to "docker ${name}"`,
-      load: async () => elsewhere,
+      summary: `Forwarded to "docker ${name}"`,
+      load: async () => forwarded,
     })),
   ],
-  help: (args = []) => (passesOn(args) ? elsewhere : own).help(args),
-  run: (args, environment) => (passesOn(args) ? elsewhere : own).run(args, environment),
+  help: (args = []) => (shouldForward(args) ? forwarded : own).help(args),
+  run: (args, environment) => (shouldForward(args) ? forwarded : own).run(args, environment),
 };
 
-/** Whether the program `docker` runs this command line, because it is none of tserf's own commands. */
-function passesOn([name = '', ...args]: readonly string[]): boolean {
+/** Whether to forward this command line to the `docker` CLI because it isn't a tserf command. */
+function shouldForward([name = '', ...args]: readonly string[]): boolean {
   if (asksForHelp([name, ...args])) return false;
-  // Docker has these groups, too.
+  // Both tserf and Docker have these command groups.
   const isGroup = name === 'image' || name === 'network';
   if (isGroup && asksForHelp(args)) return false;
   if (name === 'network') return args[0] !== 'ls';
@@ -95,7 +92,7 @@ function passesOn([name = '', ...args]: readonly string[]): boolean {
   return !ownCommands.some((entry) => entry.name === name);
 }
 
-/** Whether there is no command, but at most options. */
+/** Whether the arguments are empty, or consist only of flags that include a help flag. */
 function asksForHelp(args: readonly string[]): boolean {
   const isEmpty = args.every((word) => word === '');
   return (
@@ -104,5 +101,5 @@ function asksForHelp(args: readonly string[]): boolean {
 }
 
 const help = /^--?h(elp)?$/;
-/** Options that `docker image build` does not have, and those that ask for help. */
+/** Matches help flags and the flags that `docker image build` doesn't have. */
 const ownBuild = /^--?(tserf$|plugins(=|$)|base(=|$)|h(elp)?$)/;

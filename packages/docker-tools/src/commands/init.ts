@@ -1,12 +1,12 @@
 import { bool, text, toJson } from '@tserf/command';
 import { clusterJson } from './common/cluster-text.js';
+import { creationFlags, creationOptions, noteUnchanged, planResult } from './common/creation.js';
 import { defineEngineCommand } from './common/engine.js';
-import { makingFlags, makingOptions, noteUnchanged, planResult } from './common/making.js';
 
 export const command = defineEngineCommand({
   usage: 'docker init [options] image n',
   description: [
-    'Creates a cluster of n containers like "tserf docker cluster up", and writes two files: setup.db lists the containers with their addresses and interfaces, and setup.log gets a line for every step.',
+    'Creates a cluster of n containers like "tserf docker cluster up", and writes two files: setup.db lists the containers with their addresses and interfaces, and setup.log records every step.',
     'The containers run nothing but agents. For other services, such as etcd, use "docker run".',
     'setup.db is written when all agents see each other. Compare it later with "tserf docker map -check=setup.db".',
   ],
@@ -14,9 +14,9 @@ export const command = defineEngineCommand({
     name: text('NAME', 'Name of the cluster.', 'dc'),
     dir: text('DIR', 'Where to write the files.', '.'),
     'ec2-metadata': bool('On an EC2 instance, also write its public name and address.', false),
-    ...makingFlags,
+    ...creationFlags,
   },
-  examples: [['tserf docker init my/serf 5', 'Make five containers of an image.']],
+  examples: [['tserf docker init my/serf 5', 'Create five containers from an image.']],
   check: ({ args: [, count = ''] }) =>
     /^\d+$/.test(count) ? undefined : `invalid number: "${count}"`,
   async run(context, session) {
@@ -25,10 +25,10 @@ export const command = defineEngineCommand({
     const { tools, engine } = session;
     const what = [engine, flags.name, Number(count), { image }] as const;
     if (flags['dry-run']) return planResult(await tools.previewUp(...what));
-    const making = makingOptions(context, session);
-    const options = { ...making, dir: flags.dir, hasEc2Names: flags['ec2-metadata'] };
+    const creation = creationOptions(context, session);
+    const options = { ...creation, dir: flags.dir, hasEc2Names: flags['ec2-metadata'] };
     const { cluster, setup } = await tools.initCluster(...what, options);
-    noteUnchanged(io, flags.name, making);
+    noteUnchanged(io, flags.name, creation);
     const veths = new Map(setup.rows.map(({ node, veth }) => [node, veth]));
     const nodes = toJson(cluster.nodes.map((node) => ({ ...node, veth: veths.get(node.name) })));
     return { text: tools.formatSetupDb(setup).trimEnd(), json: { ...clusterJson(cluster), nodes } };

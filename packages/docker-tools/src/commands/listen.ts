@@ -13,34 +13,31 @@ import {
   toJson,
 } from '@tserf/command';
 import { after, OperationError } from '@tserf/core/internal';
-import type { GossipNote, HeardPacket } from '../index.js';
+import type { CapturedPacket, GossipNote } from '../index.js';
+import { readKeyFile } from './common/creation.js';
 import { defineEngineCommand } from './common/engine.js';
-import { readKeyFile } from './common/making.js';
 
 export const command = defineEngineCommand({
   usage: 'docker listen [options] [container ...]',
   description: [
-    'Shows the packets of containers live, and what the gossip in them says: pings, acks, suspicions, events, queries. Exits after -count packets, after -timeout, with Ctrl-C, or when the containers have stopped.',
-    'A single container is heard at the interface of this machine that leads to it, several at the bridge of their network. Nothing runs in the containers. Needs root, tcpdump, and the engine on this machine.',
-    'Encrypted gossip is readable if "tserf docker cluster up" has created the cluster, or with -key-file.',
+    'Captures container traffic and decodes the gossip in it, such as pings, acks, suspicions, events and queries. Exits after -count packets, after -timeout, on Ctrl-C, or when the containers stop.',
+    'Captures on the host interface of a single container, or on the network bridge for several. Nothing runs inside the containers. Requires root, tcpdump and a local engine.',
+    'Encrypted gossip is decrypted automatically for clusters created by "tserf docker cluster up". Otherwise, pass -key-file.',
   ],
   flags: {
     network: text(
       'NAME',
       'Listen to a whole network, or choose one if the containers are in several.',
     ),
-    between: bool('Show only packets from one of the containers to another.', false),
-    filter: text('EXPRESSION', "Which packets to show, in tcpdump's language.", 'port 7946'),
+    between: bool('Show only packets between the given containers.', false),
+    filter: text('EXPRESSION', 'A tcpdump filter expression.', 'port 7946'),
     count: integer('N', 'Exit after this number of packets.'),
     timeout: duration(
       'DURATION',
       'Exit after this time; 0 continues until Ctrl-C. Default: 30s.',
       30_000,
     ),
-    stats: bool(
-      'Show no packets, but at the end how many messages of each type there were.',
-      false,
-    ),
+    stats: bool('Print message counts by type at the end, instead of individual packets.', false),
     w: text(
       'FILE',
       'Also write the packets to this file, for Wireshark or tcpdump. "-" is standard output; the text then goes to standard error.',
@@ -52,14 +49,14 @@ export const command = defineEngineCommand({
   },
   examples: [
     ['tserf docker listen lab-001', 'See the gossip of a node.'],
-    ['tserf docker listen lab-001 lab-002 -between', 'See what two nodes tell each other.'],
+    ['tserf docker listen lab-001 lab-002 -between', 'See the traffic between two nodes.'],
     ['tserf docker listen -network=tserf-lab -stats', 'Count the messages of a cluster.'],
-    ['tserf docker listen lab-001 -w=- | wireshark -k -i -', 'Look closer.'],
+    ['tserf docker listen lab-001 -w=- | wireshark -k -i -', 'Inspect packets in Wireshark.'],
   ],
   check({ args, flags: { network, between, count = 1 } }) {
     if (args.length === 0 && network === undefined) return 'Expected a container, or -network.';
     if (between && args.length < 2) return '-between needs two containers.';
-    return count < 1 ? '-count is at least 1.' : undefined;
+    return count < 1 ? '-count must be at least 1.' : undefined;
   },
   async run(context, session) {
     const { args, flags, io } = context;
@@ -80,8 +77,8 @@ export const command = defineEngineCommand({
     let file: Output | undefined;
     try {
       file = flags.w === undefined ? undefined : openOutput(io, flags.w);
-      file?.write(tools.captureHead());
-      printLine(io.stderr, `Listening at ${capture.interfaceName} (${capture.network}) …`);
+      file?.write(tools.captureHeader());
+      printLine(io.stderr, `Listening on ${capture.interfaceName} (${capture.network}) …`);
       for await (const packet of capture.packets) {
         file?.write(packet.record);
         for (const type of typesOf(packet)) counts.set(type, (counts.get(type) ?? 0) + 1);
@@ -101,7 +98,7 @@ export const command = defineEngineCommand({
   },
 });
 
-/** Takes the captured packets. */
+/** A destination for captured packets. */
 interface Output {
   write(bytes: Uint8Array): unknown;
   close(): void;
@@ -118,7 +115,7 @@ function openOutput({ stdout }: Io, path: string): Output {
 }
 
 function packetText(
-  { time, protocol, from, to, payload, gossip }: HeardPacket,
+  { time, protocol, from, to, payload, gossip }: CapturedPacket,
   gossipText: (note: GossipNote) => string,
 ): string {
   const clock = time.toISOString().slice(11, 23);
@@ -127,12 +124,12 @@ function packetText(
   return `${clock} ${protocol} ${from} > ${to}  ${content}`;
 }
 
-function packetJson({ time, protocol, from, to, payload, gossip }: HeardPacket): string {
+function packetJson({ time, protocol, from, to, payload, gossip }: CapturedPacket): string {
   return formatJsonLine(toJson({ time, protocol, from, to, bytes: payload.length, gossip }));
 }
 
-/** The types of the messages in a packet, or the protocol if it is no gossip. */
-function typesOf({ protocol, gossip }: HeardPacket): readonly string[] {
+/** Returns the message types in a packet, or its protocol if it isn't gossip. */
+function typesOf({ protocol, gossip }: CapturedPacket): readonly string[] {
   return gossip.length > 0 ? gossip.map(({ type }) => type) : [protocol];
 }
 

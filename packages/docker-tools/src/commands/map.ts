@@ -5,11 +5,11 @@ import { readGivenFile } from './common/given-file.js';
 export const command = defineEngineCommand({
   usage: 'docker map [options] [cluster]',
   description: [
-    "Lists the containers of one cluster, or of all, with the network interface of this machine that leads to each: what you need to capture a node's packets or to cut its connection.",
-    'Docker connects each container by a virtual cable. Its one end is eth0 in the container, the other a veth on the machine, in the bridge of the network. To see it, run this command as root on the machine of the engine.',
+    "Lists the containers of one cluster or all clusters with their host network interfaces, which you need to capture a node's packets or cut its connection.",
+    'Docker connects each container through a veth pair. One end is eth0 in the container, and the other is attached to the network bridge on the host. To see the interfaces, run this command as root on the Docker host.',
   ],
   flags: {
-    all: bool('Also list containers that tserf has not created.', false),
+    all: bool('Also list containers that tserf did not create.', false),
     check: text(
       'FILE',
       'Compare the containers with this setup.db, and exit with 1 if they differ.',
@@ -21,7 +21,7 @@ export const command = defineEngineCommand({
       'See the packets of one node.',
     ],
   ],
-  changesNothing: true,
+  isReadOnly: true,
   async run({ args: [cluster], flags }, { tools, engine }) {
     const rows = await tools.mapContainers(engine, { isAll: flags.all, cluster });
     if (flags.check !== undefined) {
@@ -41,7 +41,7 @@ export const command = defineEngineCommand({
       ]),
     );
     const note = rows.some(({ address, veth }) => address !== undefined && veth === undefined)
-      ? 'Some interfaces are unknown: run this as root, on the machine of the engine.'
+      ? 'Some interfaces are unknown: run this as root on the Docker host.'
       : undefined;
     return { text: table, json: toJson(rows), note };
   },

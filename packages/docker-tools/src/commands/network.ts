@@ -4,8 +4,8 @@ import { defineEngineCommand } from './common/engine.js';
 const ls = defineEngineCommand({
   usage: 'docker network ls [options]',
   description:
-    'Lists the networks of an engine. "ICC" says whether the containers of a network may talk to each other, which gossip needs; "INTERFACE" is what connects them on the machine of the engine.',
-  changesNothing: true,
+    'Lists the networks of an engine. "ICC" says whether the containers of a network may talk to each other, which gossip needs; "INTERFACE" is its bridge on the Docker host.',
+  isReadOnly: true,
   async run(_, { tools, engine }) {
     const networks = await tools.listNetworks(engine);
     const rows = networks.map(({ name, driver, subnets, interfaceName, allowsTraffic }) => {
@@ -20,6 +20,6 @@ const ls = defineEngineCommand({
 export const command = defineCommandGroup({
   name: 'docker network',
   description:
-    'Shows which networks let their containers gossip. All other commands, such as "create" and "rm", are passed on to "docker network"; "docker network -h" lists them.',
-  commands: commandTable({ ls: ['Lists networks, and what gossip needs', async () => ls] }),
+    'Shows which networks allow gossip. All other commands, such as "create" and "rm", are forwarded to "docker network"; "docker network -h" lists them.',
+  commands: commandTable({ ls: ['Lists networks and whether they allow gossip', async () => ls] }),
 });

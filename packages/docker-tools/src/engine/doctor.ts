@@ -5,15 +5,18 @@ import { promisify } from 'node:util';
 import type { Check } from '@tserf/core/internal';
 import type Docker from 'dockerode';
 
-/** This machine, as far as Docker, `map`, `listen` and the firewall need it. */
+/** The facts about the local machine that {@link checkMachine} examines. */
 export interface Machine {
-  /** Contents of `/proc/self/status`, which tells what this process may do. Empty on systems without it. */
+  /**
+   * Contents of `/proc/self/status`, which lists the process's capabilities. Empty on systems
+   * without it.
+   */
   readonly processStatus: string;
-  /** Directories with programs, as in the variable PATH. */
+  /** The search path for executables, in the format of `$PATH`. */
   readonly path: string;
 }
 
-/** Checks an engine. Rejects with `OperationError`. */
+/** Checks an engine's configuration for common problems. Rejects with `OperationError`. */
 export async function checkEngine(docker: Docker): Promise<readonly Check[]> {
   const [version, info] = await Promise.all([docker.version(), docker.info()]);
   const problems = [
@@ -21,7 +24,7 @@ export async function checkEngine(docker: Docker): Promise<readonly Check[]> {
     info.IPv4Forwarding === false &&
       'containers cannot reach other networks: IPv4 forwarding is off',
     info.BridgeNfIptables === false &&
-      'networks without traffic between containers (icc off) do not hold: bridge-nf-call-iptables is off',
+      'isolation between containers (icc off) is not enforced: bridge-nf-call-iptables is off',
     ...((info.Warnings as readonly string[] | null) ?? []),
   ];
   return [
@@ -30,14 +33,14 @@ export async function checkEngine(docker: Docker): Promise<readonly Check[]> {
   ];
 }
 
-/** What users other than root need, with the number of the capability in the kernel. */
+/** The capabilities that the commands require, with their bit numbers in the kernel. */
 const permissions = [
   { command: 'map', capability: 'CAP_SYS_PTRACE', bit: 19n },
   { command: 'listen', capability: 'CAP_NET_RAW', bit: 13n },
   { command: 'firewall', capability: 'CAP_NET_ADMIN', bit: 12n },
 ];
 
-/** Checks what this machine needs to look at the network of an engine's containers. */
+/** Checks that this machine has the capabilities and tools needed to inspect container networks. */
 export async function checkMachine({ processStatus, path }: Machine): Promise<readonly Check[]> {
   const programs = [
     { program: 'docker', command: 'run' },
@@ -52,12 +55,13 @@ export async function checkMachine({ processStatus, path }: Machine): Promise<re
 }
 
 function checkPermissions(processStatus: string): Check {
-  // Programs such as tcpdump inherit all capabilities of root, but of other users only the ambient ones.
+  // Child processes such as tcpdump inherit all of root's capabilities, but only the ambient
+  // capabilities of other users.
   const set = /^Uid:\s+\d+\s+0\s/m.test(processStatus) ? 'CapEff' : 'CapAmb';
   const [, digits = '0'] = new RegExp(`^${set}:\\s+([0-9a-f]+)$`, 'm').exec(processStatus) ?? [];
   const missing = permissions.filter(({ bit }) => ((BigInt(`0x${digits}`) >> bit) & 1n) === 0n);
   if (missing.length === 0) {
-    return { isOk: true, text: 'map, listen and firewall may look at this machine' };
+    return { isOk: true, text: 'map, listen and firewall have the required capabilities' };
   }
   const needs = missing.map(({ command, capability }) => `${command} needs ${capability}`);
   return { isOk: false, text: `no permission: ${needs.join(', ')} (root usually has all of them)` };
@@ -69,9 +73,9 @@ async function checkProgram(
 ): Promise<Check> {
   const dir = path.split(delimiter).find((each) => each && existsSync(join(each, program)));
   if (dir === undefined) {
-    return { isOk: false, text: `${program} is missing, which "tserf docker ${command}" needs` };
+    return { isOk: false, text: `${program} is missing; "tserf docker ${command}" needs it` };
   }
-  // It tells, for example, which of the two variants of iptables this is.
+  // The version string shows, for example, which iptables backend is in use.
   const { stdout } = await promisify(execFile)(join(dir, program), ['--version']).catch(() => {
     return { stdout: '' };
   });

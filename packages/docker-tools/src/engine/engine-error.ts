@@ -1,15 +1,15 @@
 import { isOperationError, OperationError, type OperationErrorCode } from '@tserf/core/internal';
 
-/** The HTTP status of an answer of the engine; `undefined` for any other error. */
+/** Returns the HTTP status of an engine error, or `undefined` for any other error. */
 export function statusOf(error: unknown): number | undefined {
-  const answer = isOperationError(error) ? error.cause : error;
-  const status = (answer as { statusCode?: unknown } | undefined)?.statusCode;
+  const original = isOperationError(error) ? error.cause : error;
+  const status = (original as { statusCode?: unknown } | undefined)?.statusCode;
   return typeof status === 'number' ? status : undefined;
 }
 
 /**
- * Translates any error of the engine's client. The engine reports mistakes of users with several statuses, 500 included, so
- * some are recognised by their text.
+ * Converts any Docker client error to an `OperationError`. The engine reports user errors with
+ * various statuses, including 500, so some are recognized by their message.
  */
 export function toOperationError(error: unknown): OperationError {
   if (isOperationError(error)) return error;
@@ -18,9 +18,9 @@ export function toOperationError(error: unknown): OperationError {
     new OperationError(kind, text, { cause: error, remedy });
 
   const { name, cause } = error as Error;
-  // An `AbortSignal.timeout()` has ended the request.
+  // The request was aborted by an `AbortSignal.timeout()`.
   if (name === 'TimeoutError' || (cause as Error | undefined)?.name === 'TimeoutError') {
-    return fail('TIMEOUT', 'it takes too long');
+    return fail('TIMEOUT', 'the request timed out');
   }
   if (name === 'AbortError') return fail('ABORTED', 'interrupted');
   if (statusOf(error) === undefined) {
@@ -29,13 +29,13 @@ export function toOperationError(error: unknown): OperationError {
       return fail(
         'UNREACHABLE',
         'no permission to use the Docker Engine',
-        'add yourself to the group "docker" and log in again; its members have the power of root',
+        'add yourself to the "docker" group, which is equivalent to root access, and log in again',
       );
     }
-    // Other system errors are about files.
+    // Any other system error comes from the file system.
     if (isConnecting || code === 'ECONNRESET' || code === 'EPIPE') {
-      const remedy = 'start Docker, or name another engine with -host or DOCKER_HOST';
-      return fail('UNREACHABLE', `no Docker Engine answers (${message})`, remedy);
+      const remedy = 'start Docker, or select another engine with -host or DOCKER_HOST';
+      return fail('UNREACHABLE', `cannot reach the Docker Engine (${message})`, remedy);
     }
     return fail('FAILED', message);
   }
@@ -44,27 +44,23 @@ export function toOperationError(error: unknown): OperationError {
   const [, program] = /exec: "(.+?)": executable file not found/.exec(reason) ?? [];
   if (program !== undefined) return fail('FAILED', `the image has no executable "${program}"`);
   if (/pool overlaps/i.test(reason)) {
-    return fail(
-      'CONFLICT',
-      'another network has addresses of this subnet',
-      'choose another subnet',
-    );
+    return fail('CONFLICT', 'this subnet overlaps another network', 'choose another subnet');
   }
   if (/no available IPv4 addresses/i.test(reason)) {
     return fail('CONFLICT', 'the subnet has no free address left', 'choose a larger subnet');
   }
   if (/port is already allocated|address already in use/i.test(reason)) {
     const [, port] = /[\d\]]:(\d+)/.exec(reason) ?? [];
-    const text = `${port === undefined ? 'the port' : `port ${port}`} is in use on the machine of the engine`;
-    return fail('CONFLICT', text, 'choose another');
+    const text = `${port === undefined ? 'the port' : `port ${port}`} is in use on the Docker host`;
+    return fail('CONFLICT', text, 'choose another port');
   }
   if (statusOf(error) === 404) return fail('NOT_FOUND', reason);
   return fail(statusOf(error) === 409 ? 'CONFLICT' : 'FAILED', reason);
 }
 
 /**
- * dockerode writes `(HTTP code 404) no such container - No such image: x`. Only the end is the engine's own text. It may be
- * missing.
+ * Extracts the engine's own message, which may be empty, from a dockerode error such as `(HTTP code
+ * 404) no such container - No such image: x`.
  */
 function reasonOf(message: string): string {
   const [, summary = '', text = message] = /^\(HTTP code \d+\) (.*?) - (.*)$/s.exec(message) ?? [];

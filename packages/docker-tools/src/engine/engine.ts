@@ -9,17 +9,21 @@ import { watchedAgent } from './watched-agent.js';
 /** Version 1.41 came with Docker 20.10, the oldest engine that the tests use. */
 const oldestApi = [1, 41] as const;
 
-/** How long the engine may take for an answer that it has at hand. */
-const answerWithinMs = 15_000;
+/** Timeout for requests that the engine should answer immediately. */
+const responseTimeoutMs = 15_000;
 
 export interface EngineOptions {
   /** `unix:///path` or `tcp://host:port`. */
   readonly host?: string;
-  /** Folder with `ca.pem`, `cert.pem` and `key.pem`. With it, a TCP connection uses TLS. */
+  /**
+   * A directory that contains `ca.pem`, `cert.pem` and `key.pem`. Enables TLS for TCP connections.
+   */
   readonly certificates?: string;
 }
 
-/** The engine that the variables of `docker` name. */
+/**
+ * Reads the connection options from Docker's standard environment variables, such as `DOCKER_HOST`.
+ */
 export function engineIn(env: Readonly<Record<string, string | undefined>>): EngineOptions {
   const { DOCKER_HOST: host, DOCKER_TLS_VERIFY, DOCKER_CERT_PATH, DOCKER_CONFIG } = env;
   const certificates =
@@ -28,25 +32,37 @@ export function engineIn(env: Readonly<Record<string, string | undefined>>): Eng
 }
 
 /**
- * Connects to a Docker Engine and checks that it answers and is new enough. The result is a client of `dockerode`, which all
- * functions of this package take. Rejects with `OperationError`.
+ * Connects to a Docker Engine and returns the `dockerode` client that the functions of this package
+ * take as their first argument.
+ *
+ * @throws {OperationError} With code `UNREACHABLE` if the engine doesn't respond or is older than
+ *   Docker 20.10, or `INVALID` if the address or the certificates are unusable.
+ * @example
+ * ```ts
+ * import { clusterDown, clusterUp, connectEngine, engineIn } from '@tserf/docker-tools';
+ *
+ * const docker = await connectEngine(engineIn(process.env));
+ * const cluster = await clusterUp(docker, 'lab', 3, { image: 'tserf:0.1.0' });
+ * console.log(cluster.nodes.map((node) => node.address));
+ * await clusterDown(docker, 'lab');
+ * ```
  */
 export async function connectEngine({
   host = 'unix:///var/run/docker.sock',
   certificates,
 }: EngineOptions = {}): Promise<Docker> {
   const address = addressOf(host, certificates);
-  const prompt = translateErrors(new Docker({ ...address, timeout: answerWithinMs }));
-  const version = await prompt.version().catch(({ message, code, remedy }: OperationError) => {
+  const timedClient = translateErrors(new Docker({ ...address, timeout: responseTimeoutMs }));
+  const version = await timedClient.version().catch(({ message, code, remedy }: OperationError) => {
     throw new OperationError(code, `${host}: ${message}`, { remedy });
   });
   const [major = 0, minor = 0] = version.ApiVersion.split('.').map(Number);
   if (major < oldestApi[0] || (major === oldestApi[0] && minor < oldestApi[1])) {
     throw new OperationError('UNREACHABLE', `${host}: Docker ${version.Version} is too old`, {
-      remedy: 'Docker 20.10 or later is needed',
+      remedy: 'Docker 20.10 or later is required',
     });
   }
-  const watched = { ...address, agent: watchedAgent(address.protocol, () => prompt.ping()) };
+  const watched = { ...address, agent: watchedAgent(address.protocol, () => timedClient.ping()) };
   const engine = translateErrors(new Docker(watched));
   environments.set(engine, {
     DOCKER_HOST: host,
@@ -56,18 +72,18 @@ export async function connectEngine({
   return engine;
 }
 
-/** Lets all requests reject with `OperationError`. */
+/** Makes failed requests reject with `OperationError`. */
 function translateErrors(engine: Docker): Docker {
   const { modem } = engine;
   const dial = modem.dial.bind(modem);
   modem.dial = (options, callback) =>
-    dial(options, (error, answer) => callback?.(error && toOperationError(error), answer));
+    dial(options, (error, response) => callback?.(error && toOperationError(error), response));
   return engine;
 }
 
 const environments = new WeakMap<Docker, Readonly<Record<string, string>>>();
 
-/** The variables with which the program `docker` uses the same engine. */
+/** Returns the environment variables that point the `docker` CLI at the same engine. */
 export function environmentOf(engine: Docker): Readonly<Record<string, string>> {
   return environments.get(engine) ?? {};
 }
@@ -77,12 +93,13 @@ function addressOf(
   certificates: string | undefined,
 ): Docker.DockerOptions & { readonly protocol: 'http' | 'https' } {
   if (host.startsWith('unix://')) {
-    // Without the last two, dockerode takes them from DOCKER_HOST, and ignores the socket.
+    // Unless host and protocol are set, dockerode reads them from DOCKER_HOST and ignores the
+    // socket.
     return { socketPath: host.slice('unix://'.length), host: undefined, protocol: 'http' };
   }
   const url = URL.canParse(host) ? new URL(host) : undefined;
   if (url?.protocol !== 'tcp:' || url.hostname === '') {
-    throw new OperationError('INVALID', `invalid address of an engine: "${host}"`, {
+    throw new OperationError('INVALID', `invalid engine address: "${host}"`, {
       remedy: 'examples: unix:///var/run/docker.sock, tcp://10.0.0.5:2376',
     });
   }
@@ -95,7 +112,7 @@ function addressOf(
       const text = `cannot read the certificates for ${host}: ${(error as Error).message}`;
       throw new OperationError('INVALID', text, {
         cause: error,
-        remedy: 'DOCKER_CERT_PATH names the directory with ca.pem, cert.pem and key.pem',
+        remedy: 'set DOCKER_CERT_PATH to the directory with ca.pem, cert.pem and key.pem',
       });
     }
   };

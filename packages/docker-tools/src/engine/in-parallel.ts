@@ -1,6 +1,7 @@
 /**
- * Runs `task` for all items, at most `limit` at a time. After a failure no further task starts; the rest ends before this
- * rejects with the first error, so that nothing runs on behind the caller's back.
+ * Runs `task` for all items, at most `limit` at a time. After a failure, starts no more tasks and
+ * waits for the running ones before rejecting with the first error, so that nothing keeps running
+ * in the background.
  */
 export async function inParallel<T, R>(
   items: readonly T[],

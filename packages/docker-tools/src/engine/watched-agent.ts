@@ -4,28 +4,29 @@ import type { Duplex } from 'node:stream';
 import { OperationError } from '@tserf/core/internal';
 import { statusOf } from './engine-error.js';
 
-/** How often an engine is asked while it works on requests. */
-const usuallyEveryMs = 15_000;
+/** How often to ping an engine while requests are in flight. */
+const defaultIntervalMs = 15_000;
 
 /**
- * Makes the connections for requests to an engine. Many requests may take long, such as downloads, so they have no deadline.
- * Instead, `ask` sends a short request now and then. If the engine does not answer it, all others fail.
+ * Creates the HTTP agent for engine requests. Some requests, such as image pulls, take a long time,
+ * so there is no deadline. Instead, `ping` is called periodically, and all pending requests fail if
+ * the engine doesn't respond to it.
  */
 export function watchedAgent(
   protocol: 'http' | 'https',
-  ask: () => Promise<unknown>,
-  everyMs = usuallyEveryMs,
+  ping: () => Promise<unknown>,
+  intervalMs = defaultIntervalMs,
 ): Agent {
   const agent = protocol === 'https' ? new TlsAgent() : new Agent();
   const connections = new Set<Duplex>();
   const check = async () => {
     try {
-      await ask();
+      await ping();
     } catch (cause) {
       if (statusOf(cause) !== undefined) return;
-      const error = new OperationError('UNREACHABLE', 'the Docker Engine has stopped answering', {
+      const error = new OperationError('UNREACHABLE', 'the Docker Engine has stopped responding', {
         cause,
-        remedy: 'restart Docker; then the same command can continue',
+        remedy: 'restart Docker, then rerun the command to resume',
       });
       for (const connection of connections) connection.destroy(error);
     }
@@ -36,7 +37,7 @@ export function watchedAgent(
     const connection = connect(options, callback);
     if (!connection) return connection;
     connections.add(connection);
-    timer ??= setInterval(check, everyMs).unref();
+    timer ??= setInterval(check, intervalMs).unref();
     return connection.once('close', () => {
       connections.delete(connection);
       if (connections.size > 0) return;

@@ -7,13 +7,13 @@ import { hasInterface } from '../network/host-interfaces.js';
 import { listNetworks, type Network } from '../network/networks.js';
 import { auditContainer, auditRpc } from './containers.js';
 import type { FirewallFinding } from './finding.js';
-import { auditAddresses, auditForwarding, type Bridge } from './forwarding.js';
+import { auditForwarding, auditNat, type Bridge } from './forwarding.js';
 import { type AddressKind, type RulesRead, readRules } from './read-rules.js';
 
 /**
- * Looks for gaps in the isolation of containers: follows the rules of this machine's packet filter for packets within and
- * between all networks, checks ports and settings, and tries whether agents take commands without a key. Needs root, iptables
- * and the engine on this machine. Rejects with `OperationError`.
+ * Looks for gaps in container isolation. Evaluates the host's firewall rules for traffic within and
+ * between all networks, checks published ports and settings, and tests whether agents accept
+ * unauthenticated RPC. Requires root, iptables and a local engine. Rejects with `OperationError`.
  */
 export async function auditFirewall(docker: Docker): Promise<readonly FirewallFinding[]> {
   const networks = await localNetworks(docker);
@@ -35,8 +35,8 @@ export async function auditFirewall(docker: Docker): Promise<readonly FirewallFi
 }
 
 /**
- * Reads a table of the packet filter that the engine's containers are behind. Needs root, iptables and the engine on this
- * machine. Rejects with `OperationError`.
+ * Reads one iptables table of the engine's host. Requires root, iptables and a local engine.
+ * Rejects with `OperationError`.
  */
 export async function firewallRules(
   docker: Docker,
@@ -48,12 +48,12 @@ export async function firewallRules(
   return usesNftables(await docker.info()) ? { ...rules, warning: nftablesText } : rules;
 }
 
-/** The bridge networks of an engine on this machine. */
+/** Lists the engine's bridge networks. Rejects if the engine isn't local. */
 async function localNetworks(docker: Docker): Promise<readonly Network[]> {
   const networks = (await listNetworks(docker)).filter(({ driver }) => driver === 'bridge');
   if (networks.every(({ interfaceName }) => hasInterface(docker, interfaceName))) return networks;
   throw new OperationError('UNREACHABLE', 'the engine is not on this machine', {
-    remedy: 'run this on the machine of the engine: it has the firewall',
+    remedy: 'run this on the Docker host, where the firewall rules are',
   });
 }
 
@@ -64,19 +64,21 @@ async function auditRules(networks: readonly Network[]): Promise<FirewallFinding
     if (bridges.length === 0) continue;
     const rules = await readRules('filter', kind);
     const prefix = kind === 'ipv6' ? 'IPv6: ' : '';
-    // For IPv6, Docker may have none.
-    if (kind === 'ipv4') findings.push(...auditAddresses(await readRules('nat')));
+    // Docker may have no NAT rules for IPv6.
+    if (kind === 'ipv4') findings.push(...auditNat(await readRules('nat')));
     for (const finding of auditForwarding(rules, bridges)) {
       findings.push({ ...finding, text: prefix + finding.text });
     }
     if (rules.warning === undefined) continue;
-    const text = `${prefix}there may be more rules than these: ${rules.warning}`;
+    const text = `${prefix}additional rules may apply: ${rules.warning}`;
     findings.push({ id: 'other-rules', severity: 'low', text });
   }
   return findings;
 }
 
-/** A network as the rules for one kind of addresses see it. Without such addresses, there is nothing to check. */
+/**
+ * Describes a network for one address family. Returns nothing if it has no subnet in that family.
+ */
 function bridgeOf(network: Network, kind: AddressKind): Bridge[] {
   const { name, interfaceName = '', allowsTraffic, subnets } = network;
   const bases = subnets.map((subnet) => subnet.split('/')[0] ?? '');
@@ -87,12 +89,12 @@ function bridgeOf(network: Network, kind: AddressKind): Bridge[] {
 interface EngineInfo {
   readonly BridgeNfIptables?: boolean;
   readonly Warnings?: readonly string[] | null;
-  /** Engines before version 28.2 do not have it, and use iptables. */
+  /** Absent before Docker 28.2, which always uses iptables. */
   readonly FirewallBackend?: { readonly Driver?: string } | null;
 }
 
 const nftablesText =
-  'the engine uses nftables, and this command reads the rules of iptables only (see "nft list ruleset")';
+  'the engine uses nftables, but this command only reads iptables rules (see "nft list ruleset")';
 
 function usesNftables({ FirewallBackend }: EngineInfo): boolean {
   return FirewallBackend?.Driver?.startsWith('nftables') === true;
@@ -108,7 +110,7 @@ export function auditEngine(
     findings.push({ id: 'unknown-rules', severity: 'high', text });
   }
   for (const warning of info.Warnings ?? []) {
-    // More lines follow, with advice.
+    // Keep only the first line, since the rest is advice.
     const [text] = /API is accessible on .*/.exec(warning) ?? [];
     if (text !== undefined) findings.push({ id: 'open-engine', severity: 'high', text });
   }
@@ -121,7 +123,7 @@ export function auditEngine(
   return findings;
 }
 
-/** Checks the settings of a network with this number of running containers. */
+/** Checks the settings of a network that has `containers` running containers. */
 export function auditNetwork(
   { name, allowsTraffic, isMasqueraded }: Pick<Network, 'name' | 'allowsTraffic' | 'isMasqueraded'>,
   containers: number,
@@ -132,7 +134,7 @@ export function auditNetwork(
     findings.push({ id: 'no-masquerade', severity: 'low', text });
   }
   if (!allowsTraffic && containers > 1) {
-    const text = `${name}: containers cannot reach each other because icc is off, so agents in them form no cluster`;
+    const text = `${name}: containers cannot reach each other because icc is off, so their agents cannot form a cluster`;
     findings.push({ id: 'icc-off', severity: 'low', text });
   }
   return findings;
@@ -144,7 +146,7 @@ async function inspectAll(docker: Docker): Promise<readonly Docker.ContainerInsp
     try {
       return [await docker.getContainer(Id).inspect()];
     } catch (error) {
-      // Removed in the meantime.
+      // The container was removed in the meantime.
       if (statusOf(error) === 404) return [];
       throw error;
     }

@@ -3,10 +3,10 @@ import { joinHostPort } from '@tserf/core/internal';
 import type Docker from 'dockerode';
 import type { FirewallFinding } from './finding.js';
 
-const usualRpcPort = '7373';
+const defaultRpcPort = '7373';
 
-/** An agent that listens answers at once. */
-const answerWithinMs = 2_000;
+/** An agent that is listening responds immediately. */
+const responseTimeoutMs = 2_000;
 
 type Facts = Pick<Docker.ContainerInspectInfo, 'Name' | 'Args'> & {
   readonly HostConfig: Pick<Docker.HostConfig, 'NetworkMode' | 'Privileged'>;
@@ -29,39 +29,39 @@ export function auditContainer({
   const name = Name.slice(1);
   const rpcPort = rpcPortIn(Args);
   const findings: FirewallFinding[] = [];
-  for (const [port, places] of Object.entries(NetworkSettings.Ports ?? {})) {
-    const open = places?.find(({ HostIp }) => !isLoopback(HostIp));
+  for (const [port, bindings] of Object.entries(NetworkSettings.Ports ?? {})) {
+    const open = bindings?.find(({ HostIp }) => !isLoopback(HostIp));
     if (open === undefined) continue;
     const address = joinHostPort(open.HostIp || '0.0.0.0', open.HostPort);
-    const text = `${name}: other machines reach port ${port} at ${address}; INPUT rules, such as those of ufw, do not apply to it (restrict it in the chain DOCKER-USER, or publish it on 127.0.0.1)`;
+    const text = `${name}: other machines can reach port ${port} at ${address}; INPUT rules, such as those of ufw, do not apply to it (restrict it in the DOCKER-USER chain, or publish it on 127.0.0.1)`;
     const severity = port === `${rpcPort}/tcp` ? 'high' : 'medium';
     findings.push({ id: 'open-port', severity, text });
   }
   const { NetworkMode, Privileged } = HostConfig;
   if (NetworkMode === 'host') {
-    const text = `${name}: uses the network of the host`;
+    const text = `${name}: uses the host network`;
     findings.push({ id: 'host-network', severity: 'medium', text });
   }
   if (Privileged === true) {
-    const text = `${name}: is privileged, so it can change this machine`;
+    const text = `${name}: is privileged, so it can modify the host`;
     findings.push({ id: 'privileged', severity: 'medium', text });
   }
   if (NetworkMode === 'default' || NetworkMode === 'bridge') {
-    const text = `${name}: is in Docker's default network, where all containers reach each other`;
+    const text = `${name}: is in Docker's default network, where all containers can reach each other`;
     findings.push({ id: 'default-network', severity: 'low', text });
   }
   return findings;
 }
 
-/** The port in the last `-rpc-addr` of an agent, which is the one that counts. */
+/** Returns the port from the agent's last `-rpc-addr`, which overrides earlier ones. */
 function rpcPortIn(args: readonly string[]): string {
-  const [, port = usualRpcPort] = /.*\s--?rpc-addr[=\s]\S*:(\d+)/s.exec(args.join(' ')) ?? [];
+  const [, port = defaultRpcPort] = /.*\s--?rpc-addr[=\s]\S*:(\d+)/s.exec(args.join(' ')) ?? [];
   return port;
 }
 
 const isLoopback = (address: string) => address.startsWith('127.') || address === '::1';
 
-/** Asks the agent in a container for its members, as any neighbour could, without a key. */
+/** Tries to list an agent's members without authentication, as any neighboring container could. */
 export async function auditRpc({
   Name,
   Args,
@@ -69,15 +69,15 @@ export async function auditRpc({
 }: RpcFacts): Promise<FirewallFinding[]> {
   const rpcPort = rpcPortIn(Args);
   for (const { IPAddress } of Object.values(NetworkSettings.Networks)) {
-    if (!IPAddress || !(await answers(`${IPAddress}:${rpcPort}`))) continue;
-    const text = `${Name.slice(1)}: its agent takes commands from everybody who reaches ${IPAddress}:${rpcPort} (set -rpc-auth, or let RPC listen on 127.0.0.1)`;
+    if (!IPAddress || !(await allowsAnonymousRpc(`${IPAddress}:${rpcPort}`))) continue;
+    const text = `${Name.slice(1)}: its agent accepts commands from anyone who can reach ${IPAddress}:${rpcPort} (set -rpc-auth, or bind RPC to 127.0.0.1)`;
     return [{ id: 'open-rpc', severity: 'high', text }];
   }
   return [];
 }
 
-async function answers(address: string): Promise<boolean> {
-  const limits = { connectTimeoutMs: answerWithinMs, replyTimeoutMs: answerWithinMs };
+async function allowsAnonymousRpc(address: string): Promise<boolean> {
+  const limits = { connectTimeoutMs: responseTimeoutMs, replyTimeoutMs: responseTimeoutMs };
   try {
     const client = await Client.connect({ address, ...limits });
     try {

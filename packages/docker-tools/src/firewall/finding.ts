@@ -1,8 +1,8 @@
 import type { Finding } from '@tserf/core/internal';
 
-/** Something that weakens the isolation of containers, or keeps a cluster from working. */
+/** A problem that weakens container isolation or prevents a cluster from working. */
 export interface FirewallFinding extends Finding {
-  /** The same for all findings of a kind. */
+  /** A stable identifier for the type of finding. */
   readonly id: FindingId;
 }
 
@@ -10,7 +10,7 @@ export type FindingId =
   /** The rules cannot be read, so nothing is known about the isolation of networks. */
   | 'unknown-rules'
   | 'missing-rules'
-  /** More rules apply than those that were read. */
+  /** Additional rules apply that couldn't be read. */
   | 'other-rules'
   | 'forwards-all'
   | 'networks-connected'

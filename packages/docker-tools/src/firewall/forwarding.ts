@@ -1,12 +1,12 @@
 import type { FindingId, FirewallFinding } from './finding.js';
 import { forward, type Rule, type RuleTable, type Verdict, withoutComment } from './rules.js';
 
-/** A bridge network of the engine, as far as the packet filter matters to it. */
+/** The properties of a bridge network that matter to the firewall. */
 export interface Bridge {
   readonly network: string;
   /** Name of the interface on the host. */
   readonly interfaceName: string;
-  /** An address of the network, of the kind that the rules are about. */
+  /** An address in the network, in the same family as the rules. */
   readonly address: string;
   /** Whether its containers may talk to each other (`com.docker.network.bridge.enable_icc`). */
   readonly allowsTraffic: boolean;
@@ -16,13 +16,12 @@ export interface Bridge {
 export function auditForwarding(table: RuleTable, bridges: readonly Bridge[]): FirewallFinding[] {
   const findings: FirewallFinding[] = [];
   if (table.policies.get('FORWARD') === 'ACCEPT') {
-    const text =
-      'the policy of the chain FORWARD is ACCEPT: this machine forwards packets for everybody';
+    const text = 'the FORWARD policy is ACCEPT, so this machine forwards packets for anyone';
     findings.push(high('forwards-all', text));
   }
   if (table.rules.some(acceptsAll)) {
     const text =
-      "a rule of the chain DOCKER-USER accepts all packets, so Docker's own rules never apply";
+      "a rule in the DOCKER-USER chain accepts all packets, so Docker's own rules never apply";
     findings.push({ id: 'docker-user-accepts-all', severity: 'medium', text });
   }
   for (const bridge of bridges) {
@@ -37,13 +36,13 @@ export function auditForwarding(table: RuleTable, bridges: readonly Bridge[]): F
   return findings;
 }
 
-/** Checks whether Docker's rules for addresses are there: those that lead published ports to containers. */
-export function auditAddresses({ rules }: RuleTable): FirewallFinding[] {
+/** Checks for Docker's NAT rules, which route published ports to containers. */
+export function auditNat({ rules }: RuleTable): FirewallFinding[] {
   if (rules.some(({ chain, text }) => chain === 'PREROUTING' && text.endsWith('-j DOCKER'))) {
     return [];
   }
   const text =
-    'the table nat has no rules of Docker, so published ports do not work: another program has removed them (restart Docker)';
+    'the nat table has no Docker rules, so published ports do not work; another program has removed them (restart Docker)';
   return [high('missing-rules', text)];
 }
 
@@ -56,14 +55,14 @@ function acceptsAll({ chain, text }: Rule): boolean {
 /** Containers of one network should reach each other if, and only if, icc is on. */
 function auditInside(table: RuleTable, bridge: Bridge): FirewallFinding[] {
   const { network, allowsTraffic } = bridge;
-  const wrong = verdicts(table, bridge, bridge).find(
+  const unexpected = verdicts(table, bridge, bridge).find(
     ({ isAccepted }) => isAccepted !== allowsTraffic,
   );
-  if (wrong === undefined) return [];
+  if (unexpected === undefined) return [];
   const [id, problem] = allowsTraffic
-    ? (['icc-off', 'containers cannot reach each other, so no cluster forms'] as const)
-    : (['icc-on', 'containers reach each other, although icc is off'] as const);
-  return [high(id, `${network}: ${problem}${because(wrong.rule)}`)];
+    ? (['icc-off', 'containers cannot reach each other, so the cluster cannot form'] as const)
+    : (['icc-on', 'containers can reach each other even though icc is off'] as const);
+  return [high(id, `${network}: ${problem}${because(unexpected.rule)}`)];
 }
 
 function auditOutside(
@@ -71,7 +70,7 @@ function auditOutside(
   bridge: Bridge,
   bridges: readonly Bridge[],
 ): FirewallFinding[] {
-  /** The other networks, by the rule that lets packets through. */
+  /** The reachable networks, grouped by the rule that accepts the packets. */
   const reached = new Map<Rule | undefined, string[]>();
   for (const other of bridges) {
     if (other === bridge) continue;
@@ -80,12 +79,12 @@ function auditOutside(
     reached.set(open.rule, [...(reached.get(open.rule) ?? []), other.network]);
   }
   return [...reached].map(([rule, names]) => {
-    const text = `containers of ${bridge.network} reach those of ${names.join(', ')}`;
+    const text = `containers in ${bridge.network} can reach those in ${names.join(', ')}`;
     return high('networks-connected', text + because(rule));
   });
 }
 
-/** What happens to the first packet of a connection. Gossip uses both protocols. */
+/** Evaluates the first packet of a connection for both TCP and UDP, since gossip uses both. */
 function verdicts(table: RuleTable, from: Bridge, to: Bridge): Verdict[] {
   const interfaces = { in: from.interfaceName, out: to.interfaceName };
   return (['tcp', 'udp'] as const).map((protocol) =>
@@ -94,6 +93,6 @@ function verdicts(table: RuleTable, from: Bridge, to: Bridge): Verdict[] {
 }
 
 function because(rule: Rule | undefined): string {
-  if (rule === undefined) return ' (policy of the chain FORWARD)';
-  return ` (rule of the chain ${rule.chain}: ${rule.text})`;
+  if (rule === undefined) return ' (policy of the FORWARD chain)';
+  return ` (rule in chain ${rule.chain}: ${rule.text})`;
 }

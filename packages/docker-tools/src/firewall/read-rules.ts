@@ -3,7 +3,7 @@ import { promisify } from 'node:util';
 import { OperationError } from '@tserf/core/internal';
 import { parseRules, type RuleTable } from './rules.js';
 
-/** The packet filter has rules of their own for both. */
+/** An address family. The firewall has separate rules for each. */
 export type AddressKind = 'ipv4' | 'ipv6';
 
 const programs = { ipv4: 'iptables-save', ipv6: 'ip6tables-save' } as const;
@@ -11,13 +11,16 @@ const programs = { ipv4: 'iptables-save', ipv6: 'ip6tables-save' } as const;
 /** Some machines have tens of thousands of rules. */
 const maxBuffer = 64 * 1_024 * 1_024;
 
-/** The rules of a table, and what `iptables-save` warns about. */
+/** A table's rules, plus any warning from `iptables-save`. */
 export interface RulesRead extends RuleTable {
-  /** Such as rules of the older iptables, which apply too and are not in this table. */
+  /** For example, that legacy iptables rules exist, which also apply but aren't listed. */
   readonly warning: string | undefined;
 }
 
-/** Reads a table of this machine's packet filter. Needs root and iptables. Rejects with `OperationError`. */
+/**
+ * Reads one of the host's iptables tables. Requires root and iptables. Rejects with
+ * `OperationError`.
+ */
 export async function readRules(
   table: 'filter' | 'nat',
   kind: AddressKind = 'ipv4',
@@ -29,7 +32,7 @@ export async function readRules(
     return { ...parseRules(stdout), warning: warning || undefined };
   } catch (error) {
     const { message } = error as Error;
-    throw new OperationError('UNREACHABLE', `cannot read the rules of the firewall: ${message}`, {
+    throw new OperationError('UNREACHABLE', `cannot read the firewall rules: ${message}`, {
       cause: error,
       remedy: 'run this as root, with iptables installed',
     });

@@ -1,26 +1,26 @@
 import { Networks } from '@tserf/core/internal';
 
-/** One rule of the kernel's packet filter. */
+/** An iptables rule. */
 export interface Rule {
   readonly chain: string;
   /** How many packets have matched. */
   readonly packets: number;
-  /** The rule as `iptables` takes it, without the chain. */
+  /** The rule in `iptables` syntax, without the chain. */
   readonly text: string;
 }
 
-/** One table of the packet filter. */
+/** An iptables table. */
 export interface RuleTable {
-  /** What happens at the end of a chain; only chains of the kernel have a policy. */
+  /** The default policy of each built-in chain. */
   readonly policies: ReadonlyMap<string, string>;
   readonly rules: readonly Rule[];
 }
 
 /** A packet that is forwarded between two interfaces. */
-export interface Passage {
+export interface ForwardedPacket {
   readonly in: string;
   readonly out: string;
-  /** Addresses of the same kind as the rules. */
+  /** Must be in the same address family as the rules. */
   readonly from: string;
   readonly to: string;
   readonly protocol: 'tcp' | 'udp';
@@ -28,11 +28,11 @@ export interface Passage {
 
 export interface Verdict {
   readonly isAccepted: boolean;
-  /** The rule that decided; `undefined` if the policy of the chain did. */
+  /** The matching rule, or `undefined` if the chain's policy applied. */
   readonly rule: Rule | undefined;
 }
 
-/** Reads the output of `iptables-save -c` for one table. */
+/** Parses the output of `iptables-save -c` for one table. */
 export function parseRules(text: string): RuleTable {
   const policies = new Map<string, string>();
   const rules: Rule[] = [];
@@ -47,45 +47,45 @@ export function parseRules(text: string): RuleTable {
 }
 
 /**
- * Follows the rules as the kernel does for the first packet of a connection. Rules with conditions about anything but
- * interfaces, addresses, protocols and connections apply to some packets only, such as those to published ports, and are
- * skipped.
+ * Evaluates the rules for the first packet of a connection, as the kernel would. Skips rules that
+ * match on anything other than interface, address, protocol or connection state, because they only
+ * apply to specific packets, such as those for published ports.
  */
-export function forward(table: RuleTable, passage: Passage): Verdict {
-  const verdict = follow(table, 'FORWARD', passage, new Set());
+export function forward(table: RuleTable, packet: ForwardedPacket): Verdict {
+  const verdict = follow(table, 'FORWARD', packet, new Set());
   return verdict ?? { isAccepted: table.policies.get('FORWARD') !== 'DROP', rule: undefined };
 }
 
 function follow(
   table: RuleTable,
   chain: string,
-  passage: Passage,
+  packet: ForwardedPacket,
   callers: ReadonlySet<string>,
 ): Verdict | undefined {
-  // The kernel refuses circles, but this text may come from elsewhere.
+  // The kernel rejects loops between chains, but these rules may not have come from the kernel.
   if (callers.has(chain)) return undefined;
   for (const rule of table.rules) {
     if (rule.chain !== chain) continue;
-    const { target, isGoto } = actionOf(rule.text, passage) ?? {};
+    const { target, isGoto } = actionOf(rule.text, packet) ?? {};
     if (target === undefined) continue;
     if (target === 'RETURN') return undefined;
     if (target === 'ACCEPT') return { isAccepted: true, rule };
     if (target === 'DROP' || target === 'REJECT') return { isAccepted: false, rule };
-    const verdict = follow(table, target, passage, new Set([...callers, chain]));
+    const verdict = follow(table, target, packet, new Set([...callers, chain]));
     if (verdict !== undefined || isGoto) return verdict;
   }
   return undefined;
 }
 
 interface Action {
-  /** A verdict, a chain, or something that does not end the packet's way, such as `LOG`. */
+  /** A verdict, a chain, or a non-terminating target such as `LOG`. */
   readonly target: string;
-  /** The packet does not come back from the chain. */
+  /** Whether the rule uses `-g`, so that the packet doesn't return to this chain. */
   readonly isGoto: boolean;
 }
 
-/** What a rule does with the packet; `undefined` if it does not apply. */
-function actionOf(text: string, passage: Passage): Action | undefined {
+/** Returns the rule's action, or `undefined` if the rule doesn't match the packet. */
+function actionOf(text: string, packet: ForwardedPacket): Action | undefined {
   const words = withoutComment(text).split(' ');
   for (let at = 0; at < words.length; at++) {
     const isNegated = words[at] === '!';
@@ -93,34 +93,38 @@ function actionOf(text: string, passage: Passage): Action | undefined {
     const option = words[at];
     const value = words[at + 1] ?? '';
     if (option === '-j' || option === '-g') return { target: value, isGoto: option === '-g' };
-    const isMatch = matches(option, value, passage);
+    const isMatch = matches(option, value, packet);
     if (isMatch === undefined || isMatch === isNegated) return undefined;
     at++;
   }
   return undefined;
 }
 
-/** A comment may contain blanks and words that look like options. */
+/** Strips the rule's comment, which may contain spaces and words that look like options. */
 export function withoutComment(text: string): string {
   return text.replace(/-m comment --comment (?:"(?:[^"\\]|\\.)*"|\S+) ?/, '');
 }
 
-function matches(option: string | undefined, value: string, passage: Passage): boolean | undefined {
+function matches(
+  option: string | undefined,
+  value: string,
+  packet: ForwardedPacket,
+): boolean | undefined {
   switch (option) {
     case '-i':
-      return isInterface(value, passage.in);
+      return isInterface(value, packet.in);
     case '-o':
-      return isInterface(value, passage.out);
+      return isInterface(value, packet.out);
     case '-s':
-      return isIn(value, passage.from);
+      return isIn(value, packet.from);
     case '-d':
-      return isIn(value, passage.to);
+      return isIn(value, packet.to);
     case '-p':
-      return value === passage.protocol;
+      return value === packet.protocol;
     case '--ctstate':
     case '--state':
       return value.split(',').includes('NEW');
-    // Loads the module of the next condition, or of none.
+    // `-m` only loads a match module and isn't a condition itself.
     case '-m':
       return true;
     default:
@@ -128,7 +132,7 @@ function matches(option: string | undefined, value: string, passage: Passage): b
   }
 }
 
-/** `undefined` for networks that only iptables knows, such as those with gaps in their mask. */
+/** Returns `undefined` for notations that only iptables supports, such as non-contiguous masks. */
 function isIn(network: string, address: string): boolean | undefined {
   try {
     return new Networks([network]).includes(address);
@@ -137,7 +141,7 @@ function isIn(network: string, address: string): boolean | undefined {
   }
 }
 
-/** `br+` stands for all names that begin with `br`. */
+/** `br+` matches all names that start with `br`. */
 function isInterface(pattern: string, name: string): boolean {
   return pattern.endsWith('+') ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
 }

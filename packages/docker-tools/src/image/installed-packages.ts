@@ -3,16 +3,18 @@ import { cp } from 'node:fs/promises';
 import { dirname, join, relative, sep } from 'node:path';
 import { OperationError } from '@tserf/core/internal';
 
-/** A package on disk, and where it belongs below the `node_modules` of the image. */
+/** A package on disk, and its location in the image's `node_modules`. */
 interface InstalledPackage {
   readonly dir: string;
-  /** Such as `zod`, or `yaml/node_modules/zod` if the image has another version of it already. */
+  /**
+   * For example, `zod`, or `yaml/node_modules/zod` if the image already has a different version.
+   */
   readonly place: string;
 }
 
 /**
- * Finds packages and everything that they depend on, as Node.js would. Works with an installation by npm and with the
- * workspace of this repository, where packages are links.
+ * Resolves packages and their transitive dependencies the way Node.js would. Works with npm
+ * installations and with this repository's workspace, where packages are symlinks.
  */
 export function installedPackages(dirs: readonly string[]): readonly InstalledPackage[] {
   const all = new Map(dirs.map((each) => [readManifest(each).name, realpathSync(each)]));
@@ -28,12 +30,12 @@ export function installedPackages(dirs: readonly string[]): readonly InstalledPa
   return [...all].map(([place, source]) => ({ place, dir: source }));
 }
 
-/** What of our own packages runs, or is copied by what runs. */
+/** The parts of our own packages that are needed at runtime. */
 const ownParts = ['', 'package.json', 'bin', 'dist', 'image', 'systemd', 'tserf.schema.json'];
 
 /**
- * Copies packages and everything that they depend on to `node_modules` in the directory `target`: of our own packages the build, of
- * others everything but types and documentation.
+ * Copies packages and their transitive dependencies to `node_modules` in `target`. For tserf's own
+ * packages, copies only the build output. Types and documentation are always omitted.
  */
 export async function copyInstalledPackages(
   dirs: readonly string[],
@@ -62,7 +64,10 @@ function readManifest(dir: string): Manifest {
   return JSON.parse(readFileSync(join(dir, 'package.json'), 'utf8'));
 }
 
-/** The directory of the package `name` for a program in `from`. */
+/**
+ * Returns the directory of the package `name`, as resolved from `from`. Throws `OperationError`
+ * (`NOT_FOUND`) if it isn't installed.
+ */
 export function findPackage(from: string, name: string): string {
   for (let dir = from; ; dir = dirname(dir)) {
     const candidate = join(dir, 'node_modules', name);

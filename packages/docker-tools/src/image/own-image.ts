@@ -6,32 +6,32 @@ import { OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
 import { toOperationError } from '../engine/engine-error.js';
 import { labels } from '../inventory/find.js';
-import { hasImage, runDocker, type TransferOptions } from './docker-program.js';
+import { hasImage, runDocker, type TransferOptions } from './docker-cli.js';
 import { copyInstalledPackages } from './installed-packages.js';
 
 /** The Dockerfile, and the files that it copies. */
 const imageDir = fileURLToPath(new URL('../../image', import.meta.url));
 
 export interface OwnImageOptions extends TransferOptions {
-  /** The directory of an installed package `tserf`. The image gets this version. */
+  /** The directory of the installed `tserf` package to put in the image. */
   readonly tserf: string;
-  /** Directories of installed packages with plugins for the agent. */
+  /** Directories of installed plugin packages to include. */
   readonly plugins?: readonly string[] | undefined;
-  /** An image with Node.js, and with Alpine's `apk` or a program `tini`. */
+  /** A base image with Node.js and either `apk` or `tini`. Defaults to `node:24-alpine`. */
   readonly base?: string | undefined;
-  /** Names for the image. By default one such as `tserf:0.1.0`. */
+  /** Tags for the image. Defaults to `tserf:<version>`. */
   readonly names?: readonly string[] | undefined;
 }
 
-/** Returns the name of tserf's own image. Builds it first if this engine does not have it. */
+/** Returns the name of the tserf image, after building it if the engine doesn't have it. */
 export async function ownImage(docker: Docker, options: OwnImageOptions): Promise<string> {
   const name = await ownImageName(options.tserf);
   return (await hasImage(docker, name)) ? name : buildOwnImage(docker, options);
 }
 
 /**
- * Builds an image of tserf with the program `docker`, and returns its first name. Nothing is downloaded except the base image if it
- * is missing. Rejects with `OperationError`.
+ * Builds a tserf image with the `docker` CLI and returns its first tag. Only the base image is
+ * pulled, if it is missing. Rejects with `OperationError`.
  */
 export async function buildOwnImage(docker: Docker, options: OwnImageOptions): Promise<string> {
   const { tserf, plugins = [], base = 'node:24-alpine', names = [] } = options;
@@ -50,14 +50,15 @@ export async function buildOwnImage(docker: Docker, options: OwnImageOptions): P
     throw new OperationError(code, `cannot build the image ${name} from ${base}: ${message}`, {
       cause: error,
       remedy:
-        remedy ?? 'choose another image with Node.js: tserf docker image build -tserf -base=IMAGE',
+        remedy ??
+        'choose another base image with Node.js: tserf docker image build -tserf -base=IMAGE',
     });
   } finally {
     await rm(context, { recursive: true, force: true });
   }
 }
 
-/** The name that the image of an installed tserf has by default. */
+/** Returns the default image name for the `tserf` package installed in the given directory. */
 export async function ownImageName(tserf: string): Promise<string> {
   const { version } = JSON.parse(await readFile(join(tserf, 'package.json'), 'utf8'));
   return `tserf:${version}`;

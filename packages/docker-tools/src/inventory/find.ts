@@ -3,64 +3,67 @@ import type Docker from 'dockerode';
 import { statusOf } from '../engine/engine-error.js';
 import { type ClusterSettings, networkName, nodeName } from './settings.js';
 
-/** The labels by which clusters are found again. Nothing else is ever changed or removed. */
+/** Labels that identify a cluster's resources. Unlabeled resources are never changed or removed. */
 export const labels = {
   cluster: 'tserf.cluster',
   index: 'tserf.index',
   node: 'tserf.node',
   settings: 'tserf.settings',
-  /** On everything that tserf has created: the UUID of the call that did. */
+  /** The UUID of the call that created the resource. */
   run: 'tserf.run',
-  /** On images that tserf has created. Their containers inherit it. */
+  /** Set on images that tserf built, and inherited by their containers. */
   image: 'tserf.image',
 } as const;
 
 /** One container of a cluster. */
 export interface ClusterNode {
-  /** From 1. */
+  /** Starts at 1. */
   readonly index: number;
   /** Name of the member and of the container. */
   readonly name: string;
-  /** All 64 digits. */
+  /** The full 64-digit ID. */
   readonly containerId: string;
-  /** The engine's word, such as `running` or `exited`. */
+  /** The container state, such as `running` or `exited`. */
   readonly state: string;
-  /** Address in the cluster's network; `undefined` unless the container runs. */
+  /** The address in the cluster's network, or `undefined` if the container isn't running. */
   readonly address: string | undefined;
   readonly published: readonly PublishedPort[];
 }
 
-/** A port of a container that has one on the engine's machine. */
+/** A container port that is published on the Docker host. */
 export interface PublishedPort {
   /** Where to connect, such as `127.0.0.1:49153`. */
   readonly address: string;
-  /** In the container. */
+  /** The port inside the container. */
   readonly port: number;
   readonly protocol: string;
 }
 
 export interface Cluster {
   readonly name: string;
-  /** `undefined` if only a network is left. */
+  /** `undefined` if the cluster has no containers left. */
   readonly settings: ClusterSettings | undefined;
   readonly nodes: readonly ClusterNode[];
-  /** The network that was created for the cluster; `undefined` if it uses another one. */
+  /** The network that was created for the cluster, or `undefined` if it uses an existing one. */
   readonly network: { readonly id: string; readonly name: string } | undefined;
   /** Name of the volume with the cluster's secrets. */
   readonly volume: string | undefined;
 }
 
-/** All clusters on this engine, sorted by name. Rejects with `OperationError`. */
+/** Lists all clusters on the engine, sorted by name. Rejects with `OperationError`. */
 export async function listClusters(docker: Docker): Promise<readonly Cluster[]> {
   return find(docker, labels.cluster);
 }
 
-/** One cluster, or `undefined` if nothing of it exists. Rejects with `OperationError`. */
+/**
+ * Looks up a cluster. Returns `undefined` if none of its resources exist. Rejects with
+ * `OperationError`.
+ */
 export async function findCluster(docker: Docker, name: string): Promise<Cluster | undefined> {
   return (await find(docker, `${labels.cluster}=${name}`))[0];
 }
 
-/** One cluster. Rejects with `OperationError` if nothing of it exists. */
+/** Looks up a cluster. Rejects with `OperationError` if none of its resources exist. */
 export async function requireCluster(docker: Docker, name: string): Promise<Cluster> {
   const cluster = await findCluster(docker, name);
   if (cluster !== undefined) return cluster;
@@ -69,25 +72,27 @@ export async function requireCluster(docker: Docker, name: string): Promise<Clus
   });
 }
 
-/** The same, if it has at least one container, which tells how to make more. */
+/**
+ * Like `requireCluster`, but also requires a container, whose label holds the cluster's settings.
+ */
 export async function requireContainers(
   docker: Docker,
   name: string,
 ): Promise<Cluster & { readonly settings: ClusterSettings }> {
   const { settings, ...cluster } = await requireCluster(docker, name);
   if (settings !== undefined) return { ...cluster, settings };
-  throw new OperationError('NOT_FOUND', `${name} has no containers any more`, {
-    remedy: `remove the rest with: tserf docker cluster down ${name}`,
+  throw new OperationError('NOT_FOUND', `${name} has no containers left`, {
+    remedy: `remove its remaining resources with: tserf docker cluster down ${name}`,
   });
 }
 
-/** Any container, by its name or ID. Rejects with `OperationError` if it does not exist. */
+/** Inspects any container by name or ID. Rejects with `OperationError` if it doesn't exist. */
 export async function inspectContainer(
   docker: Docker,
   name: string,
 ): Promise<Docker.ContainerInspectInfo> {
   try {
-    // Without a name, the engine would list all containers.
+    // An empty name would make the engine list all containers.
     if (name !== '') return await docker.getContainer(name).inspect();
   } catch (error) {
     if (statusOf(error) !== 404) throw error;
@@ -96,8 +101,11 @@ export async function inspectContainer(
   throw new OperationError('NOT_FOUND', `no container "${name}"`, { remedy });
 }
 
-/** Names of the containers, networks and volumes that one call of `clusterUp` has created. Rejects with `OperationError`. */
-export async function listMade(docker: Docker, runId: string): Promise<readonly string[]> {
+/**
+ * Lists the names of the containers, networks and volumes that one {@link clusterUp} call created.
+ * Rejects with `OperationError`.
+ */
+export async function listCreated(docker: Docker, runId: string): Promise<readonly string[]> {
   const [cluster] = await find(docker, `${labels.run}=${runId}`);
   const { nodes = [], network, volume } = cluster ?? {};
   const names = [...nodes.map(({ name }) => name), network?.name, volume && `volume ${volume}`];

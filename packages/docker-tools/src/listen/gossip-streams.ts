@@ -2,12 +2,12 @@ import { Keyring, type PacketSeal, StreamDecoder, type StreamMessage } from '@ts
 import { type GossipNote, noteOf, readable, sealOf, serfNoteOf } from './gossip.js';
 import type { Packet } from './packet.js';
 
-/** How many directions of connections are followed at the same time. */
-const mostStreams = 200;
+/** Maximum number of streams to track. Each direction of a connection is one stream. */
+const maxStreams = 200;
 
 /**
- * Reads what members send each other over TCP: all that they know, when one joins and now and then, and events that are too large
- * for a packet. Such a message may need several packets.
+ * Decodes TCP traffic between members, namely push/pull exchanges and events that are too large for
+ * UDP. One message may span several packets.
  */
 export class GossipStreams {
   readonly #keyring: Keyring;
@@ -17,7 +17,7 @@ export class GossipStreams {
     this.#keyring = keyring;
   }
 
-  /** Returns the message that this packet completes, if it does. `port` is that of the gossip. */
+  /** Returns the message that this packet completes, if any. `port` is the gossip port. */
   read({ from, to, payload }: Packet, port: number): readonly GossipNote[] {
     if (payload.length === 0) return [];
     const stream = `${from} ${to}`;
@@ -28,11 +28,11 @@ export class GossipStreams {
       decoder = new StreamDecoder(seal, role);
       this.#decoders.set(stream, decoder);
       const [oldest = ''] = this.#decoders.keys();
-      if (this.#decoders.size > mostStreams) this.#decoders.delete(oldest);
+      if (this.#decoders.size > maxStreams) this.#decoders.delete(oldest);
     }
-    const following = decoder;
+    const activeDecoder = decoder;
     return readable(() => {
-      const message = following.push(payload);
+      const message = activeDecoder.push(payload);
       return message === undefined ? [] : [streamNoteOf(message)];
     });
   }

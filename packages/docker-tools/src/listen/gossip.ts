@@ -9,23 +9,26 @@ import {
   type PacketSeal,
 } from '@tserf/core/pure';
 
-/** What a message in a gossip packet says. */
+/** A summary of one gossip message. */
 export interface GossipNote {
-  /** Such as `ping`, `alive` or `event`; `unreadable` if the packet is encrypted, or no gossip. */
+  /**
+   * For example, `ping`, `alive` or `event`. `unreadable` if the packet can't be decrypted or isn't
+   * gossip.
+   */
   readonly type: string;
-  /** The member, event or query that it is about. */
+  /** The member, event or query that the message is about. */
   readonly name?: string;
-  /** The member that says so. */
+  /** The member that originated the message. */
   readonly from?: string;
-  /** Connects a ping with its ack. */
+  /** Matches a ping to its ack. */
   readonly sequence?: number;
   readonly incarnation?: number;
   readonly lamportTime?: number;
-  /** How many members the sender knows. */
+  /** The number of members in a push/pull message. */
   readonly members?: number;
 }
 
-/** Reads the messages of a gossip packet. Encrypted ones need their key in `keyring`. */
+/** Decodes the messages in a gossip packet. Encrypted packets need their key in `keyring`. */
 export function readGossip(payload: Uint8Array, keyring = new Keyring()): readonly GossipNote[] {
   return readable(() => {
     const { parts } = openPacket(payload, sealOf(payload, keyring));
@@ -33,7 +36,9 @@ export function readGossip(payload: Uint8Array, keyring = new Keyring()): readon
   });
 }
 
-/** How to read messages, encrypted or not, of the cluster whose label `payload` begins with. */
+/**
+ * Returns settings that decode both encrypted and plaintext messages with the label of `payload`.
+ */
 export function sealOf(payload: Uint8Array, keyring: Keyring): PacketSeal {
   return {
     compression: false,
@@ -53,7 +58,10 @@ export function readable(read: () => readonly GossipNote[]): readonly GossipNote
   }
 }
 
-/** Such as `ping lab-003 #1042`, `alive lab-002 (incarnation 3)` or `event deploy (time 5)`. */
+/**
+ * Formats a message, such as `ping lab-003 #1042`, `alive lab-002 (incarnation 3)` or `event deploy
+ * (time 5)`.
+ */
 export function gossipText(note: GossipNote): string {
   const { type, name, from, sequence, incarnation, lamportTime, members } = note;
   return [

@@ -11,34 +11,35 @@ import { findListeningPoint, type ListeningPoint, type ListenTarget } from './li
 import { type Packet, readPacket } from './packet.js';
 import { captureFrames } from './tcpdump.js';
 
-/** A packet that has passed an interface. */
-export interface HeardPacket extends Packet {
+/** A captured packet. */
+export interface CapturedPacket extends Packet {
   readonly time: Date;
   /** The messages in a UDP packet of the gossip port, or the one that a TCP packet completes. Empty for other packets. */
   readonly gossip: readonly GossipNote[];
-  /** The packet as it stands in a capture file, behind `captureHead()`. */
+  /** The packet as a pcap record, to be written after {@link captureHeader}. */
   readonly record: Uint8Array;
 }
 
 export interface ListenOptions {
-  /** Which packets to show, in the language of tcpdump: `udp port 7946`. By default all. */
+  /** A tcpdump filter expression, such as `udp port 7946`. Defaults to all packets. */
   readonly filter?: string;
-  /** Keys that open encrypted gossip, in addition to the one that the cluster was created with. */
+  /** Keys for decrypting gossip, in addition to the one that the cluster was created with. */
   readonly keys?: readonly Uint8Array[];
-  /** Ends the capture. */
+  /** Stops the capture. */
   readonly signal?: AbortSignal;
 }
 
 export interface Capture extends ListeningPoint {
-  /** The packets from now on, until the containers stop. Read them to their end, or abort the signal. */
-  readonly packets: AsyncIterable<HeardPacket>;
+  /** Yields packets until the containers stop. Either consume it fully or abort the signal. */
+  readonly packets: AsyncIterable<CapturedPacket>;
 }
 
 const gossipPort = 7946;
 
 /**
- * Captures the packets of containers or of a network, and resolves when nothing is missed from now on. Needs root, tcpdump and the
- * engine on this machine. Rejects with `OperationError`, and so do the packets.
+ * Captures the packets of containers or a whole network. Resolves once the capture is running.
+ * Requires root, tcpdump and a local engine. Both this function and the packet iterator reject with
+ * `OperationError`.
  */
 export async function listen(
   docker: Docker,
@@ -55,7 +56,7 @@ export async function listen(
       filters.map((each) => `(${each})`).join(' and '),
       signal === undefined ? end.signal : AbortSignal.any([signal, end.signal]),
     );
-    void endWith(docker, target.containers ?? [], end);
+    void abortWhenStopped(docker, target.containers ?? [], end);
     return { ...point, packets: readPackets(frames, new Keyring(known, known[0]), end) };
   } catch (error) {
     end.abort();
@@ -67,7 +68,7 @@ async function* readPackets(
   frames: AsyncIterable<Frame>,
   keyring: Keyring,
   end: AbortController,
-): AsyncGenerator<HeardPacket> {
+): AsyncGenerator<CapturedPacket> {
   const streams = new GossipStreams(keyring);
   const gossipIn = (packet: Packet) => {
     const { protocol, from, to, payload } = packet;
@@ -87,7 +88,7 @@ async function* readPackets(
   }
 }
 
-/** The key of the cluster in this network, if tserf has created one with encryption. */
+/** Returns the encryption key of the tserf cluster in this network, if it has one. */
 async function clusterKeys(docker: Docker, network: string): Promise<readonly Uint8Array[]> {
   const filters = { network: [network], label: [labels.cluster] };
   const [container] = await docker.listContainers({ filters });
@@ -98,14 +99,18 @@ async function clusterKeys(docker: Docker, network: string): Promise<readonly Ui
   return encryptionKey === undefined ? [] : [encryptionKey];
 }
 
-/** Aborts `end` when none of the containers runs any more. */
-async function endWith(docker: Docker, containers: readonly string[], end: AbortController) {
+/** Aborts `end` once all the containers have stopped. */
+async function abortWhenStopped(
+  docker: Docker,
+  containers: readonly string[],
+  end: AbortController,
+) {
   if (containers.length === 0) return;
   setMaxListeners(0, end.signal);
   const waits = containers.map((each) =>
     docker.getContainer(each).wait({ abortSignal: end.signal }),
   );
-  // A container that cannot be waited for is gone, too.
+  // A failed wait also means that the container is gone.
   await Promise.allSettled(waits);
   end.abort();
 }

@@ -4,25 +4,31 @@ import { type MapRow, mapContainer } from '../network/container-map.js';
 import { hasInterface } from '../network/host-interfaces.js';
 import { findNetwork } from '../network/networks.js';
 
-/** Whose packets to capture. */
+/** Selects the packets to capture. */
 export interface ListenTarget {
-  /** Names or IDs. With none, all of `network` is heard. */
+  /** Container names or IDs. If empty, all traffic in `network` is captured. */
   readonly containers?: readonly string[];
-  /** Name of a network. Only needed if the containers share several, or to hear all of it. */
+  /**
+   * A network name. Only required if the containers share several networks, or to capture a whole
+   * network.
+   */
   readonly network?: string | undefined;
-  /** Only packets from one of the containers to another. */
+  /** Only captures packets between the given containers. */
   readonly isBetween?: boolean;
 }
 
-/** Where the packets of containers pass on this machine. */
+/** The host interface on which to capture. */
 export interface ListeningPoint {
   readonly interfaceName: string;
   readonly network: string;
-  /** In the language of tcpdump; empty if everything that passes is meant. */
+  /** A tcpdump filter expression, or empty to capture everything. */
   readonly filter: string;
 }
 
-/** A single container is heard at its own interface, several at the bridge that connects them. Rejects with `OperationError`. */
+/**
+ * Picks the veth interface for a single container, or the bridge for several. Rejects with
+ * `OperationError`.
+ */
 export async function findListeningPoint(
   docker: Docker,
   { containers = [], network, isBetween = false }: ListenTarget,
@@ -32,18 +38,18 @@ export async function findListeningPoint(
   const rows = maps.map((rows, at) => rowIn(name, rows, `${containers[at]}`));
   const [only, ...others] = rows;
   if (only !== undefined && others.length === 0) {
-    if (only.veth === undefined) throw elsewhere(only.node);
+    if (only.veth === undefined) throw notLocalError(only.node);
     return { interfaceName: only.veth, network: name, filter: '' };
   }
   const interfaceName = await bridgeOf(docker, name);
-  if (!hasInterface(docker, interfaceName)) throw elsewhere(name);
+  if (!hasInterface(docker, interfaceName)) throw notLocalError(name);
   const hosts = (direction: string) =>
     `(${rows.map(({ address }) => `${direction} host ${address}`).join(' or ')})`;
   const filter = isBetween ? `${hosts('src')} and ${hosts('dst')}` : hosts('');
   return { interfaceName, network: name, filter: rows.length === 0 ? '' : filter };
 }
 
-/** The only network that all containers are in. */
+/** Returns the one network that all the containers share. */
 function sharedNetwork(
   containers: readonly string[],
   [first = [], ...others]: readonly (readonly MapRow[])[],
@@ -56,7 +62,8 @@ function sharedNetwork(
   const [only, ...more] = shared.map(({ network }) => network);
   const names = containers.join(' and ');
   if (only === undefined) {
-    const text = others.length === 0 ? `${names} is in no network` : `${names} share no network`;
+    const text =
+      others.length === 0 ? `${names} is not in any network` : `${names} share no network`;
     throw new OperationError('CONFLICT', text, {
       remedy: 'only running containers have addresses; "tserf docker map -all" shows them',
     });
@@ -75,17 +82,17 @@ function rowIn(network: string, rows: readonly MapRow[], container: string): Map
   throw new OperationError('CONFLICT', `${container} has no address in the network ${network}`);
 }
 
-/** The interface of the engine's machine that connects the containers of a network. */
+/** Returns the name of a network's bridge interface on the Docker host. */
 async function bridgeOf(docker: Docker, name: string): Promise<string> {
   const network = await findNetwork(docker, name);
   if (network === undefined) throw new OperationError('NOT_FOUND', `no network "${name}"`);
   const { interfaceName, driver } = network;
   if (interfaceName !== undefined) return interfaceName;
-  throw new OperationError('INVALID', `${name} is no bridge network, but of type ${driver}`);
+  throw new OperationError('INVALID', `${name} is not a bridge network (its driver is ${driver})`);
 }
 
-function elsewhere(subject: string): OperationError {
+function notLocalError(subject: string): OperationError {
   return new OperationError('UNREACHABLE', `the interface of ${subject} is not on this machine`, {
-    remedy: 'run this as root, on the machine of the engine',
+    remedy: 'run this as root on the Docker host',
   });
 }

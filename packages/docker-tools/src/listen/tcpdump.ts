@@ -5,22 +5,23 @@ import { OperationError } from '@tserf/core/internal';
 import { CaptureReader, type Frame } from './capture-reader.js';
 
 /**
- * Starts to capture the frames of an interface that match a filter in tcpdump's language. They end when the interface disappears
- * or `signal` is aborted. Read them to their end, or abort `signal`. Rejects with `OperationError`.
+ * Starts capturing the frames on an interface that match a tcpdump filter. The iterator ends when
+ * the interface disappears or `signal` is aborted, so either consume it fully or abort. Rejects
+ * with `OperationError`.
  */
 export async function captureFrames(
   interfaceName: string,
   filter: string,
   signal: AbortSignal,
 ): Promise<AsyncIterable<Frame>> {
-  // -U: packets arrive at once. `--` keeps a filter from being read as an option.
+  // -U flushes each packet immediately. `--` keeps the filter from being parsed as an option.
   const options = ['-i', interfaceName, '-n', '-U', '-w', '-', '--'];
   const child = spawn('tcpdump', filter === '' ? options : [...options, filter], {
     stdio: ['ignore', 'pipe', 'pipe'],
   });
-  const end = () => child.kill();
-  signal.addEventListener('abort', end, { once: true });
-  if (signal.aborted) end();
+  const stop = () => child.kill();
+  signal.addEventListener('abort', stop, { once: true });
+  if (signal.aborted) stop();
 
   let messages = '';
   const ready = new Promise<undefined>((resolve) => {
@@ -31,7 +32,7 @@ export async function captureFrames(
   });
   const problem = once(child, 'close').then(
     ([code]) => {
-      // The interface of a container disappears when it stops.
+      // A container's interface disappears when the container stops.
       const isGone = /interface (disappeared|went down)/i.test(messages);
       if (code === 0 || signal.aborted || isGone) return undefined;
       if (/permission|not permitted/i.test(messages)) {
@@ -40,19 +41,19 @@ export async function captureFrames(
       return new OperationError('FAILED', messages.trim() || `tcpdump exited with ${code}`);
     },
     (error: Error) =>
-      new OperationError('FAILED', `tcpdump does not start: ${error.message}`, {
+      new OperationError('FAILED', `cannot start tcpdump: ${error.message}`, {
         remedy: 'install it, for example with: apt-get install tcpdump',
       }),
   );
   const early = await Promise.race([ready, problem]);
   if (early !== undefined) throw early;
-  return readFrames(child.stdout, problem, end);
+  return readFrames(child.stdout, problem, stop);
 }
 
 async function* readFrames(
   capture: Readable,
   problem: Promise<OperationError | undefined>,
-  end: () => void,
+  stop: () => void,
 ): AsyncGenerator<Frame> {
   const reader = new CaptureReader();
   try {
@@ -60,6 +61,6 @@ async function* readFrames(
     const error = await problem;
     if (error !== undefined) throw error;
   } finally {
-    end();
+    stop();
   }
 }

@@ -4,27 +4,30 @@ import { inParallel } from '../engine/in-parallel.js';
 import { type ClusterNode, inspectContainer, labels, requireCluster } from '../inventory/find.js';
 import { hostInterfaces } from './host-interfaces.js';
 
-/** One network interface of a container. A container without a network has one row, too. */
+/** One network interface of a container. A container without a network still has one row. */
 export interface MapRow {
-  /** Name of the container, which is the name of the member in a cluster of tserf. */
+  /** The container name, which is also the member name in a tserf cluster. */
   readonly node: string;
-  /** All 64 digits. */
+  /** The full 64-digit ID. */
   readonly containerId: string;
   readonly network: string | undefined;
   readonly address: string | undefined;
   readonly macAddress: string | undefined;
-  /** The host's end of the virtual cable; `undefined` if it is on another machine or needs more rights to be seen. */
+  /**
+   * The host side of the veth pair. `undefined` if the engine is remote or this process lacks
+   * permission to see it.
+   */
   readonly veth: string | undefined;
 }
 
 export interface MapOptions {
   /** Only the containers of this cluster. */
   readonly cluster?: string | undefined;
-  /** Also the containers that tserf has not created. */
+  /** Includes containers that tserf didn't create. */
   readonly isAll?: boolean;
 }
 
-/** Lists containers with their addresses and the matching interfaces of this machine. Rejects with `OperationError`. */
+/** Lists containers with their addresses and host interfaces. Rejects with `OperationError`. */
 export async function mapContainers(
   docker: Docker,
   { cluster, isAll = false }: MapOptions = {},
@@ -37,13 +40,19 @@ export async function mapContainers(
   return rows.flat().sort((a, b) => (a.node < b.node ? -1 : 1));
 }
 
-/** The same for a single container, by name or ID. Rejects with `OperationError`, also if it does not exist. */
+/**
+ * Like `mapContainers`, for a single container by name or ID. Rejects with `OperationError` if it
+ * doesn't exist.
+ */
 export async function mapContainer(docker: Docker, name: string): Promise<readonly MapRow[]> {
   const { Id } = await inspectContainer(docker, name);
   return rowsOf(docker.getContainer(Id));
 }
 
-/** The interface that leads to a node in the network of its cluster. The container may be in others, too. */
+/**
+ * Returns a node's host interface in its cluster's network. The container may also be in other
+ * networks.
+ */
 export function vethOf(
   { containerId, address }: ClusterNode,
   map: readonly MapRow[],
@@ -57,12 +66,12 @@ async function rowsOf(container: Docker.Container): Promise<MapRow[]> {
       const before = await container.inspect();
       const { Id, Name, State, NetworkSettings, HostConfig } = before;
       const found = State.Running ? await hostInterfaces(State.Pid, Id) : undefined;
-      // After a restart in between, the container has other interfaces.
+      // Retry if the container restarted in the meantime, because its interfaces have changed.
       if ((await container.inspect()).State.Pid !== State.Pid) continue;
       const node = Name.slice(1);
       const networks = Object.entries(NetworkSettings.Networks);
       if (networks.length === 0) {
-        // `container:` and an ID: it uses the network of that container.
+        // `container:ID` means that it shares that container's network.
         const mode = HostConfig.NetworkMode?.replace(/^(container:.{12}).*/, '$1') ?? '';
         networks.push([mode, {} as Docker.NetworkInfo]);
       }
@@ -76,7 +85,7 @@ async function rowsOf(container: Docker.Container): Promise<MapRow[]> {
       }));
     }
   } catch (error) {
-    // Removed in the meantime.
+    // The container was removed in the meantime.
     if (statusOf(error) === 404) return [];
     throw error;
   }

@@ -5,12 +5,13 @@ import type Docker from 'dockerode';
 
 const interfaces = 'sys/class/net';
 
-/** The end of a virtual cable: what the kernel calls it on this machine, by the MAC address of its other end. */
+/** Names of the host sides of veth pairs, keyed by the MAC address of the container side. */
 export type HostInterfaces = ReadonlyMap<string, string>;
 
 /**
- * Finds the host's end of each network interface of a process, such as `vethe80e027`. A container's kernel files tell the number
- * of the other end, so nothing runs in the container. `undefined` if the process is not on this machine, or not ours to look at.
+ * Finds the host side of each of a container's network interfaces, such as `vethe80e027`. The peer
+ * index is read from the container's sysfs, so nothing has to run inside it. Returns `undefined` if
+ * the process is on another machine or isn't accessible.
  */
 export async function hostInterfaces(
   pid: number,
@@ -37,7 +38,7 @@ export async function hostInterfaces(
   }
 }
 
-/** What has passed the network interface of a container since it started. */
+/** The traffic counters of a container's network interface since it started. */
 export interface Traffic {
   readonly sentPackets: number;
   readonly sentBytes: number;
@@ -45,12 +46,14 @@ export interface Traffic {
   readonly receivedBytes: number;
 }
 
-/** Reads the counters of the host's end of a virtual cable. `undefined` if it is gone. */
+/**
+ * Reads the counters from the host side of a veth pair. Returns `undefined` if it no longer exists.
+ */
 export async function readTraffic(veth: string, root = '/'): Promise<Traffic | undefined> {
   const read = async (counter: string) =>
     Number(await readValue(join(root, interfaces, veth, 'statistics', counter)));
   try {
-    // What the host's end receives, the container has sent.
+    // The directions are swapped, because the host side receives what the container sends.
     return {
       sentPackets: await read('rx_packets'),
       sentBytes: await read('rx_bytes'),
@@ -64,7 +67,8 @@ export async function readTraffic(veth: string, root = '/'): Promise<Traffic | u
 }
 
 /**
- * Whether this is a process of the container on this machine: an engine on another machine has processes with the same numbers.
+ * Whether `pid` belongs to the container on this machine. A remote engine's PIDs may match
+ * unrelated local processes.
  */
 export async function isProcessOf(pid: number, containerId: string, root = '/'): Promise<boolean> {
   try {
@@ -81,7 +85,10 @@ function isInvisible(error: unknown): boolean {
   return ['ENOENT', 'EACCES', 'EPERM', 'ESRCH', 'ENOTDIR'].includes(code);
 }
 
-/** Some entries, such as `bonding_masters`, are files and have no values. */
+/**
+ * Returns an empty string for entries such as `bonding_masters`, which are files rather than
+ * directories.
+ */
 async function readValue(path: string): Promise<string> {
   try {
     return (await readFile(path, 'utf8')).trim();
@@ -92,8 +99,8 @@ async function readValue(path: string): Promise<string> {
 }
 
 /**
- * Whether an interface of the engine is on this machine. An engine that is reached over a network may be elsewhere, and have
- * interfaces of the same names.
+ * Whether one of the engine's interfaces exists on this machine. Always false over TCP, because a
+ * remote host may have interfaces with the same names.
  */
 export function hasInterface(docker: Docker, name: string | undefined): boolean {
   const { socketPath } = docker.modem as { readonly socketPath?: string };

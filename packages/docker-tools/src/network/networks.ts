@@ -2,25 +2,28 @@ import { Networks, OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
 import { statusOf } from '../engine/engine-error.js';
 
-/** The beginning of the engine's names for the settings of a bridge network. */
+/** The prefix of Docker's bridge network options. */
 const bridgeOption = 'com.docker.network.bridge.';
 
-/** A network of an engine. */
+/** A Docker network. */
 export interface Network {
-  /** All 64 digits. */
+  /** The full 64-digit ID. */
   readonly id: string;
   readonly name: string;
-  /** `bridge` for a network on one machine. */
+  /** `bridge` for a single-host network. */
   readonly driver: string;
-  /** Such as `172.18.0.0/16`. */
+  /** For example, `172.18.0.0/16`. */
   readonly subnets: readonly string[];
-  /** The interface that connects the containers on the engine's machine; `undefined` unless the driver is `bridge`. */
+  /** The bridge interface on the Docker host. `undefined` unless the driver is `bridge`. */
   readonly interfaceName: string | undefined;
-  /** Whether its containers may talk to each other. Docker calls it icc. */
+  /** Whether inter-container communication (ICC) is enabled. */
   readonly allowsTraffic: boolean;
-  /** Whether its containers have no way out. */
+  /** Whether the network has no external connectivity. */
   readonly isInternal: boolean;
-  /** Whether others see packets of its containers as packets of the machine, so that answers find the way back. */
+  /**
+   * Whether outbound packets are masqueraded with the host's address, so that replies can be routed
+   * back.
+   */
   readonly isMasqueraded: boolean;
 }
 
@@ -30,13 +33,16 @@ export interface Attached {
   readonly address: string | undefined;
 }
 
-/** All networks of an engine, sorted by name. Rejects with `OperationError`. */
+/** Lists the engine's networks, sorted by name. Rejects with `OperationError`. */
 export async function listNetworks(docker: Docker): Promise<readonly Network[]> {
   const networks = await docker.listNetworks();
   return networks.map(networkOf).sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** A network by name or ID, with its running containers. `undefined` if there is none. Rejects with `OperationError`. */
+/**
+ * Looks up a network and its running containers by name or ID. Returns `undefined` if it doesn't
+ * exist. Rejects with `OperationError`.
+ */
 export async function findNetwork(
   docker: Docker,
   name: string,
@@ -55,8 +61,9 @@ export async function findNetwork(
 }
 
 /**
- * Rejects with `OperationError` unless a new network can have this subnet. The engine finds the same conflicts, but not in a dry
- * run, and does not name the other network. The network `except` is about to be removed.
+ * Rejects with `OperationError` if the subnet is invalid or overlaps an existing network. The
+ * engine detects the same conflicts, but it has no dry run and doesn't name the other network.
+ * `except` is a network that is about to be removed.
  */
 export async function checkSubnet(docker: Docker, subnet: string, except?: string): Promise<void> {
   if (!/^[\d.]+\/\d+$/.test(subnet) || !isNetwork(subnet)) {
@@ -67,7 +74,7 @@ export async function checkSubnet(docker: Docker, subnet: string, except?: strin
   const others = (await listNetworks(docker)).filter(({ name }) => name !== except);
   const other = others.find(({ subnets }) => subnets.some((each) => overlap(each, subnet)));
   if (other === undefined) return;
-  throw new OperationError('CONFLICT', `${other.name} has addresses of ${subnet}`, {
+  throw new OperationError('CONFLICT', `${other.name} overlaps ${subnet}`, {
     remedy: 'choose another subnet',
   });
 }

@@ -7,11 +7,11 @@ import type { ClusterNode } from '../inventory/find.js';
 import { isProcessOf } from './host-interfaces.js';
 
 /**
- * Lets packets between two groups of nodes get lost, in both directions. The rules are in the network namespaces of the
- * containers, so they disappear with them. Needs root, `nsenter` and iptables on the machine of the engine. Rejects with
- * `OperationError`.
+ * Drops packets between two groups of nodes, in both directions. The rules live in the containers'
+ * network namespaces, so they disappear with the containers. Requires root, `nsenter` and iptables
+ * on the Docker host. Rejects with `OperationError`.
  */
-export async function losePackets(
+export async function dropPackets(
   docker: Docker,
   [one, other]: readonly [readonly ClusterNode[], readonly ClusterNode[]],
   percent: number,
@@ -24,40 +24,42 @@ export async function losePackets(
     const pid = await pidOf(docker, node);
     if (pid === undefined) {
       throw new OperationError('UNREACHABLE', `cannot reach the network of ${node.name}`, {
-        remedy: 'run this as root, on the machine of the engine',
+        remedy: 'run this as root on the Docker host',
       });
     }
     try {
       await setRules(pid, lossRules(from, percent));
     } catch (error) {
       const { message, stderr } = error as ProgramError;
-      const text = `cannot lose packets of ${node.name}: ${stderr?.trim() || message}`;
+      const text = `cannot drop packets for ${node.name}: ${stderr?.trim() || message}`;
       throw new OperationError('FAILED', text, {
         cause: error,
-        remedy:
-          'this needs nsenter and iptables, and a kernel with the match "statistic" (xt_statistic)',
+        remedy: 'this requires nsenter, iptables and the xt_statistic kernel module',
       });
     }
   });
 }
 
-/** Ends all losses. */
+/** Removes all packet loss rules. */
 export async function restorePackets(docker: Docker, nodes: readonly ClusterNode[]): Promise<void> {
   await inParallel(nodes, 4, async (node) => {
     const pid = await pidOf(docker, node);
-    // Where the rules cannot be changed, this process has created none, either.
+    // If the rules can't be changed, we can't have added any in the first place.
     if (pid !== undefined) await setRules(pid, []).catch(() => {});
   });
 }
 
-/** The agent's process; `undefined` if it does not run, or if this process may not enter its network. */
+/**
+ * Returns the container's PID, or `undefined` if it isn't running or we can't enter its network
+ * namespace.
+ */
 async function pidOf(docker: Docker, { containerId }: ClusterNode): Promise<number | undefined> {
   if (process.getuid?.() !== 0) return undefined;
   const { Pid } = (await docker.getContainer(containerId).inspect()).State;
   return Pid !== 0 && (await isProcessOf(Pid, containerId)) ? Pid : undefined;
 }
 
-/** Packets are dropped where they arrive: a sender would get an error for what is dropped on its way out. */
+/** Packets are dropped on input, because dropping them on output would give the sender an error. */
 function lossRules(from: readonly ClusterNode[], percent: number): readonly string[] {
   const chance = percent < 100 ? ` -m statistic --mode random --probability ${percent / 100}` : '';
   return from.flatMap(({ address }) =>
@@ -70,8 +72,8 @@ interface ProgramError extends Error {
 }
 
 /**
- * Replaces all rules of a container's packet filter. Containers of clusters have no others: they may not make any, and Docker's
- * own are in another table.
+ * Replaces all rules in a container's filter table. There are no other rules to preserve, because
+ * cluster containers can't add any and Docker's own are in a different table.
  */
 async function setRules(pid: number, rules: readonly string[]): Promise<void> {
   const table = ['*filter', ':INPUT ACCEPT', ':FORWARD ACCEPT', ':OUTPUT ACCEPT', ...rules];
@@ -80,7 +82,7 @@ async function setRules(pid: number, rules: readonly string[]): Promise<void> {
     'iptables-restore',
     '-w',
   ]);
-  // If the program does not start, its exit is the error to report.
+  // Ignore write errors. If the process fails to start, its exit is the error to report.
   running.child.stdin?.on('error', () => {}).end(`${table.join('\n')}\nCOMMIT\n`);
   await running;
 }

@@ -5,7 +5,7 @@ import { inspectContainer, labels } from '../inventory/find.js';
 import { findNetwork } from './networks.js';
 
 export interface PingOptions {
-  /** How many packets to send, one each second. By default 3. */
+  /** The number of packets to send, one per second. Defaults to 3. */
   readonly count?: number;
   readonly signal?: AbortSignal;
 }
@@ -15,15 +15,15 @@ export interface PingResult {
   readonly address: string;
   readonly sent: number;
   readonly received: number;
-  /** `undefined` without an answer. */
+  /** The average round-trip time, or `undefined` if there were no replies. */
   readonly averageMs: number | undefined;
-  /** Why no answer may have come, if Docker's settings explain it. */
+  /** The likely reason for getting no replies, if Docker's settings explain it. */
   readonly reason: string | undefined;
 }
 
 /**
- * Sends pings from one container to another, both by name or ID, with the program `ping` of the first one's image. Rejects with
- * `OperationError`.
+ * Pings one container from another, using the `ping` executable in the source container's image.
+ * Both are given by name or ID. Rejects with `OperationError`.
  */
 export async function pingContainer(
   docker: Docker,
@@ -39,7 +39,7 @@ export async function pingContainer(
       .find((each) => each);
     if (!address) {
       throw new OperationError('FAILED', `${to} has no address of its own`, {
-        remedy: 'its network is "none", or that of the host or of another container',
+        remedy: 'it has no network, or shares the network of the host or another container',
       });
     }
     const output = await runPing(docker, source, address, options);
@@ -68,8 +68,8 @@ interface Source {
 }
 
 /**
- * Runs `ping` in another container of the same image and in the same network, because agents run without the right to send pings.
- * Returns its output.
+ * Runs `ping` in a temporary container with the same image and network namespace, because agent
+ * containers lack the capability to send pings. Returns its output.
  */
 async function runPing(
   docker: Docker,
@@ -82,10 +82,11 @@ async function runPing(
     Entrypoint: ['ping'],
     Cmd: ['-c', String(count), '-W', '1', address],
     User: '0',
-    // With a terminal, the engine keeps the output as it is.
+    // With a TTY, the engine doesn't multiplex the output.
     Tty: true,
     Labels: { [labels.run]: randomUUID() },
-    // `ping` recognises its answers by its process ID. With PIDs of its own, two of them would count each other's answers.
+    // `ping` identifies its replies by PID. In separate PID namespaces, two instances would count
+    // each other's replies.
     HostConfig: { NetworkMode: `container:${id}`, PidMode: `container:${id}` },
   });
   try {
@@ -97,7 +98,7 @@ async function runPing(
   }
 }
 
-/** Reads the last lines of `ping`, which differ a little between its versions. */
+/** Parses the summary lines of `ping`, which differ slightly between implementations. */
 export function readCounts(
   output: string,
 ): Pick<PingResult, 'sent' | 'received' | 'averageMs'> | undefined {

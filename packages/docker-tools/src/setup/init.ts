@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { OperationError, readMetadata, type Step } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { makeCluster, type UpOptions } from '../cluster/up.js';
+import { createCluster, type UpOptions } from '../cluster/up.js';
 import { toOperationError } from '../engine/engine-error.js';
 import type { Cluster } from '../inventory/find.js';
 import type { ClusterSettings } from '../inventory/settings.js';
@@ -13,14 +13,14 @@ import { checkSetupDir, type Ec2Names, writeSetup } from './write-setup.js';
 export interface InitOptions extends UpOptions {
   /** Where `setup.db` and `setup.log` are written. */
   readonly dir: string;
-  /** Whether `setup.db` gets the public name and address of this machine, which is an EC2 instance. */
+  /** Adds this EC2 instance's public host name and address to `setup.db`. */
   readonly hasEc2Names?: boolean;
 }
 
 /**
- * Creates a cluster like `clusterUp`, and writes two files about it: `setup.db` lists the containers once all agents see each
- * other, and `setup.log` gets every step. If they cannot be written, nothing that this call has created stays. Rejects with
- * `OperationError`.
+ * Creates a cluster like {@link clusterUp} and writes two files. `setup.db` lists the containers
+ * once all agents see each other, and `setup.log` records every step. If the files can't be
+ * written, rolls back and rejects with `OperationError`.
  */
 export async function initCluster(
   docker: Docker,
@@ -44,8 +44,8 @@ export async function initCluster(
       log.step(step);
       options.onStep?.(step);
     };
-    const making = { ...options, runId, onStep };
-    return await makeCluster(docker, name, nodes, settings, making, async (cluster) => {
+    const creation = { ...options, runId, onStep };
+    return await createCluster(docker, name, nodes, settings, creation, async (cluster) => {
       const names = hasEc2Names ? await readEc2Names() : {};
       const setup = await writeSetup(docker, cluster, dir, names);
       log.ready(setup.rows);
@@ -56,18 +56,21 @@ export async function initCluster(
     try {
       log.failed(reason.message, reason.remedy);
     } catch {
-      // A full disk, for example, may be the reason itself.
+      // Logging may fail for the same reason as the operation, such as a full disk.
     }
     throw reason;
   }
 }
 
-/** What the metadata service of EC2 knows of this machine. Elsewhere, both are `undefined`. */
+/**
+ * Reads the public host name and address from the EC2 metadata service. Both are `undefined`
+ * outside EC2.
+ */
 async function readEc2Names(): Promise<Ec2Names> {
   const [hostName, publicAddress] = await Promise.all(
     ['public-hostname', 'public-ipv4'].map(async (path) => {
       const text = await readMetadata(path, 1).catch(() => '');
-      // `setup.db` has one line for each.
+      // Each value has to fit on one line of `setup.db`.
       return /^\S+$/.test(text) ? text : undefined;
     }),
   );

@@ -3,12 +3,12 @@ import type { MapRow } from '../network/container-map.js';
 
 /** One container in `setup.db`. */
 export interface SetupRow {
-  /** From 1. */
+  /** Starts at 1. */
   readonly index: number;
   /** The first twelve digits. */
   readonly containerId: string;
   readonly address: string | undefined;
-  /** The host's end of the container's virtual cable. */
+  /** The host side of the container's veth pair. */
   readonly veth: string | undefined;
   readonly node: string;
 }
@@ -26,7 +26,7 @@ export interface Setup {
 const titles = ['DC-#', 'DC-id', 'DC-privIP', 'DC-veth', 'Node-id'];
 const none = '-';
 
-const heads = {
+const headers = {
   date: 'Date',
   hostName: 'AWS EC2 instance host name',
   privateAddress: 'Private instance IP',
@@ -49,29 +49,32 @@ export function formatSetupDb(setup: Setup): string {
       .join(' ')
       .trimEnd(),
   );
-  const head = Object.entries(heads).map(
-    ([key, title]) => `${title}: ${setup[key as keyof typeof heads] ?? none}`,
+  const header = Object.entries(headers).map(
+    ([key, title]) => `${title}: ${setup[key as keyof typeof headers] ?? none}`,
   );
-  return `${[...head, '', ...lines].join('\n')}\n`;
+  return `${[...header, '', ...lines].join('\n')}\n`;
 }
 
-/** Reads what `formatSetupDb` has written, with any number of blanks between the columns. Throws `OperationError`. */
+/**
+ * Parses the output of {@link formatSetupDb}, allowing any number of spaces between columns. Throws
+ * `OperationError` (`INVALID`) for malformed input.
+ */
 export function parseSetupDb(text: string): Setup {
   const lines = text.split('\n').map((line) => line.trim());
   const start = lines.findIndex((line) => line.startsWith(`${titles[0]} `));
   if (start < 0) {
-    throw new OperationError('INVALID', `not a setup.db: no line begins with "${titles[0]}"`);
+    throw new OperationError('INVALID', `not a setup.db: no line starts with "${titles[0]}"`);
   }
-  const head = (key: keyof typeof heads) => {
-    const title = `${heads[key]}:`;
+  const header = (key: keyof typeof headers) => {
+    const title = `${headers[key]}:`;
     const value = lines.find((line) => line.startsWith(title))?.slice(title.length);
     return optional(value?.trim());
   };
   return {
-    date: head('date') ?? '',
-    hostName: head('hostName'),
-    privateAddress: head('privateAddress'),
-    publicAddress: head('publicAddress'),
+    date: header('date') ?? '',
+    hostName: header('hostName'),
+    privateAddress: header('privateAddress'),
+    publicAddress: header('publicAddress'),
     rows: lines.flatMap((line, at) => (at > start && line !== '' ? [parseRow(line, at + 1)] : [])),
   };
 }
@@ -95,14 +98,17 @@ function optional(cell: string | undefined): string | undefined {
   return cell === none || cell === '' ? undefined : cell;
 }
 
-/** Says what has changed about the containers in a `setup.db`, and which others are in their network now. */
+/**
+ * Describes how the current containers differ from a `setup.db`, including containers that have
+ * since joined the network.
+ */
 export function compareSetup({ rows: old }: Setup, map: readonly MapRow[]): readonly string[] {
   const isSame = ({ containerId }: MapRow, row: SetupRow) =>
     containerId.startsWith(row.containerId);
   const networks = new Set<string | undefined>();
   const changes = old.flatMap((row) => {
     const rows = map.filter((each) => isSame(each, row));
-    // A container may be in other networks, too.
+    // A container may also be in other networks.
     const known = rows.find(({ address }) => address === row.address);
     if (known?.address !== undefined) networks.add(known.network);
     const now = known ?? rows[0];

@@ -2,7 +2,10 @@ import { appendFileSync } from 'node:fs';
 import type { Step } from '@tserf/core/internal';
 import { formatSetupDate, type SetupRow } from './setup-db.js';
 
-/** Appends what happens to a cluster to `setup.log`, line by line, so that a killed run has its lines, too. */
+/**
+ * Appends a cluster's events to `setup.log` line by line, so that even a killed run leaves a
+ * record.
+ */
 export class SetupLog {
   readonly #file: string;
   readonly #startedMs = Date.now();
@@ -15,7 +18,7 @@ export class SetupLog {
   }
 
   step({ name, subject, detail, tookMs }: Step): void {
-    // These come before the reason is known.
+    // Rollback steps are buffered, so that they can be logged after the reason for the failure.
     if (name === 'undo') {
       this.#undone.push(subject);
       return;

@@ -11,13 +11,13 @@ import { formatSetupDate, formatSetupDb, parseSetupDb, type Setup } from './setu
 
 const fileName = 'setup.db';
 
-/** How an EC2 instance is known outside. */
+/** An EC2 instance's public host name and address. */
 export interface Ec2Names {
   readonly hostName: string | undefined;
   readonly publicAddress: string | undefined;
 }
 
-/** Writes `setup.db` about a cluster into a directory. */
+/** Writes a cluster's `setup.db` to a directory. */
 export async function writeSetup(
   docker: Docker,
   cluster: Cluster,
@@ -43,8 +43,9 @@ export async function writeSetup(
 }
 
 /**
- * Writes `setup.db` again if the directory has one about this cluster: containers that have restarted have other interfaces.
- * Returns its path, or `undefined` if there is none. Rejects with `OperationError` if it cannot be written.
+ * Rewrites the cluster's `setup.db` if the directory has one, since restarted containers get new
+ * interfaces. Returns its path, or `undefined` if there is none. Rejects with `OperationError` if
+ * it can't be written.
  */
 export async function refreshSetup(
   docker: Docker,
@@ -54,7 +55,7 @@ export async function refreshSetup(
   const path = join(dir, fileName);
   const cluster = await requireCluster(docker, name);
   const old = await readSetup(path);
-  // Any file can have this name.
+  // Don't overwrite an unrelated file with the same name.
   if (!old?.rows.some((row) => cluster.nodes.some(({ name }) => name === row.node)))
     return undefined;
   try {
@@ -73,18 +74,18 @@ async function readSetup(path: string): Promise<Setup | undefined> {
   }
 }
 
-/** Rejects if the directory cannot have a `setup.db`. */
+/** Rejects if `setup.db` can't be written to the directory. */
 export async function checkSetupDir(dir: string): Promise<void> {
   const trial = join(dir, `${fileName}.new`);
   await writeFile(trial, '');
   await rm(trial);
 }
 
-/** The address that this machine uses towards others. Connecting a UDP socket sends nothing. */
+/** Returns this machine's outbound address. Connecting a UDP socket doesn't send any packets. */
 async function ownAddress(): Promise<string | undefined> {
   const socket = createSocket('udp4');
   try {
-    // An address for documentation: it belongs to nobody, so the default route applies.
+    // This address is reserved for documentation, so the default route applies.
     socket.connect(9, '192.0.2.1');
     await once(socket, 'connect');
     return socket.address().address;

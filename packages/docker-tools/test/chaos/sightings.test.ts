@@ -9,11 +9,11 @@ test.each([
     '    2026/01/02 10:00:00 [INFO] memberlist: Suspect lab-002 has failed, no acks received',
     'suspect',
   ],
-])('reads from the log: %s', (line, status) => {
+])('parses the log line: %s', (line, status) => {
   expect(readSighting(line)).toEqual({ member: 'lab-002', status });
 });
 
-test('other lines say nothing about members', () => {
+test('ignores unrelated log lines', () => {
   expect(readSighting('[INFO] serf: EventMemberUpdate: lab-002')).toBeUndefined();
   expect(readSighting('')).toBeUndefined();
 });

@@ -20,7 +20,7 @@ test('a failure is detected when the last agent has seen it, and a suspicion doe
   expect(watch.detectedMs(['a', 'b'], ['c', 'd'])).toBeUndefined();
 });
 
-test('a cluster has recovered when the last agent has seen the last member come back', () => {
+test('a cluster has recovered when all agents have seen all members return', () => {
   const watch = watchOf(
     ['a', 'c', 'failed', 100],
     ['b', 'c', 'failed', 110],

@@ -12,7 +12,7 @@ test('reads keys from the output of keygen, a keyring and a configuration file',
 });
 
 test.each(['', 'c2hvcnQ=', '[]', '{}', '[1]', '{"encrypt_key": 5}', `[${key}`, `${key}${key}`])(
-  'refuses a file without a key, and does not print it: %s',
+  'rejects a file without a key and does not print its contents: %s',
   (text) => {
     expect(() => parseKeys(text)).toThrow(/^the file contains no encryption key$/);
   },

@@ -10,12 +10,12 @@ test.each([
     ['node', '/app/tserf.js', 'agent'],
     ['node', '/app/tserf.js'],
   ],
-])('the program of %j is %j', (command, program) => {
+])('the executable in %j is %j', (command, program) => {
   expect(programOf(command)).toEqual(program);
 });
 
 test.each(['', '{}', '{"members":[null]}', 'null', 'Error'])(
-  '%j is no list of members',
+  '%j is not a member list',
   (output) => {
     expect(viewOf(output)).toBeUndefined();
   },
@@ -30,7 +30,7 @@ const node = {
   published: [],
 };
 
-/** An engine with one agent, which sees these members. */
+/** A fake engine with one agent that sees these members. */
 function engineSeeing(members: Record<string, string>) {
   const run = (command: readonly string[]) => {
     const [program, word, name = ''] = command;
@@ -56,7 +56,7 @@ test.each([
   ['failed', 3],
   ['alive', 3],
   ['left', 1],
-])('a missing member that is %s makes a cluster of %i', async (status, expected) => {
+])('a missing member that is %s gives an expected size of %i', async (status, expected) => {
   const docker = engineSeeing({ 'lab-001': 'alive', 'lab-003': status, guest: 'alive' });
   const settings = { image: 'serf' };
   const cluster = { name: 'lab', settings, nodes: [node], network: undefined, volume: undefined };
@@ -64,7 +64,7 @@ test.each([
   expect(await expectedNodes(docker, cluster)).toBe(expected);
 });
 
-test('members that were killed are made to leave', async () => {
+test('killed members are force-left', async () => {
   const members = { 'lab-001': 'alive', 'lab-002': 'failed', 'lab-003': 'left' };
 
   await waitForLeave(engineSeeing(members), [node], ['lab-002', 'lab-003'], { timeoutMs: 5_000 });

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { previewUp } from '../../src/index.js';
 import { fakeEngine } from '../support/fake-engine.js';
 
-/** The containers that one node of this image would take. */
+/** Returns the planned containers for one node of this image. */
 async function plan(image: unknown) {
   const { docker } = await fakeEngine({
     'GET /containers/json': [],
@@ -25,7 +25,7 @@ test.each([
   expect(steps).toMatchObject([{ parameters: { HostConfig: { Init } } }]);
 });
 
-test('the plan leaves open what depends on an image that is not here yet', async () => {
+test('the plan omits settings that depend on an image that has not been pulled yet', async () => {
   expect(await plan(undefined)).toMatchObject([
     { parameters: { HostConfig: { Init: undefined } } },
   ]);

@@ -12,7 +12,7 @@ afterEach(() => {
 const id = '7093858e60e4'.padEnd(64, '0');
 const networks = { Networks: { 'tserf-lab': { IPAddress: '172.18.0.2' } } };
 
-/** An engine with one container of a cluster, which answers reading requests only. */
+/** A fake engine with one cluster container. It only serves read requests. */
 async function fakeEngine(more: Readonly<Record<string, unknown>> = {}): Promise<string> {
   const answers: Readonly<Record<string, unknown>> = {
     '/version': { Version: '28.0.1', ApiVersion: '1.48' },
@@ -97,7 +97,7 @@ quiet    bridge  172.30.0.0/24  off  br-c0ffee000000
 `);
 });
 
-test('shows no firewall of this machine for an engine elsewhere', async () => {
+test('does not show the local firewall for a remote engine', async () => {
   // This machine has an interface with the same name.
   const network = {
     Id: 'c0ffee'.padEnd(64, '0'),
@@ -142,7 +142,7 @@ test('prints what it would do, and changes nothing', async () => {
   });
 });
 
-test('chaos -dry-run names the steps of a failure', async () => {
+test('chaos -dry-run lists the steps of a fault', async () => {
   const labels = { 'tserf.cluster': 'lab', 'tserf.settings': '{"image":"serf"}' };
   const containers = [1, 2].map((index) => ({
     Id: `${index}`.repeat(64),
@@ -163,7 +163,7 @@ test('chaos -dry-run names the steps of a failure', async () => {
   expect(cut.stdout).toBe('cut lab-002\n');
 });
 
-test('a second run with other settings is refused, and names them', async () => {
+test('rejects a second run with different settings, and lists the differences', async () => {
   const env = { DOCKER_HOST: await fakeEngine() };
 
   const { code, stderr } = await invokeCommand(
@@ -174,18 +174,20 @@ test('a second run with other settings is refused, and names them', async () => 
     },
   );
 
-  expect(stderr).toContain('Error: lab has other settings: pidsLimit: the default instead of 9\n');
+  expect(stderr).toContain(
+    'Error: lab has different settings: pidsLimit: the default instead of 9\n',
+  );
   expect(code).toBe(5);
 });
 
-test('secrets do not go into a volume of others', async () => {
+test('does not write secrets to an unrelated volume', async () => {
   const volumes = { Volumes: [{ Name: 'tserf-new', Labels: null }] };
   const env = { DOCKER_HOST: await fakeEngine({ '/volumes': volumes }) };
   const up = ['cluster', 'up', 'new', 'serf', '-encrypt', '-dry-run'];
 
   expect(await invokeCommand(docker, up, { env })).toMatchObject({
     code: 5,
-    stderr: expect.stringContaining('tserf has not created the volume tserf-new'),
+    stderr: expect.stringContaining('the volume tserf-new was not created by tserf'),
   });
 });
 
@@ -207,10 +209,10 @@ test('published RPC needs a token', async () => {
 describe('without an engine', () => {
   const env = { DOCKER_HOST: 'unix:///nonexistent.sock' };
   const message =
-    'unix:///nonexistent.sock: no Docker Engine answers (connect ENOENT /nonexistent.sock)';
-  const hint = 'start Docker, or name another engine with -host or DOCKER_HOST';
+    'unix:///nonexistent.sock: cannot reach the Docker Engine (connect ENOENT /nonexistent.sock)';
+  const hint = 'start Docker, or select another engine with -host or DOCKER_HOST';
 
-  test('says so, and what to do', async () => {
+  test('reports the error with a remedy', async () => {
     expect(await invokeCommand(docker, ['cluster', 'ls'], { env })).toEqual({
       code: 3,
       stdout: '',
@@ -226,7 +228,7 @@ describe('without an engine', () => {
     expect(stdout).toContain('problem  tcpdump is missing');
   });
 
-  test('prints the error as JSON for programs', async () => {
+  test('prints the error as JSON', async () => {
     const { code, stdout } = await invokeCommand(docker, ['map', '-format=json'], { env });
 
     expect(code).toBe(3);
@@ -250,7 +252,7 @@ test('map -check reports a missing file like other errors', async () => {
 });
 
 test.each(['/version', '/containers/json'])(
-  'Ctrl-C ends a command while the engine does not answer %s',
+  'Ctrl-C interrupts a command while the engine does not respond to %s',
   async (silent) => {
     const asked = vi.fn();
     const server = createServer(({ url }, response) => {
@@ -272,7 +274,7 @@ test.each(['/version', '/containers/json'])(
   },
 );
 
-test('status -watch shows the cluster until a key ends it, even if its agents do not answer', async () => {
+test('status -watch shows the cluster until the user quits, even if its agents do not respond', async () => {
   const size = { columns: 120, rows: 10 };
   const { io, stdout, press } = recordIo({ size, env: { DOCKER_HOST: await fakeEngine() } });
 
@@ -283,7 +285,7 @@ test('status -watch shows the cluster until a key ends it, even if its agents do
   expect(await watching).toBe(0);
 });
 
-test('removes a cluster only after a yes', async () => {
+test('removes a cluster only after confirmation', async () => {
   const env = { DOCKER_HOST: await fakeEngine() };
 
   const { code, stderr } = await invokeCommand(docker, ['cluster', 'down', 'lab'], { env });
@@ -303,14 +305,14 @@ test.each([
   [['listen', 'lab-001', '-between'], '-between needs two containers.'],
   [['cluster', 'up', 'lab', '-pull=now'], 'invalid value "now" for flag -pull'],
   [['cluster', 'up', 'lab', '-publish=http'], 'Expected -publish with one of: gossip, rpc.'],
-  [['cluster', 'up', 'lab', '-agent-arg=-encrypt=a2V5'], 'All users of the engine can read'],
+  [['cluster', 'up', 'lab', '-agent-arg=-encrypt=a2V5'], 'Any user of the engine can read'],
   [
     ['cluster', 'chaos', 'lab', 'burn'],
     'Expected a cluster and one of: pause, kill, cut, lossy, heal.',
   ],
-  [['cluster', 'chaos', 'lab', 'kill'], 'Expected names of nodes after "kill".'],
+  [['cluster', 'chaos', 'lab', 'kill'], 'Expected node names after "kill".'],
   [['cluster', 'chaos', 'lab', 'heal', 'lab-001'], '"heal" repairs all nodes.'],
-])('%j explains its arguments', async (args, message) => {
+])('%j prints a usage error', async (args, message) => {
   const { code, stdout, stderr } = await invokeCommand(docker, [...args]);
 
   expect(code).toBe(2);

@@ -52,7 +52,7 @@ test('does not compare the counters of different interfaces', () => {
   expect(lines[3]).toMatch(/ veth2 +1 of 1$/);
 });
 
-test('a small terminal shows the first nodes, and the keys', () => {
+test('a small terminal shows the first nodes and the key hints', () => {
   const crowd = look(0, {}, {}, {}, {});
 
   const lines = renderStatus(

@@ -5,7 +5,7 @@ import type Docker from 'dockerode';
 import { expect, test } from 'vitest';
 import { checkEngine, checkMachine } from '../../src/index.js';
 
-test('names what is missing, and what it is for', async () => {
+test('reports what is missing and which command needs it', async () => {
   const path = mkdtempSync(join(tmpdir(), 'tserf-path-'));
   writeFileSync(join(path, 'tcpdump'), '');
   const info = {
@@ -27,14 +27,14 @@ test('names what is missing, and what it is for', async () => {
     'false the storage driver is vfs: every container copies its whole image',
     'false WARNING: No swap limit support',
     'false no permission: map needs CAP_SYS_PTRACE, listen needs CAP_NET_RAW, firewall needs CAP_NET_ADMIN (root usually has all of them)',
-    'false docker is missing, which "tserf docker run" needs',
+    'false docker is missing; "tserf docker run" needs it',
     'true tcpdump is installed',
-    'false iptables-save is missing, which "tserf docker firewall" needs',
-    'false nsenter is missing, which "tserf docker cluster chaos" needs',
+    'false iptables-save is missing; "tserf docker firewall" needs it',
+    'false nsenter is missing; "tserf docker cluster chaos" needs it',
   ]);
 });
 
-const allowed = 'map, listen and firewall may look at this machine';
+const allowed = 'map, listen and firewall have the required capabilities';
 
 test.each([
   ['root', 0, '000001ffffffffff', '0000000000000000', allowed],
@@ -54,7 +54,7 @@ test.each([
     '0000000000000000',
     /map .*firewall/,
   ],
-])('says what %s may not do', async (_, user, effective, ambient, text) => {
+])('reports the capabilities that %s lacks', async (_, user, effective, ambient, text) => {
   const ids = [user, user, user, user].join('\t');
   const processStatus = `Name:\tnode\nUid:\t${ids}\nCapEff:\t${effective}\nCapAmb:\t${ambient}\n`;
 

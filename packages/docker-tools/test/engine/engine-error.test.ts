@@ -2,7 +2,7 @@ import { OperationError } from '@tserf/core/internal';
 import { expect, test } from 'vitest';
 import { toOperationError } from '../../src/engine/engine-error.js';
 
-/** An error as dockerode throws it for an answer of the engine. */
+/** Creates the error that dockerode throws for an error response. */
 function answer(statusCode: number, message: string): Error {
   return Object.assign(new Error(`(HTTP code ${statusCode}) some reason - ${message} `), {
     statusCode,
@@ -13,9 +13,9 @@ const system = (code: string, syscall = 'connect') =>
   Object.assign(new Error(`${syscall} ${code}`), { code, syscall });
 
 test.each([
-  [system('ENOENT'), 'UNREACHABLE', 'no Docker Engine answers (connect ENOENT)'],
+  [system('ENOENT'), 'UNREACHABLE', 'cannot reach the Docker Engine (connect ENOENT)'],
   [system('EACCES'), 'UNREACHABLE', 'no permission to use the Docker Engine'],
-  [system('ECONNRESET', 'read'), 'UNREACHABLE', 'no Docker Engine answers (read ECONNRESET)'],
+  [system('ECONNRESET', 'read'), 'UNREACHABLE', 'cannot reach the Docker Engine (read ECONNRESET)'],
   [system('ENOSPC', 'write'), 'FAILED', 'write ENOSPC'],
   [answer(404, 'No such container: x'), 'NOT_FOUND', 'No such container: x'],
   [answer(409, 'name is in use'), 'CONFLICT', 'name is in use'],
@@ -29,24 +29,24 @@ test.each([
   [
     answer(403, 'Pool overlaps with other one on this address space'),
     'CONFLICT',
-    'another network has addresses of this subnet',
+    'this subnet overlaps another network',
   ],
   [
     answer(500, 'endpoint web (1a2b): Bind for 0.0.0.0:8080 failed: port is already allocated'),
     'CONFLICT',
-    'port 8080 is in use on the machine of the engine',
+    'port 8080 is in use on the Docker host',
   ],
   [
     answer(500, 'failed to bind host port for [::]:8080:172.17.0.2:80/tcp: address already in use'),
     'CONFLICT',
-    'port 8080 is in use on the machine of the engine',
+    'port 8080 is in use on the Docker host',
   ],
   [new DOMException('stop', 'AbortError'), 'ABORTED', 'interrupted'],
-  [new DOMException('late', 'TimeoutError'), 'TIMEOUT', 'it takes too long'],
+  [new DOMException('late', 'TimeoutError'), 'TIMEOUT', 'the request timed out'],
   [
     new Error('aborted', { cause: new DOMException('late', 'TimeoutError') }),
     'TIMEOUT',
-    'it takes too long',
+    'the request timed out',
   ],
 ])('%s becomes %s: %s', (error, code, message) => {
   expect(toOperationError(error)).toMatchObject({
@@ -57,7 +57,7 @@ test.each([
   });
 });
 
-test('an error that is translated already stays as it is', () => {
+test('leaves an already converted error unchanged', () => {
   const error = new OperationError('TIMEOUT', 'too late');
 
   expect(toOperationError(error)).toBe(error);

@@ -9,7 +9,7 @@ afterEach(() => {
   vi.unstubAllEnvs();
 });
 
-/** An engine that only tells its version. */
+/** A fake engine that only reports its version. */
 async function engineOf(version: object): Promise<string> {
   const server = createServer((_, response) => {
     response.setHeader('content-type', 'application/json').end(JSON.stringify(version));
@@ -25,7 +25,7 @@ test('connects to an engine that is new enough', async () => {
   expect(await connectEngine({ host })).toBeDefined();
 });
 
-test('connects to the given socket, whatever DOCKER_HOST is', async () => {
+test('connects to the given socket regardless of DOCKER_HOST', async () => {
   const other = await engineOf({ Version: '28.0.1', ApiVersion: '1.48' });
   vi.stubEnv('DOCKER_HOST', other);
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { inParallel } from '../../src/engine/in-parallel.js';
 
-test('runs no more tasks at a time than allowed, and keeps the order of the results', async () => {
+test('respects the concurrency limit and preserves the order of results', async () => {
   let running = 0;
   let most = 0;
 
@@ -16,7 +16,7 @@ test('runs no more tasks at a time than allowed, and keeps the order of the resu
   expect(most).toBe(2);
 });
 
-test('after a failure, starts nothing more and waits for what runs', async () => {
+test('after a failure, starts no more tasks and waits for the running ones', async () => {
   const ended: number[] = [];
 
   const work = inParallel([1, 2, 3], 2, async (item) => {

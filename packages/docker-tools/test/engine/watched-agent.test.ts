@@ -4,7 +4,7 @@ import Docker from 'dockerode';
 import { expect, onTestFinished, test } from 'vitest';
 import { watchedAgent } from '../../src/engine/watched-agent.js';
 
-/** An engine that answers nothing but `GET /_ping`, and that only as long as `isAlive`. */
+/** A fake engine that only responds to `GET /_ping`, and only while `isAlive` is set. */
 async function slowEngine() {
   const state = { isAlive: true, pings: 0 };
   const waiting: ServerResponse[] = [];
@@ -24,7 +24,7 @@ async function slowEngine() {
   return { docker: new Docker(watched), state, waiting };
 }
 
-test('a request may take long while the engine answers others', async () => {
+test('a slow request does not fail while the engine responds to pings', async () => {
   const { docker, state, waiting } = await slowEngine();
 
   const answer = docker.info();
@@ -32,13 +32,13 @@ test('a request may take long while the engine answers others', async () => {
   waiting[0]?.setHeader('content-type', 'application/json').end('{"Name":"slow"}');
 
   expect(await answer).toEqual({ Name: 'slow' });
-  // No request is in progress any more.
+  // No requests are in flight anymore.
   const { pings } = state;
   await new Promise((resolve) => setTimeout(resolve, 100));
   expect(state.pings - pings).toBeLessThan(2);
 });
 
-test('all requests fail when the engine has stopped answering', async () => {
+test('all requests fail when the engine has stopped responding', async () => {
   const { docker, state } = await slowEngine();
   const answers = Promise.allSettled([docker.info(), docker.getEvents(), docker.listContainers()]);
   await expect.poll(() => state.pings).toBeGreaterThan(0);
@@ -47,7 +47,7 @@ test('all requests fail when the engine has stopped answering', async () => {
 
   const error = expect.objectContaining({
     code: 'UNREACHABLE',
-    message: 'the Docker Engine has stopped answering',
+    message: 'the Docker Engine has stopped responding',
   });
   expect(await answers).toEqual([1, 2, 3].map(() => ({ status: 'rejected', reason: error })));
 });

@@ -6,7 +6,7 @@ const networks = [
   { name: 'net-b', allowsTraffic: false },
 ];
 
-test('finds settings that switch the rules off, and an open engine', () => {
+test('finds settings that disable the rules, and an exposed engine API', () => {
   const warning =
     'WARNING: API is accessible on http://0.0.0.0:2375 without encryption.\n  Access to it is access to root.';
 
@@ -32,7 +32,7 @@ test.each([
   [{ Driver: 'iptables' }, []],
   [undefined, []],
 ])(
-  'an engine with the firewall %j is never called clean without knowing its rules',
+  'an engine with the firewall %j is never reported as clean if its rules are unknown',
   (backend, ids) => {
     const info = backend === undefined ? {} : { FirewallBackend: backend };
 

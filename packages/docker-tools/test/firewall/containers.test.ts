@@ -18,7 +18,7 @@ function audit(
   return findings.map(({ id, severity, text }) => [id, severity, text]);
 }
 
-test('finds ports that are open to everybody, RPC above all, and says which rules apply to them', () => {
+test('finds publicly exposed ports, especially RPC, and says which rules apply to them', () => {
   const found = audit({
     '1/tcp': place('127.0.0.1'),
     '80/tcp': [...place('0.0.0.0'), ...place('::')],
@@ -29,7 +29,7 @@ test('finds ports that are open to everybody, RPC above all, and says which rule
     [
       'open-port',
       'medium',
-      'web: other machines reach port 80/tcp at 0.0.0.0:8000; INPUT rules, such as those of ufw, do not apply to it (restrict it in the chain DOCKER-USER, or publish it on 127.0.0.1)',
+      'web: other machines can reach port 80/tcp at 0.0.0.0:8000; INPUT rules, such as those of ufw, do not apply to it (restrict it in the DOCKER-USER chain, or publish it on 127.0.0.1)',
     ],
     ['open-port', 'high', expect.stringMatching(/ port 7373\/tcp at \[::\]:8000; .*DOCKER-USER/)],
   ]);
@@ -39,16 +39,16 @@ test.each([
   [['agent', '-rpc-addr=0.0.0.0:7400']],
   [['agent', '--rpc-addr', '0.0.0.0:7400']],
   [['agent', '-rpc-addr=127.0.0.1:7373', '-rpc-addr=[::]:7400']],
-])('finds the port of RPC in %j', (args) => {
+])('finds the RPC port in %j', (args) => {
   const found = audit({ '7373/tcp': place('::'), '7400/tcp': place('::') }, {}, args);
 
   expect(found.map(([, severity]) => severity)).toEqual(['medium', 'high']);
 });
 
-/** The answers to a handshake and a request for the members. */
+/** The responses to a handshake and to a members request. */
 const answers = ['\x82\xa3Seq\x01\xa5Error\xa0', '\x82\xa3Seq\x02\xa5Error\xa0\x81\xa7Members\x90'];
 
-test('finds an agent that takes commands without a key, at the port of its -rpc-addr', async () => {
+test('finds an agent that accepts unauthenticated RPC on the port from its -rpc-addr', async () => {
   const agent = createServer((socket) => {
     const left = [...answers];
     socket.on('data', () => socket.write(Buffer.from(left.shift() ?? '', 'latin1')));
@@ -64,7 +64,7 @@ test('finds an agent that takes commands without a key, at the port of its -rpc-
   });
 
   expect(found).toMatchObject([
-    { id: 'open-rpc', text: expect.stringContaining(`everybody who reaches 127.0.0.1:${port} `) },
+    { id: 'open-rpc', text: expect.stringContaining(`anyone who can reach 127.0.0.1:${port} `) },
   ]);
 });
 

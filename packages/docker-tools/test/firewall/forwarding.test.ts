@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { auditAddresses, auditForwarding, type Bridge } from '../../src/firewall/forwarding.js';
+import { auditForwarding, auditNat, type Bridge } from '../../src/firewall/forwarding.js';
 import { parseRules } from '../../src/firewall/rules.js';
 
 const [open, closed] = ['a', 'b'].map(
@@ -11,7 +11,10 @@ const [open, closed] = ['a', 'b'].map(
   }),
 ) as [Bridge, Bridge];
 
-/** The rules of both networks, as different versions of Docker write them. A container of net-a publishes port 80. */
+/**
+ * The rules for both networks, as written by different Docker versions. A container in net-a
+ * publishes port 80.
+ */
 const engines = {
   '17.03, with one chain for isolation': `
 -A FORWARD -j DOCKER-ISOLATION
@@ -92,7 +95,7 @@ const engines = {
 -A DOCKER-FORWARD -i br-b ! -o br-b -j ACCEPT`,
 };
 
-/** The IDs of the findings, and their texts. */
+/** Returns the ID and text of each finding. */
 const audit = (rules: string, policy = 'DROP') => {
   const counted = rules.trim().replaceAll(/^/gm, '[0:0] ');
   const table = parseRules(`*filter\n:FORWARD ${policy} [0:0]\n${counted}\nCOMMIT\n`);
@@ -100,23 +103,27 @@ const audit = (rules: string, policy = 'DROP') => {
 };
 
 describe.each(Object.entries(engines))('rules of Docker %s', (_, rules) => {
-  test('are in order as they are', () => {
+  test('produce no findings when unmodified', () => {
     expect(audit(rules)).toEqual([]);
   });
 
-  test('connect two networks if one of them is not shielded', () => {
+  test('connect two networks if one of them is not isolated', () => {
     const shield = /^-A (?!\S+ -i br-b ).*-o br-b -j DROP\n?/gm;
 
     expect(audit(rules.replaceAll(shield, ''))).toEqual([
-      expect.stringMatching(/^networks-connected: containers of net-a reach those of net-b \(rule/),
+      expect.stringMatching(
+        /^networks-connected: containers in net-a can reach those in net-b \(rule/,
+      ),
     ]);
   });
 
-  test('connect the containers of a network although icc is off', () => {
+  test('connect the containers of a network even though icc is off', () => {
     const changed = rules.replace(/(?<!! )-i br-b -o br-b -j DROP/, '-i br-b -o br-b -j ACCEPT');
 
     expect(audit(changed)).toEqual([
-      expect.stringMatching(/^icc-on: net-b: containers reach each other, although icc is off/),
+      expect.stringMatching(
+        /^icc-on: net-b: containers can reach each other even though icc is off/,
+      ),
     ]);
   });
 });
@@ -127,33 +134,33 @@ test.each([
   [
     'a missing isolation rule',
     rules.replace(/.*STAGE-2 -o br-b -j DROP\n/, ''),
-    'networks-connected: containers of net-a reach those of net-b (rule of the chain FORWARD: -i br-a ! -o br-a -j ACCEPT)',
+    'networks-connected: containers in net-a can reach those in net-b (rule in chain FORWARD: -i br-a ! -o br-a -j ACCEPT)',
   ],
   [
-    'a rule of the user that accepts a subnet, whatever its comment says',
+    'a user rule that accepts a subnet, whatever its comment says',
     rules.replace(
       'DOCKER-USER -j RETURN',
       'DOCKER-USER -s 172.21.0.0/16 -o br-b -m comment --comment "see -j \\"DROP\\"" -j ACCEPT',
     ),
-    'icc-on: net-b: containers reach each other, although icc is off (rule of the chain DOCKER-USER: -s 172.21.0.0/16 -o br-b -m comment --comment "see -j \\"DROP\\"" -j ACCEPT)',
+    'icc-on: net-b: containers can reach each other even though icc is off (rule in chain DOCKER-USER: -s 172.21.0.0/16 -o br-b -m comment --comment "see -j \\"DROP\\"" -j ACCEPT)',
   ],
   [
-    'a rule of the user that accepts new connections',
+    'a user rule that accepts new connections',
     rules.replace(
       'DOCKER-USER -j RETURN',
       'DOCKER-USER -i br-b -o br-a -m conntrack --ctstate NEW,ESTABLISHED -j ACCEPT',
     ),
-    'networks-connected: containers of net-b reach those of net-a (rule of the chain DOCKER-USER: -i br-b -o br-a -m conntrack --ctstate NEW,ESTABLISHED -j ACCEPT)',
+    'networks-connected: containers in net-b can reach those in net-a (rule in chain DOCKER-USER: -i br-b -o br-a -m conntrack --ctstate NEW,ESTABLISHED -j ACCEPT)',
   ],
   [
-    'a rule of the user that accepts one protocol',
+    'a user rule that accepts one protocol',
     rules.replace('DOCKER-USER -j RETURN', 'DOCKER-USER -i br-b -o br-a -p udp -j ACCEPT'),
-    'networks-connected: containers of net-b reach those of net-a (rule of the chain DOCKER-USER: -i br-b -o br-a -p udp -j ACCEPT)',
+    'networks-connected: containers in net-b can reach those in net-a (rule in chain DOCKER-USER: -i br-b -o br-a -p udp -j ACCEPT)',
   ],
   [
     'a network that is cut',
     rules.replace('-i br-a -o br-a -j ACCEPT', '-i br-a -o br-a -j DROP'),
-    'icc-off: net-a: containers cannot reach each other, so no cluster forms (rule of the chain FORWARD: -i br-a -o br-a -j DROP)',
+    'icc-off: net-a: containers cannot reach each other, so the cluster cannot form (rule in chain FORWARD: -i br-a -o br-a -j DROP)',
   ],
 ])('finds %s', (_, changed, finding) => {
   expect(audit(changed)).toEqual([finding]);
@@ -161,18 +168,18 @@ test.each([
 
 test('finds an open policy', () => {
   expect(audit(rules, 'ACCEPT')).toEqual([
-    'forwards-all: the policy of the chain FORWARD is ACCEPT: this machine forwards packets for everybody',
+    'forwards-all: the FORWARD policy is ACCEPT, so this machine forwards packets for anyone',
   ]);
 });
 
-test('finds a rule that makes all of Docker useless', () => {
+test("finds a rule that bypasses all of Docker's rules", () => {
   const found = audit(rules.replace('DOCKER-USER -j RETURN', 'DOCKER-USER -j ACCEPT'));
 
-  expect(found[0]).toMatch(/^docker-user-accepts-all: a rule of the chain DOCKER-USER accepts all/);
+  expect(found[0]).toMatch(/^docker-user-accepts-all: a rule in the DOCKER-USER chain accepts all/);
   expect(found).toHaveLength(4);
 });
 
-test('a packet does not come back from a chain that it went to with -g', () => {
+test('a packet does not return from a chain that it entered with -g', () => {
   const jump = (option: string) =>
     rules.replace(
       'DOCKER-USER -j RETURN',
@@ -190,7 +197,7 @@ test('names all networks that one rule opens', () => {
   const third = { ...closed, network: 'net-c', interfaceName: 'br-c' };
 
   expect(auditForwarding(table, [open, closed, third]).map(({ text }) => text)).toEqual([
-    'containers of net-a reach those of net-b, net-c (rule of the chain FORWARD: -i br-a -j ACCEPT)',
+    'containers in net-a can reach those in net-b, net-c (rule in chain FORWARD: -i br-a -j ACCEPT)',
   ]);
 });
 
@@ -201,14 +208,14 @@ test("notices that Docker's rules are gone", () => {
   ]);
 });
 
-test('notices that published ports lead nowhere', () => {
+test('detects that published ports are not routed', () => {
   const docker = '[0:0] -A PREROUTING -m addrtype --dst-type LOCAL -j DOCKER\n';
 
-  expect(auditAddresses(parseRules(docker))).toEqual([]);
-  expect(auditAddresses(parseRules(''))).toMatchObject([{ id: 'missing-rules', severity: 'high' }]);
+  expect(auditNat(parseRules(docker))).toEqual([]);
+  expect(auditNat(parseRules(''))).toMatchObject([{ id: 'missing-rules', severity: 'high' }]);
 });
 
-test('follows rules for IPv6', () => {
+test('evaluates IPv6 rules', () => {
   const table = parseRules(
     ':FORWARD DROP [0:0]\n[0:0] -A FORWARD -s fd00:a::/64 -d fd00:b::/64 -i br-a -j ACCEPT\n[0:0] -A FORWARD -o br-b -j DROP\n',
   );

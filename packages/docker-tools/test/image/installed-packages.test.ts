@@ -10,13 +10,13 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
-function install(folder: string, name: string, ...dependencies: readonly string[]): void {
-  mkdirSync(join(root, folder), { recursive: true });
+function install(dir: string, name: string, ...dependencies: readonly string[]): void {
+  mkdirSync(join(root, dir), { recursive: true });
   const ranges = Object.fromEntries(dependencies.map((dependency) => [dependency, '*']));
-  writeFileSync(join(root, folder, 'package.json'), JSON.stringify({ name, dependencies: ranges }));
+  writeFileSync(join(root, dir, 'package.json'), JSON.stringify({ name, dependencies: ranges }));
 }
 
-test('finds dependencies of dependencies and several versions, also of linked packages', () => {
+test('finds transitive dependencies and multiple versions, including for linked packages', () => {
   install('packages/cli', 'tserf', 'a', 'b');
   install('packages/a', '@tserf/a', 'b');
   install('node_modules/b', 'b', 'tserf');

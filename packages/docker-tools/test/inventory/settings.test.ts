@@ -16,7 +16,7 @@ test.each([
   ['lab', 251],
   ['lab', 1.5],
 ])('refuses the name "%s" with %d nodes', (name, nodes) => {
-  expect(() => checkCluster(name, nodes)).toThrow(/^invalid (name|number)/);
+  expect(() => checkCluster(name, nodes)).toThrow(/^invalid (cluster name|number)/);
 });
 
 test('names each setting that differs', () => {
@@ -40,15 +40,15 @@ test('every node joins through the first three, except itself', () => {
   ]);
 });
 
-test('the names of nodes may have another beginning, and there may be fewer seeds', () => {
+test('the node name prefix and the number of seeds are configurable', () => {
   expect(joinsOf(2, { image: 'serf', nodePrefix: 'web', seeds: 1 })).toEqual(['web-001']);
 });
 
-test('a small cluster has no seeds that do not exist', () => {
+test('a small cluster lists only existing nodes as seeds', () => {
   expect(joinsOf(2, { image: 'serf' }, 2)).toEqual(['lab-001']);
 });
 
-test('ports are published on this machine only, and RPC gets its token from a file', () => {
+test('ports are published on loopback only, and RPC reads its token from a file', () => {
   const { Cmd, Env, HostConfig } = containerOptions('lab', 1, 3, {
     image: 'serf',
     publish: ['rpc'],
@@ -62,7 +62,7 @@ test('ports are published on this machine only, and RPC gets its token from a fi
   expect(Env).toEqual(['TSERF_RPC_AUTH_FILE=/run/tserf-secrets/rpc-token']);
 });
 
-test('without further settings, nothing is published and no volume is needed', () => {
+test('by default, nothing is published and no volume is needed', () => {
   const { Env, HostConfig } = containerOptions('lab', 1, 3, { image: 'serf' });
 
   expect(HostConfig).toMatchObject({ PortBindings: {}, Mounts: [] });
@@ -70,14 +70,14 @@ test('without further settings, nothing is published and no volume is needed', (
 });
 
 test.each([
-  [{ nodePrefix: 'my web' }, /^invalid prefix of node names: "my web"/],
+  [{ nodePrefix: 'my web' }, /^invalid node name prefix: "my web"/],
   [{ seeds: 4 }, /^invalid number of seeds: 4/],
   [{ publishAddress: 'localhost' }, /^invalid address for published ports: "localhost"/],
 ])('refuses the settings %j', (settings, message) => {
   expect(() => checkSettings({ image: 'serf', ...settings })).toThrow(message);
 });
 
-/** Through which nodes this one joins. */
+/** Returns the seeds that this node joins through. */
 function joinsOf(index: number, settings: ClusterSettings, nodes = 3): readonly string[] {
   const { Cmd = [] } = containerOptions('lab', index, nodes, settings);
   return Cmd.flatMap((word) => /^-retry-join=(.*)/.exec(word)?.[1] ?? []);

@@ -1,7 +1,7 @@
 import { encodeMessage, encodePushPull, Keyring, sealPacket, sealStream } from '@tserf/core/pure';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { CaptureReader, captureHead } from '../../src/listen/capture-reader.js';
+import { CaptureReader, captureHeader } from '../../src/listen/capture-reader.js';
 import { gossipText, readGossip } from '../../src/listen/gossip.js';
 import { GossipStreams } from '../../src/listen/gossip-streams.js';
 import { readPacket } from '../../src/listen/packet.js';
@@ -17,7 +17,7 @@ const seal = {
 const suspect = { type: 'suspect', incarnation: 1, node: 'b', from: 'a' } as const;
 const nack = { type: 'nack', sequence: 7 } as const;
 
-/** A frame with a UDP packet from 10.1.0.2:7946 to 10.1.0.3:7946, padded like a short one. */
+/** Builds a padded frame with a UDP packet from 10.1.0.2:7946 to 10.1.0.3:7946. */
 function frameOf(payload: Uint8Array): Buffer {
   const head = Buffer.alloc(42);
   head.writeUInt16BE(0x0800, 12);
@@ -36,10 +36,10 @@ function captureOf(frame: Uint8Array): Buffer {
   head.writeUInt32LE(250_000, 4);
   head.writeUInt32LE(frame.length, 8);
   head.writeUInt32LE(frame.length, 12);
-  return Buffer.concat([captureHead(), head, frame]);
+  return Buffer.concat([captureHeader(), head, frame]);
 }
 
-test('reads a captured packet that arrives in pieces, and the messages in it', () => {
+test('parses a captured packet that arrives in chunks, and its messages', () => {
   const payload = sealPacket([suspect, nack].map(encodeMessage), true, seal);
   const reader = new CaptureReader();
   const capture = captureOf(frameOf(payload));
@@ -48,7 +48,7 @@ test('reads a captured packet that arrives in pieces, and the messages in it', (
 
   expect(frames.map(({ time }) => time.toISOString())).toEqual(['2017-07-14T02:40:00.250Z']);
   const { bytes, record } = frames[0] ?? { bytes: new Uint8Array(), record: new Uint8Array() };
-  expect(Buffer.concat([captureHead(), record])).toEqual(capture);
+  expect(Buffer.concat([captureHeader(), record])).toEqual(capture);
   const packet = readPacket(bytes);
   expect(packet).toMatchObject({ protocol: 'udp', from: '10.1.0.2:7946', to: '10.1.0.3:7946' });
   expect(readGossip(packet.payload).map(gossipText)).toEqual([
@@ -57,7 +57,7 @@ test('reads a captured packet that arrives in pieces, and the messages in it', (
   ]);
 });
 
-test('reads encrypted gossip only with its key, whatever the label of the cluster is', () => {
+test('decodes encrypted gossip only with its key, regardless of the cluster label', () => {
   const keyring = new Keyring([], new Uint8Array(16).fill(1));
   const encrypted = { ...seal, keyring, label: 'lab', verifyOutgoing: true };
   const payload = sealPacket([encodeMessage(nack)], false, encrypted);
@@ -69,7 +69,7 @@ test('reads encrypted gossip only with its key, whatever the label of the cluste
   expect(readGossip(payload, keyring)).toEqual([nack]);
 });
 
-test('reads the state that members exchange over TCP, also in several packets', () => {
+test('decodes a TCP push/pull, even across several packets', () => {
   const keyring = new Keyring([], new Uint8Array(16).fill(1));
   const state = encodePushPull({ join: true, nodes: [], userState: new Uint8Array(3_000) });
   const stream = sealStream(state, { ...seal, keyring, verifyOutgoing: true }, 'dialled');
@@ -91,7 +91,7 @@ test('one unreadable message does not hide the others', () => {
   expect(readGossip(payload)).toEqual([{ type: 'unreadable' }, nack]);
 });
 
-test('a frame that is not IPv4 has the hardware addresses', () => {
+test('a non-IPv4 frame reports MAC addresses', () => {
   const arp = Buffer.from('ffffffffffff0242ac1200020806', 'hex');
 
   expect(readPacket(arp)).toMatchObject({
@@ -101,14 +101,14 @@ test('a frame that is not IPv4 has the hardware addresses', () => {
   });
 });
 
-test('refuses what is no capture, and frames of impossible length', () => {
-  expect(() => new CaptureReader().read(Buffer.alloc(24))).toThrow('not a capture');
+test('rejects input that is not a capture, and frames of impossible length', () => {
+  expect(() => new CaptureReader().read(Buffer.alloc(24))).toThrow('not a tcpdump capture');
   const damaged = captureOf(frameOf(new Uint8Array()));
   damaged.writeUInt32LE(2 ** 31, 32);
-  expect(() => new CaptureReader().read(damaged)).toThrow('damaged capture');
+  expect(() => new CaptureReader().read(damaged)).toThrow('corrupt capture');
 });
 
-test('any bytes in a frame or in a gossip packet are survived', () => {
+test('survives arbitrary bytes in a frame or gossip packet', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       readPacket(bytes);

@@ -34,7 +34,7 @@ const container = {
   'proc/7/root/sys/class/net/eth1/address': '02:42:ac:13:00:02',
 };
 
-test('finds the other end of each interface by its number', async () => {
+test('finds the peer of each interface by its index', async () => {
   write({ ...machine, ...container });
 
   expect(await hostInterfaces(7, '7093858e60e4', root)).toEqual(
@@ -45,14 +45,14 @@ test('finds the other end of each interface by its number', async () => {
   );
 });
 
-test('does not mistake a process of this machine for a container of another', async () => {
+test('does not mistake a local process for a remote container', async () => {
   write({ ...machine, ...container, 'proc/7/cgroup': '0::/user.slice' });
 
   expect(await hostInterfaces(7, '7093858e60e4', root)).toBeUndefined();
   expect(await hostInterfaces(8, '7093858e60e4', root)).toBeUndefined();
 });
 
-test('what the end of the host receives, the container has sent', async () => {
+test('traffic received by the host side counts as sent by the container', async () => {
   const statistics = 'sys/class/net/veth6/statistics';
   write({
     [`${statistics}/rx_packets`]: '1',

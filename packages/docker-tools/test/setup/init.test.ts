@@ -8,7 +8,7 @@ import { fakeEngine } from '../support/fake-engine.js';
 const id = '1'.repeat(64);
 const network = { Networks: { 'tserf-lab': { IPAddress: '172.18.0.2' } } };
 
-/** What `tserf members` prints, as the engine passes on the output of a program. */
+/** Returns the output of `tserf members` in the engine's multiplexed format. */
 function membersOutput(): Buffer {
   const output = Buffer.from('{"members":[{"name":"lab-001","status":"alive"}]}');
   const head = Buffer.from([1, 0, 0, 0, 0, 0, 0, output.length]);
@@ -51,49 +51,49 @@ const engine = () =>
     'GET /exec/members/json': { ExitCode: 0 },
   });
 
-function temporaryFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-init-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  return folder;
+function temporaryDir(): string {
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-init-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  return dir;
 }
 
-test('makes nothing if the folder cannot have a setup.db', async () => {
+test('creates nothing if setup.db cannot be written to the directory', async () => {
   const { docker, requests } = await engine();
-  const folder = temporaryFolder();
-  mkdirSync(join(folder, 'setup.db.new'));
+  const dir = temporaryDir();
+  mkdirSync(join(dir, 'setup.db.new'));
 
-  const making = initCluster(docker, 'lab', 1, { image: 'serf' }, { dir: folder });
+  const creation = initCluster(docker, 'lab', 1, { image: 'serf' }, { dir });
 
-  await expect(making).rejects.toMatchObject({
+  await expect(creation).rejects.toMatchObject({
     code: 'INVALID',
-    message: expect.stringContaining(`cannot write to ${folder}`),
+    message: expect.stringContaining(`cannot write to ${dir}`),
   });
   expect(requests).toEqual([]);
 });
 
-test('removes what it has created if setup.db cannot be written in the end', async () => {
+test('rolls back if the final write of setup.db fails', async () => {
   const { docker, requests } = await engine();
-  const folder = temporaryFolder();
-  mkdirSync(join(folder, 'setup.db'));
+  const dir = temporaryDir();
+  mkdirSync(join(dir, 'setup.db'));
 
-  const making = initCluster(docker, 'lab', 1, { image: 'serf' }, { dir: folder });
+  const creation = initCluster(docker, 'lab', 1, { image: 'serf' }, { dir });
 
-  await expect(making).rejects.toMatchObject({ code: 'FAILED', rolledBack: ['tserf-lab'] });
+  await expect(creation).rejects.toMatchObject({ code: 'FAILED', rolledBack: ['tserf-lab'] });
   expect(requests.at(-1)?.line).toBe('DELETE /networks/new');
-  expect(readFileSync(join(folder, 'setup.log'), 'utf8')).toMatch(/^undo tserf-lab$/m);
-  expect(readdirSync(folder).sort()).toEqual(['setup.db', 'setup.log']);
+  expect(readFileSync(join(dir, 'setup.log'), 'utf8')).toMatch(/^undo tserf-lab$/m);
+  expect(readdirSync(dir).sort()).toEqual(['setup.db', 'setup.log']);
 });
 
-test('removes what it has created if setup.log cannot be written any more', async () => {
+test('rolls back if setup.log becomes unwritable', async () => {
   const { docker } = await engine();
-  const folder = temporaryFolder();
-  const log = join(folder, 'setup.log');
+  const dir = temporaryDir();
+  const log = join(dir, 'setup.log');
   const onStep = () => {
     rmSync(log, { recursive: true });
     mkdirSync(log);
   };
 
-  const making = initCluster(docker, 'lab', 1, { image: 'serf' }, { dir: folder, onStep });
+  const creation = initCluster(docker, 'lab', 1, { image: 'serf' }, { dir, onStep });
 
-  await expect(making).rejects.toMatchObject({ code: 'FAILED', rolledBack: ['tserf-lab'] });
+  await expect(creation).rejects.toMatchObject({ code: 'FAILED', rolledBack: ['tserf-lab'] });
 });

@@ -28,18 +28,18 @@ DC-# DC-id        DC-privIP   DC-veth     Node-id
 2    0b1c44d1a9f2 -           -           lab-002
 `;
 
-test('setup.db has aligned columns, and can be read again', () => {
+test('setup.db has aligned columns and round-trips', () => {
   expect(formatSetupDb(setup)).toBe(text);
   expect(parseSetupDb(text)).toEqual(setup);
 });
 
-test('reads columns with any number of blanks between them', () => {
+test('parses columns separated by any number of spaces', () => {
   const loose = text.replaceAll(/(?<=\S) +(?=\S)/g, '   ').replaceAll('Date:   ', 'Date: ');
 
   expect(parseSetupDb(loose).rows).toEqual(setup.rows);
 });
 
-test('reads a file of the script that tserf docker init replaces', () => {
+test('parses a file written by the script that tserf docker init replaces', () => {
   const old = `Date: 20170530-120501
 AWS EC2 instance host name: ec2-34-1-2-3.example.com
 Private instance IP: 10.0.0.7
@@ -56,7 +56,7 @@ DC-# DC-id        DC-privIP   DC-veth     Node-id
 });
 
 test.each([
-  ['', 'not a setup.db: no line begins with "DC-#"'],
+  ['', 'not a setup.db: no line starts with "DC-#"'],
   [text.replace('1    7093', '1    x7093'), 'setup.db, line 7: expected DC-#, DC-id'],
 ])('refuses %j', (wrong, message) => {
   expect(() => parseSetupDb(wrong)).toThrow(message);

@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { SetupLog } from '../../src/setup/setup-log.js';
 
-let folder: string;
+let dir: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-log-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-log-'));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(dir, { recursive: true }));
 
-test('keeps the runs before, and ends a failed one with the reason and what was undone', () => {
-  const file = join(folder, 'setup.log');
+test('keeps earlier runs, and logs the reason and rollback steps of a failed run', () => {
+  const file = join(dir, 'setup.log');
   const started = { name: 'start', subject: 'lab-001', detail: '10.1.0.2', tookMs: 7 } as const;
   const first = new SetupLog(file, 'run one');
   first.step({ name: 'create', subject: 'lab-001', detail: '7093858e60e4', tookMs: 5 });

@@ -6,7 +6,7 @@ import { onTestFinished } from 'vitest';
 import { connectEngine } from '../../src/index.js';
 
 interface ReceivedRequest {
-  /** Such as `POST /build`. */
+  /** For example, `POST /build`. */
   readonly line: string;
   readonly headers: IncomingMessage['headers'];
   readonly body: Buffer;
@@ -18,8 +18,8 @@ export interface FakeEngine {
 }
 
 /**
- * An engine with one answer for each request line, such as `GET /networks`. To others it says that there is no such thing.
- * Buffers are sent as they are, everything else as JSON.
+ * A fake engine with one response per request line, such as `GET /networks`. Other requests get a
+ * 404. Buffers are sent as is, and everything else as JSON.
  */
 export async function fakeEngine(given: Readonly<Record<string, unknown>>): Promise<FakeEngine> {
   const version = { Version: '28.0.1', ApiVersion: '1.48' };

@@ -4,16 +4,19 @@ import { exitCodeOf, failOnFlag, findingTable } from '@tserf/command/operations'
 import type { Audit } from '../../index.js';
 import { vpcFlag } from './flags.js';
 
-/** The flags of all audits. */
+/** Flags shared by all audit commands. */
 export const auditFlags = {
   ...vpcFlag,
-  'gossip-port': integer('PORT', 'The port of the cluster.', 7946),
+  'gossip-port': integer('PORT', 'The gossip port of the cluster.', 7946),
   ...failOnFlag('high'),
-  fix: bool('Show the fewest changes after which nothing as bad as -fail-on is left.', false),
-  apply: bool('Make these changes.', false),
+  fix: bool('Show the fewest changes that resolve all findings at or above -fail-on.', false),
+  apply: bool('Apply the changes that -fix shows.', false),
 } satisfies FlagTable;
 
-/** The findings of an audit, and with -fix or -apply the changes. Makes them for -apply. */
+/**
+ * Formats an audit's findings. Adds the planned changes for -fix and -apply, and applies them for
+ * -apply.
+ */
 export async function finishAudit(
   audit: Audit,
   flags: FlagValues<typeof auditFlags>,
@@ -29,7 +32,7 @@ export async function finishAudit(
   if (changes.length > 0) {
     blocks.push([flags.apply ? 'Changed:' : 'To fix it:', ...changes].join('\n'));
   } else if (fix !== undefined && exitCode !== 0) {
-    blocks.push('No change of rules would fix this.');
+    blocks.push('No rule change would fix this.');
   }
   const findings = audit.findings.map(({ severity, text, subjects }) => ({
     severity,

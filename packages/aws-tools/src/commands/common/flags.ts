@@ -1,27 +1,27 @@
 import { bool, type FlagTable, integer, text } from '@tserf/command';
 
-/** The flag of commands that list things of VPCs, or find them by name. */
+/** For commands that list VPC resources or look them up by name. */
 export const vpcFlag = {
-  vpc: text('ID', 'Only this VPC. Default: all VPCs of the region.'),
+  vpc: text('ID', 'Only this VPC. Default: all VPCs in the region.'),
 } satisfies FlagTable;
 
-/** The flag of commands that make something which "tserf aws down" removes. */
+/** For commands that create a resource that "tserf aws down" can remove. */
 export const newClusterFlag = {
-  cluster: text('NAME', 'The cluster that it belongs to. "tserf aws down" then removes it, too.'),
+  cluster: text('NAME', 'Tag it with this cluster, so that "tserf aws down" removes it.'),
 } satisfies FlagTable;
 
-/** The flag of commands that change one thing. */
+/** For commands that modify a single resource. */
 export const dryRunFlag = {
-  'dry-run': bool('Only ask AWS whether it would do it, and change nothing.', false),
+  'dry-run': bool('Check whether AWS would accept the request, without changing anything.', false),
 } satisfies FlagTable;
 
-/** The flags of commands that connect by ssh. */
+/** For commands that connect over SSH. */
 export const sshFlags = {
   user: text(
     'NAME',
     'The user on the instance: ubuntu, admin (Debian), ec2-user (Amazon).',
     'ubuntu',
   ),
-  'identity-file': text('FILE', 'The private key. Default: those of ssh.'),
-  port: integer('PORT', 'The port of ssh.', 22),
+  'identity-file': text('FILE', 'The private key. Default: the keys that ssh normally tries.'),
+  port: integer('PORT', 'The SSH port.', 22),
 } satisfies FlagTable;

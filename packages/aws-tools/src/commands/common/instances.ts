@@ -2,12 +2,12 @@ import type { CommandContext } from '@tserf/command';
 import { type FlagTable, formatTable, pairs, text } from '@tserf/command';
 import type { Instance, Selection } from '../../index.js';
 
-/** The flag of commands that work on instances or on a whole cluster. */
+/** For commands that operate on either individual instances or a whole cluster. */
 export const clusterFlag = {
-  cluster: text('NAME', 'All instances of this cluster, instead of single ones.'),
+  cluster: text('NAME', 'Select all instances of this cluster.'),
 } satisfies FlagTable;
 
-/** The flags of commands that list instances. */
+/** For commands that list instances. */
 export const filterFlags = {
   cluster: text('NAME', 'Only instances of this cluster.'),
   tag: pairs('KEY=VALUE', 'Only instances with this tag.'),
@@ -15,15 +15,15 @@ export const filterFlags = {
 
 type SelectionContext = Pick<CommandContext<typeof clusterFlag>, 'args' | 'flags'>;
 
-/** The check of commands whose arguments are instances: these name some, or -cluster does. */
+/** Checks that either instance arguments or -cluster is given, but not both. */
 export function checkSelection({ args, flags }: SelectionContext): string | undefined {
   const hasCluster = flags.cluster !== undefined;
   return hasCluster === args.length > 0
-    ? 'Expected instances, by ID or name, or -cluster.'
+    ? 'Expected either instance IDs or names, or -cluster.'
     : undefined;
 }
 
-/** Which instances such a command is about. */
+/** Returns the instances selected by the arguments or by -cluster. */
 export function selectionOf({ args, flags: { cluster } }: SelectionContext): Selection {
   return cluster === undefined ? { instances: args } : { cluster };
 }

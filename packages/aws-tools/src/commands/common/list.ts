@@ -9,7 +9,7 @@ interface Listing<T extends FlagTable, Item> extends CommandText {
   row(item: Item): readonly Value[];
 }
 
-/** Makes a command without arguments that lists things of a region. */
+/** Defines a command that takes no arguments and lists resources in a region. */
 export function defineList<const T extends FlagTable, Item>(listing: Listing<T, Item>): Command {
   const { read, titles, row, ...definition } = listing;
   return defineAwsCommand({

@@ -3,28 +3,28 @@ import { type FlagTable, type FlagValues, list, text } from '@tserf/command';
 import { OperationError } from '@tserf/core/internal';
 import type { AwsSession } from './client.js';
 
-/** The flags about what new instances run at their first start. */
+/** Flags that control what new instances run on first boot. */
 export const userDataFlags = {
-  'user-data': text('FILE', 'A script that runs at the first start.'),
+  'user-data': text('FILE', 'A script to run on first boot.'),
   agent: text(
     'FILE',
-    'Install tserf, and run an agent with this configuration. It joins the other instances of the cluster by their tag, for which it needs -instance-profile.',
+    'Install tserf and run an agent with this configuration. The agent discovers the other instances of the cluster by tag, which requires -instance-profile.',
   ),
   'agent-package': list(
     'PACKAGE',
-    'What npm installs for -agent: the URL of each packed tserf package, and any plugins.',
+    'A package for npm to install for -agent. Pass the URL of each tserf tarball, plus any plugins.',
   ),
 } satisfies FlagTable;
 
 interface UserData {
   readonly script: string;
-  /** The same for people to read, without the configuration, which may contain secrets. */
+  /** The script for display, without the configuration, which may contain secrets. */
   readonly shown: string;
-  /** Warnings about the configuration, and what could not be checked on this machine. */
+  /** Configuration warnings, and settings that couldn't be validated on this machine. */
   readonly notices: readonly string[];
 }
 
-/** Reads or writes the script. Throws `OperationError`. */
+/** Reads or generates the user data script. Throws `OperationError`. */
 export async function userDataOf(
   tools: AwsSession['tools'],
   flags: FlagValues<typeof userDataFlags> & { readonly cluster: string; readonly n: number },
@@ -37,7 +37,7 @@ export async function userDataOf(
     return { script, shown: `(${file})`, notices: [] };
   }
   if (file !== undefined)
-    throw new OperationError('INVALID', '-agent and -user-data exclude each other');
+    throw new OperationError('INVALID', '-agent and -user-data are mutually exclusive');
   if (packages.length === 0) {
     throw new OperationError('INVALID', '-agent needs -agent-package', {
       remedy: 'tserf is not on npm yet, so pack and host it: see docs/guides/aws.md#launch',
@@ -45,11 +45,14 @@ export async function userDataOf(
   }
   const config = await read(agent);
   if (!/\.ya?ml$/.test(agent))
-    throw new OperationError('INVALID', `${agent} must be a YAML file: its name ends with .yaml`);
+    throw new OperationError(
+      'INVALID',
+      `${agent} must be a YAML file with the extension .yaml or .yml`,
+    );
   if (n > 1 && /^node_name\s*:/m.test(config)) {
     throw new OperationError(
       'INVALID',
-      `${agent} sets node_name, but ${n} instances get this file`,
+      `${agent} sets node_name, but ${n} instances would share this file`,
       { remedy: 'remove it; the nodes are then named after their instances' },
     );
   }

@@ -7,7 +7,7 @@ import type {
   PublishedPort,
 } from '../../index.js';
 
-/** How `docker ps` shortens the ID of a container. */
+/** Shortens a container ID the way `docker ps` does. */
 const shortId = ({ containerId }: ClusterNode) => containerId.slice(0, 12);
 
 export function nodeTable(nodes: readonly ClusterNode[]): string {
@@ -19,20 +19,20 @@ export function nodeTable(nodes: readonly ClusterNode[]): string {
   );
 }
 
-/** As `docker ps` writes it. */
+/** Formats ports the way `docker ps` does. */
 function portsText(published: readonly PublishedPort[]): string {
   return published
     .map(({ address, port, protocol }) => `${address}->${port}/${protocol}`)
     .join(', ');
 }
 
-/** What a node has sent and received per second, in packets. */
+/** Packets sent and received per second. */
 export interface PacketRate {
   readonly sent: number;
   readonly received: number;
 }
 
-/** What is unknown of all nodes has no column. `rates` are by the names of the nodes. */
+/** Omits columns that are empty for all nodes. `rates` is keyed by node name. */
 export function statusTable(
   nodes: readonly NodeStatus[],
   rates: ReadonlyMap<string, PacketRate> = new Map(),

@@ -9,11 +9,11 @@ import { defineCommandWithSharedFlags, type FlagTable, formatFlag, text } from '
 import { runOperation } from '@tserf/command/operations';
 import { OperationError, within } from '@tserf/core/internal';
 
-/** The flags of every command that talks to a Docker Engine. */
+/** Flags shared by all commands that talk to a Docker Engine. */
 export const engineFlags = {
   host: text(
     'URL',
-    'The Docker Engine, such as tcp://10.0.0.5:2376. Default: $DOCKER_HOST, else the one on this machine.',
+    'The Docker Engine, such as tcp://10.0.0.5:2376. Default: $DOCKER_HOST, or the local engine.',
   ),
   ...formatFlag,
 } satisfies FlagTable;
@@ -21,48 +21,51 @@ export const engineFlags = {
 type Tools = typeof import('../../index.js');
 type Engine = Awaited<ReturnType<Tools['connectEngine']>>;
 
-/** A person who interrupts a command twice does not want to wait. */
-const listWithinMs = 2_000;
+/** Kept short, because a user who interrupts a command twice doesn't want to wait. */
+const listTimeoutMs = 2_000;
 
-/** What a command with an engine works with. */
+/** The context passed to a command that talks to an engine. */
 export interface EngineSession {
   readonly tools: Tools;
   readonly engine: Engine;
   /** Aborted by SIGINT and SIGTERM. */
   readonly signal: AbortSignal;
-  /** For the label `tserf.run` of everything that the command makes. */
+  /** The value of the `tserf.run` label on everything that the command creates. */
   readonly runId: string;
 }
 
 interface EngineDefinition<T extends FlagTable>
   extends SharedFlagsDefinition<T, typeof engineFlags, EngineSession> {
-  /** An interruption ends such a command at once. */
-  readonly changesNothing?: boolean;
+  /** Marks a read-only command, which exits immediately when interrupted. */
+  readonly isReadOnly?: boolean;
 }
 
-/** Makes a command that talks to a Docker Engine. It runs as `runOperation` says. */
+/**
+ * Defines a command that talks to a Docker Engine. See `runOperation` for signal and error
+ * handling.
+ */
 export function defineEngineCommand<const T extends FlagTable>(
   definition: EngineDefinition<T>,
 ): Command {
   return defineCommandWithSharedFlags(definition, engineFlags, (context) => {
     const runId = randomUUID();
-    let listMade = async (): Promise<readonly string[]> => [];
+    let listCreated = async (): Promise<readonly string[]> => [];
     const leftovers = async () => {
-      const made = await within(listWithinMs, listMade(), []).catch(() => []);
-      if (made.length === 0) return '"docker ps -a" shows what is left.';
-      return `these are left: ${made.join(', ')}`;
+      const created = await within(listTimeoutMs, listCreated(), []).catch(() => []);
+      if (created.length === 0) return '"docker ps -a" shows the remaining containers.';
+      return `these resources remain: ${created.join(', ')}`;
     };
     return runOperation(context, leftovers, async (signal) => {
       const tools = await loadDockerTools();
       const engine = await untilInterrupted(connect(tools, context), signal);
-      listMade = () => tools.listMade(engine, runId);
+      listCreated = () => tools.listCreated(engine, runId);
       const running = definition.run(context, { tools, engine, signal, runId });
-      return definition.changesNothing ? untilInterrupted(running, signal) : running;
+      return definition.isReadOnly ? untilInterrupted(running, signal) : running;
     });
   });
 }
 
-/** Loads the library when a command runs. Help and completion do not need it. */
+/** Loads the library lazily, because help and completion don't need it. */
 export function loadDockerTools(): Promise<Tools> {
   return import('../../index.js');
 }
@@ -74,7 +77,7 @@ function untilInterrupted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> 
   return Promise.race([work, interrupted]);
 }
 
-/** Connects to the engine that the flags or the environment name. */
+/** Connects to the engine selected by the flags or the environment. */
 export function connect(
   tools: Tools,
   { flags: { host }, io }: CommandContext<typeof engineFlags>,

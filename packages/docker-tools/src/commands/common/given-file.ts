@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { errorText, OperationError } from '@tserf/core/internal';
 
-/** Reads a file that the command line names. `what` it contains is for the error. */
+/** Reads a file named on the command line. `what` describes its contents in the error message. */
 export async function readGivenFile(path: string, what: string): Promise<string> {
   try {
     return await readFile(path, 'utf8');

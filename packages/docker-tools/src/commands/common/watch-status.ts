@@ -3,7 +3,7 @@ import { type Cell, joinCells } from '@tserf/command/terminal';
 import type { ClusterStatus, NodeStatus } from '../../index.js';
 import { type PacketRate, statusTable } from './cluster-text.js';
 
-/** The lines of the whole screen, cut to its size. */
+/** Renders the full screen, truncated to the terminal size. */
 export function renderStatus(
   { look, last, clock }: View<ClusterStatus>,
   { rows, columns }: ScreenSize,
@@ -20,20 +20,18 @@ export function renderStatus(
   const legend = 'SENT, RECEIVED: packets per second';
   const below: Cell[][] = [[], [[`${clock}  ${legend}  q quit`, paint.bold]]];
   const room = Math.max(0, rows - above.length - below.length);
-  const shown = table
-    .slice(0, room)
-    .map((line, at): Cell[] => [[line, colourOf(nodes[at], paint)]]);
+  const shown = table.slice(0, room).map((line, at): Cell[] => [[line, colorOf(nodes[at], paint)]]);
   return [...above, ...shown, ...below].slice(0, rows).map((line) => joinCells(line, columns));
 }
 
 type Look = View<ClusterStatus>['look'];
 
-/** What the interfaces have counted between two looks. */
+/** Computes packet rates from two samples of the interface counters. */
 function ratesBetween(last: Look | undefined, { status, atMs }: Look) {
   const rates = new Map<string, PacketRate>();
   for (const { name, veth, traffic } of status.nodes) {
     const before = last?.status.nodes.find((node) => node.name === name);
-    // A restarted container has another interface, which counts from zero.
+    // A restarted container gets a new interface, whose counters start at zero.
     if (last === undefined || !traffic || !before?.traffic || before.veth !== veth) continue;
     const seconds = (atMs - last.atMs) / 1_000;
     const rate = (now: number, then: number) => Math.round((now - then) / seconds);
@@ -45,7 +43,7 @@ function ratesBetween(last: Look | undefined, { status, atMs }: Look) {
   return rates;
 }
 
-function colourOf(node: NodeStatus | undefined, paint: Paint): (text: string) => string {
+function colorOf(node: NodeStatus | undefined, paint: Paint): (text: string) => string {
   if (node === undefined || node.state !== 'running') return paint.red;
   return node.seenAliveBy < node.askedOthers ? paint.yellow : (text) => text;
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { type AclRule, aclRuleText, type NetworkAcl } from '../../src/acl/acl.js';
-import { type AclView, changeView, judgeAcls } from '../../src/acl/judge.js';
+import { type AclView, changeView, evaluateAcls } from '../../src/acl/evaluate.js';
 import { planChanges } from '../../src/network/audit.js';
 import { portsOf } from '../../src/network/ports.js';
 import type { Subnet } from '../../src/network/vpcs.js';
@@ -17,7 +17,7 @@ const subnets = ['a', 'b'].map(
   }),
 );
 
-/** Reads rules such as `100 in allow tcp 22 10.0.0.0/8` and `100 out deny all 0.0.0.0/0`. */
+/** Parses rules such as `100 in allow tcp 22 10.0.0.0/8` and `100 out deny all 0.0.0.0/0`. */
 function acl(id: string, subnet: string, texts: readonly string[]): NetworkAcl {
   const rules = texts.map((text): AclRule => {
     const words = text.split(' ');
@@ -41,22 +41,23 @@ const viewOf = (...rules: readonly string[]): AclView => ({
   subnets,
   gossipPort: 7946,
 });
-const judge = (view: AclView) => judgeAcls(view).map(({ severity, text }) => `${severity} ${text}`);
+const evaluate = (view: AclView) =>
+  evaluateAcls(view).map(({ severity, text }) => `${severity} ${text}`);
 
-test('finds nothing wrong with the rules that AWS gives to a new VPC', () => {
-  expect(judge(viewOf(...openRules))).toEqual([]);
+test('accepts the default rules of a new VPC', () => {
+  expect(evaluate(viewOf(...openRules))).toEqual([]);
 });
 
 test.each([
   [
     'a denial in front',
     ['90 in deny udp 7000-8000 10.0.0.0/16', ...openRules],
-    'high acl-a: gossip over UDP cannot enter from 10.0.1.0/24 (rule 90, deny udp 7000-8000 from 10.0.0.0/16)',
+    'high acl-a: gossip over UDP is blocked from 10.0.1.0/24 (rule 90, deny udp 7000-8000 from 10.0.0.0/16)',
   ],
   [
     'a denial of a part of the other subnet',
     ['90 out deny tcp 7946 10.0.1.128/25', ...openRules],
-    'high acl-a: gossip over TCP cannot leave to 10.0.1.128/25 (rule 90, deny tcp 7946 to 10.0.1.128/25)',
+    'high acl-a: gossip over TCP is blocked to 10.0.1.128/25 (rule 90, deny tcp 7946 to 10.0.1.128/25)',
   ],
   [
     'answers that cannot come back',
@@ -65,7 +66,7 @@ test.each([
       '110 in allow udp 7946 0.0.0.0/0',
       '100 out allow all 0.0.0.0/0',
     ],
-    'high acl-a: answers over TCP cannot enter from 10.0.1.0/24 (no rule matches, and the last rule, *, denies the rest)',
+    'high acl-a: TCP return traffic is blocked from 10.0.1.0/24 (no rule matches, so the default rule * denies it)',
   ],
   [
     'answers that only Linux gets',
@@ -75,24 +76,24 @@ test.each([
       '110 out allow tcp 7946 0.0.0.0/0',
       '120 out allow udp 7946 0.0.0.0/0',
     ],
-    'low acl-a: answers over TCP to some ports cannot leave to 10.0.1.0/24 (no rule matches, and the last rule, *, denies the rest)',
+    'low acl-a: TCP return traffic on some ports is blocked to 10.0.1.0/24 (no rule matches, so the default rule * denies it)',
   ],
   [
     'a denial that comes too late',
     [...openRules, '200 in deny tcp 22 0.0.0.0/0'],
     'low acl-a: rule 200 (deny tcp 22 from 0.0.0.0/0) has no effect, because rule 100 (allow all traffic from 0.0.0.0/0) comes first',
   ],
-])('names the rule: %s', (_, rules, finding) => {
-  expect(judge(viewOf(...rules))[0]).toBe(finding);
+])('reports the responsible rule: %s', (_, rules, finding) => {
+  expect(evaluate(viewOf(...rules))[0]).toBe(finding);
 });
 
-test('a denied port of a database does no harm', () => {
-  expect(judge(viewOf('90 in deny tcp 3306 0.0.0.0/0', ...openRules))).toEqual([]);
+test('ignores a denied database port', () => {
+  expect(evaluate(viewOf('90 in deny tcp 3306 0.0.0.0/0', ...openRules))).toEqual([]);
 });
 
-test('a denial behind the rule that allows gossip does no harm', () => {
+test('a deny rule after the rule that allows gossip is harmless', () => {
   expect(
-    judge(
+    evaluate(
       viewOf(
         '80 in allow all 10.0.0.0/16',
         '90 in deny all 0.0.0.0/0',
@@ -102,18 +103,21 @@ test('a denial behind the rule that allows gossip does no harm', () => {
   ).toEqual([]);
 });
 
-test('does not judge ACLs without other subnets: they do not filter inside of a subnet', () => {
-  expect(judge({ ...viewOf(), subnets: subnets.slice(0, 1) })).toEqual([]);
+test('skips an ACL if there are no other subnets, since ACLs do not filter within a subnet', () => {
+  expect(evaluate({ ...viewOf(), subnets: subnets.slice(0, 1) })).toEqual([]);
 });
 
-test('the fix puts rules right in front of those that deny', () => {
+test('the fix inserts rules directly before the deny rules', () => {
   const view = viewOf(
     '89 in allow tcp 22 0.0.0.0/0',
     '90 in deny udp 0-65535 0.0.0.0/0',
     ...openRules,
   );
 
-  const { changes, findings } = planChanges(view, 'high', { judge: judgeAcls, change: changeView });
+  const { changes, findings } = planChanges(view, 'high', {
+    evaluate: evaluateAcls,
+    change: changeView,
+  });
 
   expect(changes).toEqual([
     {
@@ -131,9 +135,9 @@ test('the fix puts rules right in front of those that deny', () => {
   expect(findings).toEqual([]);
 });
 
-test('the fix opens an ACL without rules for gossip only, with few rules', () => {
+test('the fix opens an empty ACL for gossip only, using few rules', () => {
   const { changes, findings } = planChanges(viewOf(), 'low', {
-    judge: judgeAcls,
+    evaluate: evaluateAcls,
     change: changeView,
   });
 
@@ -148,12 +152,14 @@ test('the fix opens an ACL without rules for gossip only, with few rules', () =>
   expect(findings).toEqual([]);
 });
 
-test('members in several subnets with one ACL are judged, and neighbouring networks are one', () => {
+test('checks subnets that share an ACL, and merges adjacent networks', () => {
   const view = {
     acls: [{ ...acl('acl-a', 'a', []), subnets: ['a', 'b'] }],
     subnets,
     gossipPort: 7946,
   };
 
-  expect(judge(view)[0]).toMatch(/^high acl-a: gossip over UDP cannot enter from 10\.0\.0\.0\/23 /);
+  expect(evaluate(view)[0]).toMatch(
+    /^high acl-a: gossip over UDP is blocked from 10\.0\.0\.0\/23 /,
+  );
 });

@@ -5,18 +5,22 @@ import { isatty } from 'node:tty';
 import type { Io } from '@tserf/command';
 import { printLine } from '@tserf/command';
 
-/** What a shell reports for a program that does not exist. */
+/** The exit code that shells use for "command not found". */
 const notFound = 127;
 
-/** Signals that end the program, or that `docker run` passes on to the container. */
-const passedSignals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
+/** Signals that terminate `docker`, or that `docker run` forwards to the container. */
+const forwardedSignals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
 
-/** Runs the program `docker` with the input, output and signals of this process, and returns its exit code. */
-export async function passOnToDocker(args: readonly string[], io: Io): Promise<number> {
+/**
+ * Runs the `docker` CLI with this process's stdio, forwards signals to it, and returns its exit
+ * code.
+ */
+export async function forwardToDocker(args: readonly string[], io: Io): Promise<number> {
   const docker = spawn('docker', args, { stdio: 'inherit', env: io.env });
-  // A terminal sends the signals of its keys to both processes. The container must not get them twice.
+  // A terminal sends keyboard signals to both processes, so forwarding them would deliver them
+  // twice.
   const hasTerminal = [0, 1, 2].some(isatty);
-  const stops = passedSignals.map((signal) =>
+  const stops = forwardedSignals.map((signal) =>
     io.onSignal(signal, () => {
       if (!hasTerminal || (signal !== 'SIGINT' && signal !== 'SIGQUIT')) docker.kill(signal);
     }),

@@ -2,6 +2,7 @@ import type { Severity } from '@tserf/core/internal';
 import type { RuleFinding } from '../network/audit.js';
 import { worstFirst } from '../network/audit.js';
 import { containsPorts, hasPorts, trafficText } from '../network/ports.js';
+import { evaluateGossip } from './evaluate-gossip.js';
 import {
   countRules,
   type GroupRule,
@@ -10,43 +11,42 @@ import {
   type SecurityGroup,
 } from './group.js';
 import { type GroupChange, type GroupSet, type GroupView, groupSets } from './group-view.js';
-import { judgeGossip } from './judge-gossip.js';
 import { findOpenings, type Opening } from './openings.js';
 
 const rpcPort = 7373;
 
 /**
- * Judges security groups by what their rules do together: all groups of an interface apply to it, and each can only
- * allow more. The worst findings come first.
+ * Evaluates the combined effect of security groups. All groups of an interface apply to it, and
+ * their rules are additive. Returns the most severe findings first.
  */
-export function judgeGroups(view: GroupView): RuleFinding<GroupChange>[] {
+export function evaluateGroups(view: GroupView): RuleFinding<GroupChange>[] {
   const sets = groupSets(view);
   const findings = [
-    ...sets.flatMap((set) => judgeOpenings(set, view)),
-    ...judgeGossip(
+    ...sets.flatMap((set) => evaluateOpenings(set, view)),
+    ...evaluateGossip(
       sets.filter((set) => isInForce(set, view)),
       view.gossipPort,
     ),
-    ...view.groups.flatMap((group) => judgeGroup(group, view)),
+    ...view.groups.flatMap((group) => evaluateGroup(group, view)),
   ];
-  // Two groups that open something together are found with each third group that interfaces have.
+  // Deduplicate, because an exposure caused by two groups is found in every set that contains both.
   return worstFirst([...new Map(findings.map((finding) => [finding.text, finding])).values()]);
 }
 
-/** Whether some interface has exactly these groups, or none has the group yet. */
+/** Whether an interface has exactly these groups, or the group isn't attached anywhere yet. */
 function isInForce({ groups, interfaces }: GroupSet, view: GroupView): boolean {
   const isUsed = view.interfaces.some((each) => groups.some(({ id }) => each.groups.includes(id)));
   return interfaces.length > 0 || !isUsed;
 }
 
-function judgeOpenings(
+function evaluateOpenings(
   { groups }: GroupSet,
   { gossipPort }: GroupView,
 ): RuleFinding<GroupChange>[] {
   const findings: RuleFinding<GroupChange>[] = [];
   for (const opening of findOpenings(groups.flatMap(({ rules }) => rules))) {
     const deciding = groups.filter(({ id }) => opening.rules.some(({ groupId }) => groupId === id));
-    // What one group opens by itself is found when that group is judged alone.
+    // An exposure caused by a single group is reported when that group is evaluated on its own.
     if (groups.length > 1 && deciding.length === 1) continue;
     const names = deciding.map(groupText).join(' and ');
     const what = trafficText(opening.protocol, opening.ports);
@@ -63,7 +63,7 @@ function judgeOpenings(
 
 function severityOf({ protocol, ports }: Opening, gossipPort: number): Severity {
   if (protocol === 'all') return 'critical';
-  // An answer to a ping does little harm.
+  // Responding to pings is mostly harmless.
   if (!hasPorts(protocol)) return protocol.startsWith('icmp') ? 'low' : 'medium';
   const isOpen = (port: number) => containsPorts(ports, { first: port, last: port });
   if (protocol === 'tcp' && isOpen(rpcPort)) return 'critical';
@@ -85,7 +85,7 @@ function because(rules: readonly GroupRule[]): string {
   return ` (rules ${shown}${texts.length > 4 ? `; and ${texts.length - 4} more` : ''})`;
 }
 
-function judgeGroup(group: SecurityGroup, view: GroupView): RuleFinding<GroupChange>[] {
+function evaluateGroup(group: SecurityGroup, view: GroupView): RuleFinding<GroupChange>[] {
   const findings: RuleFinding<GroupChange>[] = [];
   const add = (severity: Severity, text: string, change?: GroupChange) =>
     findings.push({ severity, text: `${groupText(group)}: ${text}`, subjects: [group.id], change });
@@ -93,18 +93,21 @@ function judgeGroup(group: SecurityGroup, view: GroupView): RuleFinding<GroupCha
   for (const rule of group.rules) {
     const { peer } = rule;
     if (peer.type === 'group' && peer.account !== undefined && peer.account !== group.account) {
-      const text = `interfaces of the AWS account ${peer.account} get in${because([rule])}`;
+      const text = `interfaces of the AWS account ${peer.account} have access${because([rule])}`;
       if (rule.direction === 'in') add('medium', text, { type: 'revoke', rule });
     }
     if (peer.type === 'prefix-list' && peer.networks === undefined) {
-      const text = `the addresses of ${peer.id} are unknown, so one rule was not judged`;
+      const text = `the addresses of ${peer.id} are unknown, so one rule was not checked`;
       add('info', `${text}${because([rule])}`);
     }
   }
   const users = view.interfaces.filter(({ groups }) => groups.includes(group.id)).length;
   if (group.name === 'default' && users > 0) {
     const share = `${users} of ${view.interfaces.length} interfaces`;
-    add('low', `${share} use the default group, which instances get if you choose no other`);
+    add(
+      'low',
+      `${share} use the default group, which is assigned to instances launched without a group`,
+    );
   }
   if (group.name !== 'default' && users === 0) add('info', 'no interface uses this group');
   const { ruleLimit } = view;

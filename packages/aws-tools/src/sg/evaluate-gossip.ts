@@ -6,15 +6,18 @@ import { groupText, networksOf, type Permission, type SecurityGroup } from './gr
 import type { GroupChange, GroupSet } from './group-view.js';
 
 /**
- * Checks that the members of a cluster reach each other. Sets of groups without a rule for exactly this port, and
- * without an instance of a cluster, are not judged.
+ * Checks that a cluster's members can reach each other. Skips group sets that have neither a rule
+ * for exactly this port nor an instance in a cluster.
  */
-export function judgeGossip(sets: readonly GroupSet[], port: number): RuleFinding<GroupChange>[] {
+export function evaluateGossip(
+  sets: readonly GroupSet[],
+  port: number,
+): RuleFinding<GroupChange>[] {
   const members = sets.filter((set) => gossipGroup(set, port) !== undefined);
   return members.flatMap((set) =>
     members
       .filter((other) => other === set || haveSameCluster(set, other))
-      .flatMap((other) => judgePair(set, other, port)),
+      .flatMap((other) => evaluatePair(set, other, port)),
   );
 }
 
@@ -24,10 +27,10 @@ function haveSameCluster(a: GroupSet, b: GroupSet): boolean {
 }
 
 /**
- * Finds what members with the groups of `set` cannot exchange with those of `other`. Gossip needs TCP and UDP, and each
- * side may begin.
+ * Finds gossip traffic that is blocked between members in `set` and members in `other`. Gossip
+ * needs TCP and UDP, and either side may initiate it.
  */
-function judgePair(set: GroupSet, other: GroupSet, port: number): RuleFinding<GroupChange>[] {
+function evaluatePair(set: GroupSet, other: GroupSet, port: number): RuleFinding<GroupChange>[] {
   const group = gossipGroup(set, port);
   const peer = gossipGroup(other, port);
   if (group === undefined || peer === undefined) return [];
@@ -44,7 +47,7 @@ function judgePair(set: GroupSet, other: GroupSet, port: number): RuleFinding<Gr
           (rule.protocol === protocol || rule.protocol === 'all') &&
           containsPorts(rule.ports, ports),
       );
-      if (areFor(matching, other)) continue;
+      if (coverMembers(matching, other)) continue;
       const way = direction === 'in' ? 'from' : 'to';
       const missing = `${protocol} ${port} ${way} ${set === other ? 'the group itself' : groupText(peer)}`;
       const permission: Permission = {
@@ -55,7 +58,7 @@ function judgePair(set: GroupSet, other: GroupSet, port: number): RuleFinding<Gr
       };
       findings.push({
         severity: 'high',
-        text: `${set.groups.map(groupText).join(' and ')}: members cannot reach ${unreachable}, so no cluster forms (no rule allows ${missing}, and what no rule allows is denied)`,
+        text: `${set.groups.map(groupText).join(' and ')}: members cannot reach ${unreachable}, so the cluster cannot form (no rule allows ${missing})`,
         subjects: set.groups.map(({ id }) => id),
         change: { type: 'allow', groupId: group.id, permission },
       });
@@ -64,7 +67,7 @@ function judgePair(set: GroupSet, other: GroupSet, port: number): RuleFinding<Gr
   return findings;
 }
 
-/** The group that lets gossip through, or should. */
+/** Picks the group that is responsible for allowing gossip. */
 function gossipGroup({ groups, interfaces }: GroupSet, port: number): SecurityGroup | undefined {
   const hasGossipRule = ({ rules }: SecurityGroup) =>
     rules.some(({ ports }) => ports.first === port && ports.last === port);
@@ -76,8 +79,8 @@ function gossipGroup({ groups, interfaces }: GroupSet, port: number): SecurityGr
   );
 }
 
-/** Whether the rules are for a group of these members, or for all their addresses. */
-function areFor(rules: readonly Permission[], { groups, interfaces }: GroupSet): boolean {
+/** Whether the rules cover these members, either through one of their groups or by address. */
+function coverMembers(rules: readonly Permission[], { groups, interfaces }: GroupSet): boolean {
   if (rules.some(({ peer }) => peer.type === 'group' && groups.some(({ id }) => id === peer.id))) {
     return true;
   }

@@ -5,19 +5,19 @@ import { invokeCommand, recordIo } from '@tserf/command/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { command as docker } from '../../src/commands/index.js';
 
-let folder: string;
-/** What the program `docker` has written there. */
-const written = () => readFileSync(join(folder, 'written'), 'utf8');
+let dir: string;
+/** Returns what the fake `docker` has written. */
+const written = () => readFileSync(join(dir, 'written'), 'utf8');
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-docker-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-docker-'));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(dir, { recursive: true }));
 
-/** The environment with a program `docker` that runs this shell script. */
+/** Returns an environment in which `docker` runs this shell script. */
 function withDocker(script: string) {
-  writeFileSync(join(folder, 'docker'), `#!/bin/sh\ncd '${folder}'\n${script}\n`, { mode: 0o755 });
-  return { PATH: `${folder}:/usr/bin:/bin` };
+  writeFileSync(join(dir, 'docker'), `#!/bin/sh\ncd '${dir}'\n${script}\n`, { mode: 0o755 });
+  return { PATH: `${dir}:/usr/bin:/bin` };
 }
 
 test.each([
@@ -30,7 +30,7 @@ test.each([
   ['network', 'create', 'quiet'],
   ['logs', '--help'],
   ['no-such-command', ''],
-])('passes %j on to docker, and exits with its exit code', async (...args) => {
+])('forwards %j to docker and exits with its exit code', async (...args) => {
   const env = withDocker(`for word; do echo "<$word>"; done > written; exit 42`);
 
   expect(await invokeCommand(docker, [...args], { env })).toEqual({
@@ -42,22 +42,22 @@ test.each([
 });
 
 test.each([
-  [['-h'], /All other commands are passed on to the\s+docker\s+CLI/],
+  [['-h'], /All other commands are forwarded to the\s+docker\s+CLI/],
   [['cluster', '-h'], /^Usage: tserf docker cluster/],
   [['image', 'build', '-h'], /Without -tserf/],
   [['network', 'ls', '--help'], /^Usage: tserf docker network ls/],
-])('%j is answered by tserf', async (args, text) => {
+])('%j is handled by tserf', async (args, text) => {
   const { code, stderr } = await invokeCommand(docker, args, { env: withDocker('exit 42') });
 
   expect(stderr).toMatch(text);
   expect(code).toBe(0);
 });
 
-test('the help of a command of docker refers to docker', async () => {
+test('help for a forwarded command refers to docker', async () => {
   expect(await docker.help(['run'])).toMatch(/docker run --help/);
 });
 
-test('passes signals on, and reports a docker that a signal has ended', async () => {
+test('forwards signals, and reports when docker is killed by one', async () => {
   const env = withDocker(`trap 'echo stopped > written; kill -KILL $$' TERM
 echo ready > written; while :; do sleep 0.05; done`);
   const { io, signal } = recordIo({ env });
@@ -70,8 +70,8 @@ echo ready > written; while :; do sleep 0.05; done`);
   expect(written()).toBe('stopped\n');
 });
 
-test('says so where docker is not installed', async () => {
-  expect(await invokeCommand(docker, ['ps'], { env: { PATH: folder } })).toEqual({
+test('reports that docker is not installed', async () => {
+  expect(await invokeCommand(docker, ['ps'], { env: { PATH: dir } })).toEqual({
     code: 127,
     stdout: '',
     stderr:

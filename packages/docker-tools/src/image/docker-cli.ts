@@ -4,22 +4,25 @@ import type Docker from 'dockerode';
 import { environmentOf } from '../engine/engine.js';
 import { statusOf, toOperationError } from '../engine/engine-error.js';
 
-/** How images get to an engine. */
+/** Options for building or pulling an image. */
 export interface TransferOptions {
   readonly signal?: AbortSignal | undefined;
-  /** Gets what `docker` prints meanwhile. */
+  /** Receives the output of the `docker` CLI. */
   readonly onOutput?: ((bytes: Uint8Array) => void) | undefined;
 }
 
-/** When to download an image: if the engine does not have it, never, or always, for the newest version of its tag. */
+/**
+ * When to pull an image: only if the engine doesn't have it, never, or always, to get the latest
+ * version of its tag.
+ */
 export type PullPolicy = 'missing' | 'never' | 'always';
 
-/** Far more than the reason why `docker` has failed. */
+/** More than enough output to contain the reason for a failure. */
 const keptCharacters = 4_096;
 
 /**
- * Runs the program `docker` for an engine: it knows the passwords for registries, and how to build. Rejects with `OperationError`,
- * which has the last line that `docker` has printed.
+ * Runs the `docker` CLI against an engine. The CLI has the registry credentials and can build
+ * images. Rejects with an `OperationError` that contains the last line of output.
  */
 export async function runDocker(
   docker: Docker,
@@ -44,7 +47,7 @@ export async function runDocker(
     if (error.code !== 'ENOENT') throw toOperationError(error);
     throw new OperationError('UNREACHABLE', 'the docker CLI is not installed', {
       cause: error,
-      remedy: 'install it to build and download images: https://docs.docker.com/engine/install',
+      remedy: 'install it to build and pull images: https://docs.docker.com/engine/install',
     });
   });
   if (code === 0) return;
@@ -62,7 +65,10 @@ export async function hasImage(docker: Docker, image: string): Promise<boolean> 
   }
 }
 
-/** Whether an image has to be downloaded. Rejects with `OperationError` if it is missing and must not be. */
+/**
+ * Whether an image has to be pulled. Rejects with `OperationError` if it is missing and the policy
+ * is `never`.
+ */
 export async function needsDownload(
   docker: Docker,
   image: string,
@@ -71,12 +77,12 @@ export async function needsDownload(
   if (pull === 'always') return true;
   if (await hasImage(docker, image)) return false;
   if (pull === 'missing') return true;
-  throw new OperationError('NOT_FOUND', `no image "${image}" here`, {
+  throw new OperationError('NOT_FOUND', `no image "${image}" found locally`, {
     remedy: `docker pull ${image}`,
   });
 }
 
-/** Downloads an image. Rejects with `OperationError`. */
+/** Pulls an image. Rejects with `OperationError`. */
 export async function pullImage(
   docker: Docker,
   image: string,
@@ -87,7 +93,7 @@ export async function pullImage(
   } catch (error) {
     const { code, message, remedy } = toOperationError(error);
     if (code !== 'FAILED') throw error;
-    const text = `no image "${image}" here, and docker cannot download it: ${message}`;
+    const text = `no image "${image}" found locally, and docker cannot pull it: ${message}`;
     throw new OperationError('NOT_FOUND', text, { cause: error, remedy });
   }
 }

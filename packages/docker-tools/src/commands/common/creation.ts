@@ -6,35 +6,35 @@ import type { PlannedStep, UpOptions } from '../../index.js';
 import type { EngineSession } from './engine.js';
 import { readGivenFile } from './given-file.js';
 
-/** The flag of commands that change something. */
+/** For commands that make changes. */
 export const dryRunFlag = {
   'dry-run': bool(
-    'Change nothing, but check whether it would work, and say what would change.',
+    'Validate the command and show the planned steps without changing anything.',
     false,
   ),
 } satisfies FlagTable;
 
-/** The flags of commands that create the containers of a cluster, or some of them. */
-export const makingFlags = {
+/** For commands that create containers. */
+export const creationFlags = {
   timeout: duration(
     'DURATION',
-    'How long the agents may take to find each other. Default: 1m.',
+    'How long to wait for the agents to find each other. Default: 1m.',
     60_000,
   ),
-  keep: bool('After a failure, keep the containers, to look at them or to continue.', false),
+  keep: bool('Keep the containers after a failure, to inspect them or resume later.', false),
   ...progressFlag,
   ...dryRunFlag,
 } satisfies FlagTable;
 
-interface Making extends UpOptions {
-  /** All steps so far. */
+interface CreationOptions extends UpOptions {
+  /** The steps completed so far. */
   readonly steps: readonly Step[];
 }
 
-export function makingOptions(
-  { flags, io }: Pick<CommandContext<typeof makingFlags>, 'flags' | 'io'>,
+export function creationOptions(
+  { flags, io }: Pick<CommandContext<typeof creationFlags>, 'flags' | 'io'>,
   { signal, runId }: EngineSession,
-): Making {
+): CreationOptions {
   const steps: Step[] = [];
   const print = stepPrinter(io, flags.progress);
   const isShown = ['auto', 'plain'].includes(flags.progress);
@@ -52,12 +52,12 @@ export function makingOptions(
   };
 }
 
-/** Says so if the cluster was complete already. */
-export function noteUnchanged({ stderr }: Io, name: string, { steps }: Making): void {
+/** Prints a note if the cluster needed no changes. */
+export function noteUnchanged({ stderr }: Io, name: string, { steps }: CreationOptions): void {
   if (steps.every((step) => step.name === 'join')) printLine(stderr, `${name} is unchanged.`);
 }
 
-/** Updates a `setup.db` about a cluster in the working directory, if there is one. */
+/** Updates the cluster's `setup.db` in the working directory, if there is one. */
 export async function refreshSetup(
   { tools, engine }: EngineSession,
   cluster: string,
@@ -80,7 +80,7 @@ export function planResult(steps: readonly PlannedStep[]): Result {
   return { text: lines.join('\n'), json };
 }
 
-/** Reads the encryption keys in a file, the primary first. Without a file, there are none. */
+/** Reads the encryption keys from a file, primary key first. Returns none if no path is given. */
 export async function readKeyFile(
   { tools }: EngineSession,
   path: string | undefined,
