@@ -1,5 +1,6 @@
-// Machines that exist only on this computer. Each has its own loopback address (on a Mac, its own ports) and a directory as
-// its disk, so the examples use the files and commands of real machines. Everything is gone when an example exits.
+// Simulates machines on this computer. Each has its own loopback address (on macOS, its own ports)
+// and a directory as its disk, so the examples can use the same files and commands as real
+// machines. Everything is cleaned up when an example exits.
 import { spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -28,7 +29,7 @@ exec '${join(root, 'node_modules/.bin/tserf')}' "$@"
 const network = await claimNetwork();
 checkNeeds(basename(example), !network.isShared);
 
-// The temporary directory of macOS leaves no room for the path of a Unix socket.
+// On macOS, the temporary directory's path is too long to hold a Unix socket.
 const tempDir = fs.realpathSync(tmpdir().length > 45 ? '/tmp' : tmpdir());
 const disks = fs.mkdtempSync(join(tempDir, 'tserf-'));
 const running = new Set();
@@ -41,13 +42,13 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => p
 
 export class Machine {
   #programs = new Set();
-  /** The address in the files, such as 10.0.0.5. */
+  /** The address used in the example's files, such as 10.0.0.5. */
   #nominalAddress;
 
   constructor(name, address) {
     this.name = name;
     this.disk = join(disks, name);
-    for (const folder of ['bin', 'srv']) fs.mkdirSync(join(this.disk, folder), { recursive: true });
+    for (const dir of ['bin', 'srv']) fs.mkdirSync(join(this.disk, dir), { recursive: true });
     fs.symlinkSync(join(root, 'node_modules'), join(this.disk, 'srv/node_modules'));
     fs.writeFileSync(join(this.disk, 'bin/tserf'), tserfWithoutSystemd, { mode: 0o755 });
     this.#nominalAddress = address;
@@ -61,12 +62,15 @@ export class Machine {
     };
   }
 
-  /** What a port of this machine is on this computer. */
+  /** Maps one of this machine's ports to the real port on this computer. */
   port(number) {
     return network.port(this.#nominalAddress, number);
   }
 
-  /** Replaces the addresses and paths in a text by those on this computer, and creates the folders of the paths. */
+  /**
+   * Rewrites the addresses and paths in `text` to their local equivalents, and creates the parent
+   * directories.
+   */
   translate(text) {
     const paths = /(?<![\w./])\/(etc|run|srv|var)\/[\w./-]*/g;
     return network
@@ -77,7 +81,7 @@ export class Machine {
       });
   }
 
-  /** Copies a file of the example to a path on this machine. */
+  /** Copies one of the example's files to a path on this machine. */
   copy(file, path = `/srv/${file}`) {
     this.write(path, fs.readFileSync(join(example, file), 'utf8'));
   }
@@ -86,7 +90,10 @@ export class Machine {
     fs.writeFileSync(this.translate(path), this.translate(text));
   }
 
-  /** Lets a command do something else on this machine, such as `systemctl`, which would concern the whole computer. */
+  /**
+   * Overrides a command on this machine, such as `systemctl`, which would otherwise affect the
+   * whole computer.
+   */
   replaceCommand(name, line) {
     const file = join(this.disk, 'bin', name);
     const text = `#!/bin/sh\nPATH='${programs}'\n${this.translate(line)}\n`;
@@ -94,21 +101,24 @@ export class Machine {
   }
 
   /**
-   * Starts an agent with a configuration file of the example, which `adapt` may change. Resolves to its `log` when it has joined the
-   * others. It tries again after a failure: with this profile, connections have one second, which a busy computer may exceed.
+   * Starts an agent with one of the example's configuration files, optionally modified by `adapt`.
+   * Resolves to its `log` once it has joined. A failed start is retried, because the local profile
+   * has a connection timeout of one second, which a busy computer may exceed.
    */
   async agent(file, adapt = (text) => text) {
     const text = fs.readFileSync(join(example, file), 'utf8');
     fs.writeFileSync(this.translate('/etc/tserf/agent.yaml'), adapt(this.translate(text)));
     const flags = `-node=${this.name} -bind=127.0.0.1:7946 -rpc-addr=127.0.0.1:7373`;
-    const folders = '-config-dir=/etc/tserf -data-dir=/var/lib/tserf';
-    const agent = `tserf agent ${folders} ${flags} -profile=local`;
+    const dirFlags = '-config-dir=/etc/tserf -data-dir=/var/lib/tserf';
+    const agent = `tserf agent ${dirFlags} ${flags} -profile=local`;
     const log = this.start(`until ${agent}; do sleep 1; done`);
-    await until(`the agent of ${this.name} runs`, () => /Log data will now stream/.test(log()));
+    await until(`the agent on ${this.name} is running`, () =>
+      /Log data will now stream/.test(log()),
+    );
     return log;
   }
 
-  /** Starts a program in the background. Returns a function that reads what it has printed. */
+  /** Starts a command in the background. Returns a function that reads its output so far. */
   start(line) {
     const file = join(this.disk, `${line.replaceAll(/\W+/g, '-').slice(0, 40)}.log`);
     const output = fs.openSync(file, 'a');
@@ -117,12 +127,12 @@ export class Machine {
     child.log = () => fs.readFileSync(file, 'utf8');
     this.#programs.add(child);
     child.once('exit', (code) => {
-      if (this.#programs.delete(child) && code) fail(`'${line}' of ${this.name} has failed`, child);
+      if (this.#programs.delete(child) && code) fail(`'${line}' failed on ${this.name}`, child);
     });
     return child.log;
   }
 
-  /** Runs a command in the folder /srv of this machine, and prints it with its output. */
+  /** Runs a command in this machine's /srv directory, and prints it with its output. */
   async run(line) {
     console.log(`\n${this.name}$ ${line}`);
     for await (const each of this.#linesOf(`{ ${line}; } 2>&1`)) console.log(each);
@@ -149,14 +159,17 @@ export class Machine {
       env: this.environment,
       shell: true,
       stdio: ['ignore', output, output === 'pipe' ? 'ignore' : output],
-      detached: true, // a process group of its own: Ctrl-C ends the example, which ends the group
+      detached: true, // Use a separate process group, which the example kills when it exits.
     });
     running.add(child);
     child.once('exit', () => running.delete(child));
     return child;
   }
 
-  /** Keeps a program running, which `tserf unit restart NAME` restarts. `tserf unit log NAME` shows its last output. */
+  /**
+   * Keeps a process running. `tserf unit restart NAME` restarts it, and `tserf unit log NAME` shows
+   * its recent output.
+   */
   service(name, line) {
     this.start(
       `while :; do ${line} >> /run/${name}.log 2>&1 & echo $! > /run/${name}.pid; wait; sleep 0.2; done`,
@@ -175,7 +188,7 @@ export class Machine {
     this.start(`nginx -g 'daemon off;'`);
   }
 
-  /** Ends all programs of this machine at once, as a power failure does. */
+  /** Kills all of this machine's processes, like a power failure. */
   crash() {
     for (const child of this.#programs) kill(child);
     this.#programs.clear();
@@ -186,21 +199,24 @@ function kill(child) {
   try {
     process.kill(-child.pid, 'SIGKILL');
   } catch (error) {
-    // macOS answers EPERM for a group of zombies.
+    // macOS returns EPERM for a group of zombies.
     if (error.code !== 'ESRCH' && error.code !== 'EPERM') throw error;
   }
 }
 
-/** Waits until `check` returns something true, and returns it. */
+/** Polls until `check` returns a truthy value, and returns that value. */
 export async function until(what, check) {
   for (const deadline = Date.now() + 60_000; Date.now() < deadline; await sleep(50)) {
     const result = await check();
     if (result) return result;
   }
-  return fail(`Expected within a minute: ${what}`);
+  return fail(`Timed out waiting until: ${what}`);
 }
 
-/** Ends the example with a message, below the last lines of the programs that run or have `failed`. */
+/**
+ * Exits with an error message, after printing the recent output of the running processes and of
+ * `failed`.
+ */
 function fail(message, failed) {
   for (const child of [...running, failed]) console.error(child?.log?.().slice(-1_000) ?? '');
   console.error(`\n${message}`);

@@ -1,11 +1,12 @@
-// What each example needs from this computer. `npm run example` checks it before it installs or builds anything.
+// The prerequisites of each example. `npm run example` checks them before it installs or builds
+// anything.
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { lastMachine } from './network.mjs';
 
 /**
- * `ownAddresses`: the example is about servers that use the same port on different addresses, so its machines cannot share
- * 127.0.0.1. `linuxOnly`: why it runs nowhere else.
+ * `ownAddresses` means that the example's servers use the same port on different addresses, so they
+ * can't share 127.0.0.1. `linuxOnly` gives the reason why it only runs on Linux.
  */
 const needs = {
   'cache-pool': {
@@ -24,7 +25,7 @@ const needs = {
   'load-balancer': { programs: ['haproxy', 'nginx'], ownAddresses: true },
 };
 
-/** The packages whose names differ from those of their programs. */
+/** The packages whose names differ from their executables. */
 const packages = {
   'redis-server': { apt: 'redis', brew: 'redis' },
   'redis-cli': { apt: 'redis', brew: 'redis' },
@@ -34,7 +35,7 @@ const packages = {
   'ssh-keygen': { apt: 'openssh-client', brew: 'openssh' },
 };
 
-/** Exits with a list of what to install or set up, unless this computer has all that the example needs. */
+/** Exits with a list of what to install or set up if any prerequisites are missing. */
 export function checkNeeds(name, hasOwnAddresses) {
   const problems = problemsOf(needs[name] ?? {}, hasOwnAddresses);
   if (problems.length === 0) return;

@@ -1,4 +1,4 @@
-// What the addresses 10.0.0.x in the files of the examples are on this computer.
+// Maps the 10.0.0.x addresses in the examples' files to addresses on this computer.
 import { createServer } from 'node:net';
 
 /** The machines of all examples have the addresses 10.0.0.1 to 10.0.0.30. */
@@ -6,11 +6,14 @@ export const lastMachine = 30;
 
 const gossipPort = 7946;
 
-/** Each example that shares 127.0.0.1 takes a block of ports, below those that the system assigns. */
+/** Each example that shares 127.0.0.1 takes a block of ports below the ephemeral range. */
 const firstPort = 30_200;
 const portsPerExample = 250;
 
-/** Finds addresses or ports that no other running example uses, and keeps them until this process exits. */
+/**
+ * Finds addresses or ports that no other running example uses, and reserves them until this process
+ * exits.
+ */
 export async function claimNetwork() {
   for (let number = 1; await hasLoopbackNetwork(number); number += 1) {
     if (await claim(`127.${number}.0.1`, 7999)) return ownAddresses(`127.${number}.0.`);

@@ -1,10 +1,10 @@
-# /etc/tserf/agent.yaml on each machine whose programs use memcached
+# /etc/tserf/agent.yaml on each machine whose apps use memcached
 start_join: [10.0.0.5]
 handlers:
   - use: "@tserf/handlers/cache-pool"
     with:
       select: { role: cache } # the tags of the members that run memcached
       port: 11211
-      listen: 127.0.0.1:22121 # programs connect to this port
+      listen: 127.0.0.1:22121 # apps connect to this port
       file: /etc/nutcracker/nutcracker.yml # written by the agent
       reload: tserf unit restart nutcracker

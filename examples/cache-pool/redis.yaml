@@ -1,4 +1,4 @@
-# /etc/tserf/agent.yaml on each machine whose programs use Redis
+# /etc/tserf/agent.yaml on each machine whose apps use Redis
 start_join: [10.0.0.5]
 handlers:
   - use: "@tserf/handlers/cache-pool"
@@ -6,6 +6,6 @@ handlers:
       select: { role: cache } # the tags of the members that run Redis
       port: 6379
       redis: true
-      listen: 127.0.0.1:22121 # programs connect to this port
+      listen: 127.0.0.1:22121 # apps connect to this port
       file: /etc/nutcracker/nutcracker.yml # written by the agent
       reload: tserf unit restart nutcracker

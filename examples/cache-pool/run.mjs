@@ -2,7 +2,7 @@ import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { Machine, until } from '../machines.mjs';
 
-// The programs of the shop use Redis, those of the blog use memcached.
+// The shop uses Redis, and the blog uses memcached.
 const shop = await startProxy(new Machine('shop', '10.0.0.5'), 'redis.yaml');
 const blog = await startProxy(new Machine('blog', '10.0.0.6'), 'memcached.yaml');
 const redis = 'redis-cli -h $HOST -p 22121';
@@ -32,10 +32,10 @@ const inRedis = countValues(await shop.read(`seq 1000 | sed 's/.*/GET key-&/' | 
 const inMemcached = countValues(
   await memcached(blog.address, 22121, ...keys.map((key) => `get ${key}`)),
 );
-console.log(`  ${inRedis} keys are still there in Redis, ${inMemcached} in memcached`);
+console.log(`  ${inRedis} keys remain in Redis, ${inMemcached} in memcached`);
 process.exit();
 
-/** Starts the agent of a machine, and the proxy that it configures. */
+/** Starts a machine's agent and the proxy that it configures. */
 async function startProxy(machine, file) {
   machine.service('nutcracker', 'nutcracker -a $HOST -c /etc/nutcracker/nutcracker.yml');
   machine.log = await machine.agent(file);
@@ -51,13 +51,13 @@ function expectServers(servers) {
   });
 }
 
-/** Sends commands to a server or to a proxy. The answer is empty if it is down. */
+/** Sends commands to a server or proxy. The response is empty if it is down. */
 function memcached(address, port, ...commands) {
   const socket = connect(port, address);
   socket.end(commands.map((command) => `${command}\r\n`).join(''));
   return text(socket).catch(() => '');
 }
 
-function countValues(answer) {
-  return answer.split(/\r?\n/).filter((line) => line === 'value').length;
+function countValues(output) {
+  return output.split(/\r?\n/).filter((line) => line === 'value').length;
 }

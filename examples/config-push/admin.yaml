@@ -3,4 +3,4 @@ node_name: admin
 handlers:
   - use: "@tserf/handlers/config-push"
     with:
-      unsigned: true # only for trying it out: every member may send commands
+      unsigned: true # for demos only: any member can send commands

@@ -13,19 +13,22 @@ await Promise.all([startAgent(web1), startAgent(web2)]);
 
 const push = '-template -to role=web -path /etc/nginx/conf.d/shop.conf';
 await admin.run(`tserf push shop.conf ${push}`);
-await showAnswers(web1, web2);
+await showResponses(web1, web2);
 
-console.log('\nA web server that joins later gets the file, too:');
+console.log('\nA web server that joins later also gets the file:');
 await startAgent(web3);
-await showAnswers(web1, web2, web3);
+await showResponses(web1, web2, web3);
 
-console.log('\nA file with a mistake stops at the first server:');
+console.log('\nA push of an invalid file stops at the first server:');
 await admin.run(`tserf push broken.conf ${push}`);
-await showAnswers(web1, web2, web3);
+await showResponses(web1, web2, web3);
 await admin.run('tserf push status');
 process.exit();
 
-/** The paths are the same on all machines. Here, each machine has them below a folder, which is an option, too. */
+/**
+ * The target paths are the same on all machines, so the `root` option maps them into each simulated
+ * disk.
+ */
 function startAgent(server) {
   const { disk } = server;
   return server.agent('web.yaml', (text) =>
@@ -33,12 +36,12 @@ function startAgent(server) {
   );
 }
 
-async function showAnswers(...servers) {
+async function showResponses(...servers) {
   for (const { name, address } of servers) {
-    const answer = await until(`${name} answers`, async () => {
+    const body = await until(`${name} responds`, async () => {
       const response = await fetch(`http://${address}:8000`).catch(() => undefined);
       return response?.text();
     });
-    process.stdout.write(`  ${answer}`);
+    process.stdout.write(`  ${body}`);
   }
 }

@@ -4,10 +4,10 @@ start_join: [10.0.0.5]
 handlers:
   - use: "@tserf/handlers/config-push"
     with:
-      unsigned: true # only for trying it out: every member may send commands
-      files: # what this node accepts; by default nothing
+      unsigned: true # for demos only: any member can send commands
+      files: # the files that this node accepts (default: none)
         - path: /etc/nginx/conf.d/*.conf
-          service: nginx # a push never takes the last node that serves it
-          reload: tserf unit reload nginx # if it fails, the old file comes back
+          service: nginx # a push never takes down its last serving node
+          reload: tserf unit reload nginx # if this fails, the old file is restored
           health: http://127.0.0.1:8000/
-          healthy_for: 2s # by default 10s: then the next servers change
+          healthy_for: 2s # how long to wait before the next batch (default: 10s)

@@ -1,4 +1,4 @@
-# /etc/docker/registry/config.yml on the machine with the images
+# /etc/docker/registry/config.yml on the registry machine
 version: 0.1
 log: { level: error }
 storage: { filesystem: { rootdirectory: /var/lib/registry } }

@@ -5,11 +5,12 @@ const registry = new Machine('registry', '10.0.0.5');
 registry.copy('registry.yml', '/etc/docker/registry/config.yml');
 registry.start('docker-registry serve /etc/docker/registry/config.yml');
 const image = `${registry.address}:5000/shop`;
-await until('the registry answers', () =>
+await until('the registry responds', () =>
   fetch(`http://${registry.address}:5000/v2/`).catch(() => false),
 );
 
-// All machines of this example share the Docker of this computer, so there is only one with containers.
+// The simulated machines all share this computer's Docker Engine, so only one of them runs
+// containers.
 const web = new Machine('web-1', '10.0.0.11');
 process.on('exit', () => {
   const images = '$(docker image ls --quiet --filter "reference=$IMAGE")';

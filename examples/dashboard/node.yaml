@@ -10,7 +10,7 @@ handlers:
         ROLE: tcp://127.0.0.1:9000
   - use: "@tserf/handlers/deploy"
     with:
-      unsigned: true # only for trying it out: every member may send commands
+      unsigned: true # for demos only: any member can send commands
       apps: # only on the web servers
         shop:
           dir: /srv/shop

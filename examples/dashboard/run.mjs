@@ -14,7 +14,7 @@ if (!(count >= 5 && count <= roles.length)) {
 
 console.log(`Starting ${count} machines.`);
 const machines = [];
-/** They stand for the databases, caches and other services that the agents check. */
+/** Stand-ins for the databases, caches and other services that the agents check. */
 const services = new Map();
 for (const [index, role] of roles.slice(0, count).entries()) {
   const number = roles.slice(0, index + 1).filter((each) => each === role).length;

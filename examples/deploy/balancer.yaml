@@ -3,10 +3,10 @@ node_name: balancer
 handlers:
   - use: "@tserf/handlers/deploy"
     with:
-      unsigned: true # only for trying it out: every member may send commands
+      unsigned: true # for demos only: any member can send commands
   - use: "@tserf/handlers/load-balancer"
     with:
       select: { role: web }
-      service: shop # leaves a server out while this app is down or drained there
+      service: shop # skips servers on which this app is down or drained
       port: 8080
       haproxy: { socket: /run/haproxy/admin.sock, backend: web, state: /var/lib/tserf/web.state }

@@ -13,13 +13,13 @@ await Promise.all([web1, web2].map((server) => server.agent('web.yaml')));
 await deploy('1.0', '-to role=web');
 
 console.log('\nThe next release, while customers use the shop:');
-const answers = [];
-setInterval(async () => answers.push(await get(balancer, 8000)), 10);
+const responses = [];
+setInterval(async () => responses.push(await get(balancer, 8000)), 10);
 await balancer.run('perl -pi -e s/1.0/1.1/ shop/server.mjs');
 await deploy('1.1');
 await showReleases(web1, web2);
 
-console.log('\nA server that joins later gets the release by itself:');
+console.log('\nA server that joins later gets the release automatically:');
 await web3.agent('web.yaml');
 await until('web-3 runs the release', async () => (await get(web3, 8080)) === 'shop 1.1');
 await showReleases(...servers);
@@ -37,8 +37,8 @@ async function deploy(version, options = '') {
 
 async function showReleases(...machines) {
   for (const machine of machines) console.log(`  ${machine.name} runs ${await get(machine, 8080)}`);
-  const all = answers.splice(0);
-  const failed = all.filter((answer) => answer === 'failed');
+  const all = responses.splice(0);
+  const failed = all.filter((body) => body === 'failed');
   console.log(`  ${all.length} requests, ${failed.length} failed`);
 }
 

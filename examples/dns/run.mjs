@@ -22,7 +22,7 @@ process.exit();
 
 function expectAddresses(count) {
   return until(`${count} web servers are found`, async () => {
-    const answer = await shop.read(`${dig} web.cluster.internal`);
-    return answer.trim().split('\n').length === count;
+    const output = await shop.read(`${dig} web.cluster.internal`);
+    return output.trim().split('\n').length === count;
   });
 }

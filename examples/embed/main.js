@@ -1,4 +1,4 @@
-// A service that is a member of its cluster: node main.js NAME ADDRESS [ADDRESS OF ANOTHER MEMBER]
+// A service that joins a cluster. Usage: node main.js NAME ADDRESS [ADDRESS OF ANOTHER MEMBER]
 import { loadavg } from 'node:os';
 import { createInterface } from 'node:readline';
 import { Cluster } from '@tserf/core';
@@ -9,7 +9,7 @@ const cluster = await Cluster.start({
   bind,
   join,
   tags: { role: 'api' },
-  // Called for members that join, change and leave, and for the events that members send.
+  // Called when members join, change or leave, and when they send events.
   onEvent(event) {
     if (event.type === 'user') console.log(`${event.name}: ${event.text}`);
     else if ('members' in event) console.log(event.type, ...event.members.map(({ name }) => name));
@@ -17,7 +17,7 @@ const cluster = await Cluster.start({
 });
 console.log(`${node} listens on ${cluster.bind.host}:${cluster.bind.port}`);
 
-// Each member answers the query `load` with the return value of this function.
+// Each member responds to the `load` query with this function's return value.
 cluster.onQuery('load', () => loadavg().join(' '));
 
 // Type `load` to query all members. Any other line is sent to them as an event.
@@ -29,4 +29,4 @@ for await (const line of input) {
     for await (const { from, text } of query.responses()) console.log(`${from} has ${text}`);
   } else await cluster.event('said', `${node} says ${line}`);
 }
-await cluster.close(); // Without it, the other members see a failure.
+await cluster.close(); // Otherwise, the other members see a failure.

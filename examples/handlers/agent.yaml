@@ -1,15 +1,15 @@
-# A node whose scripts keep a list of web servers, deploy, and answer queries. Run it in this directory.
+# A node whose scripts maintain a list of web servers, deploy, and respond to queries. Run it from this directory.
 node_name: balancer
 bind: 127.0.0.1:5100
 rpc_addr: 127.0.0.1:7373
 tags: { role: balancer }
 
-# Serf's form: one script after another, in this order, as under `serf agent`.
+# Serf's syntax: the scripts run serially in this order, as they do under `serf agent`.
 event_handlers:
   - member-join,member-leave,member-failed,member-update,member-reap=./backends.sh
   - query:load=uptime
 
-# tserf's own form: each entry has its own queue and does not delay the others.
+# tserf's syntax: each entry has its own queue and does not delay the others.
 handlers:
   - name: deploy
     script: ./deploy.sh

@@ -5,6 +5,6 @@ tags:
   role: agent
   version: v1
 
-# A pod that is gone never returns under its name, so don't list it for a day.
+# A pod that is gone never returns under the same name, so don't list it for a day.
 tombstone_timeout: 10m
 reconnect_timeout: 10m

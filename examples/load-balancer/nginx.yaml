@@ -10,4 +10,4 @@ handlers:
         upstream: web
         file: /etc/nginx/conf.d/web-upstream.conf # written by the agent
         check: tserf unit reload nginx # fails if nginx refuses the file
-        reload: "true" # the check has reloaded it
+        reload: "true" # the check has already reloaded it

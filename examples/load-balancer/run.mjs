@@ -22,17 +22,18 @@ nginx.startNginx();
 await Promise.all([haproxy.agent('haproxy.yaml'), nginx.agent('nginx.yaml')]);
 const balancers = [];
 for (const { name, address } of [haproxy, nginx]) {
-  const answers = [];
-  setInterval(async () => answers.push(await get(address)), 10);
-  // One answer is not enough: after its first reload, nginx's old worker, which has no servers, still takes a few requests.
+  const responses = [];
+  setInterval(async () => responses.push(await get(address)), 10);
+  // One response isn't enough, because after the first reload, nginx's old worker (which has no
+  // servers) still handles a few requests.
   await until(`${name} has servers`, () => {
-    const last = answers.slice(-50);
+    const last = responses.slice(-50);
     return last.length === 50 && !last.includes('failed');
   });
-  answers.length = 0;
-  balancers.push({ name, answers });
+  responses.length = 0;
+  balancers.push({ name, responses });
 }
-await show('Three web servers, and the requests that each answers in a second:', web1, web2, web3);
+await show('Three web servers, and the requests that each serves in one second:', web1, web2, web3);
 
 await web4.agent('web.yaml');
 await show('web-4 has joined:', web1, web2, web3, web4);
@@ -44,29 +45,29 @@ web2.crash();
 await show('web-2 has crashed:', web3, web4);
 process.exit();
 
-/** The name of the server that has answered a request, or `failed`. */
+/** Returns the name of the server that handled a request, or `failed`. */
 async function get(address) {
   const headers = { connection: 'close' };
   const response = await fetch(`http://${address}:8000`, { headers }).catch(() => undefined);
   return response?.ok ? response.text() : 'failed';
 }
 
-/** Waits until exactly these servers get requests, and counts their answers for a second. */
+/** Waits until exactly these servers get requests, then counts their responses for a second. */
 async function show(title, ...servers) {
   console.log(`\n${title}`);
-  for (const { name, answers } of balancers) {
+  for (const { name, responses } of balancers) {
     await until(`${name} uses ${servers.map((server) => server.name)}`, () => {
-      const last = new Set(answers.slice(-20));
+      const last = new Set(responses.slice(-20));
       return last.size === servers.length && servers.every((server) => last.has(server.name));
     });
-    const during = count(answers.splice(0), 'failed');
+    const during = count(responses.splice(0), 'failed');
     await sleep(1_000);
-    const counts = servers.map((server) => `${server.name} ${count(answers, server.name)}`);
-    const failed = `${during} during the change, ${count(answers, 'failed')} after it`;
+    const counts = servers.map((server) => `${server.name} ${count(responses, server.name)}`);
+    const failed = `${during} during the change, ${count(responses, 'failed')} after it`;
     console.log(`  ${name.padEnd(8)} ${counts.join('  ')}  (failed: ${failed})`);
   }
 }
 
-function count(answers, wanted) {
-  return answers.filter((answer) => answer === wanted).length;
+function count(responses, wanted) {
+  return responses.filter((body) => body === wanted).length;
 }

@@ -1,4 +1,4 @@
-// Stands for any web server: answers with its name.
+// A stand-in for any web server. It responds with its name.
 import { createServer } from 'node:http';
 
 const [name, address] = process.argv.slice(2);

@@ -1,4 +1,4 @@
-"""Keeps notes in PostgreSQL, and uploaded files on the disk of each server."""
+"""Stores notes in PostgreSQL and uploaded files on each server's disk."""
 
 import os
 import socket
@@ -12,7 +12,7 @@ app = Flask(__name__)
 app.config["MAX_CONTENT_LENGTH"] = 10 * 1024 * 1024
 uploads = Path(app.root_path, "uploads")
 
-# pool_pre_ping replaces connections that a restart of the database has closed.
+# pool_pre_ping replaces connections that were closed by a database restart.
 database = create_engine(
     os.environ["DATABASE_URL"], pool_pre_ping=True, connect_args={"connect_timeout": 3}
 )
@@ -27,7 +27,7 @@ def home():
 
 @app.get("/health")
 def health():
-    # A wrong password or a missing migration must fail the deploy on the first server.
+    # An incorrect password or a missing migration must fail the deploy on the first server.
     with database.connect() as connection:
         connection.execute(text("select from notes limit 1"))
     return "ok\n"

@@ -25,12 +25,12 @@ groups:
       - alert: HandlerFails
         expr: increase(tserf_handler_results_total{result!="succeeded"}[5m]) > 0 or tserf_handler_problem == 1
         annotations:
-          { summary: "{{ $labels.handler }} fails on {{ $labels.instance }}: tserf handlers" }
+          { summary: "{{ $labels.handler }} is failing on {{ $labels.instance }}: tserf handlers" }
       - alert: MessagesDropped
         expr: sum by (instance, what) (increase(tserf_dropped_total[5m])) > 0
         annotations:
           {
-            summary: "{{ $labels.instance }} drops {{ $labels.what }}: docs/reference/metrics.md says why",
+            summary: "{{ $labels.instance }} is dropping {{ $labels.what }}: see docs/reference/metrics.md",
           }
       - alert: NodeOverloaded
         expr: tserf_health_score > 0

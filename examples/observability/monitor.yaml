@@ -1,9 +1,9 @@
-# /etc/tserf/agent.yaml on the machine that watches the others
+# /etc/tserf/agent.yaml on the machine that monitors the others
 node_name: monitor
-statsd_addr: 10.0.0.5:8125 # statsd, Telegraf, the Datadog agent and others listen there
+statsd_addr: 10.0.0.5:8125 # works with statsd, Telegraf, the Datadog agent and others
 handlers:
   - use: "@tserf/handlers/uptime"
-  - use: "@tserf/handlers/notify" # on every machine, so that alerts don't depend on one
+  - use: "@tserf/handlers/notify" # on every machine, so that alerts have no single point of failure
     with:
-      webhook: { url: "http://10.0.0.5:8080/alerts" } # a webhook of Slack, for example
-      collect: 1s # how long a message waits for further failures
+      webhook: { url: "http://10.0.0.5:8080/alerts" } # for example, a Slack webhook
+      collect: 1s # how long to wait for more failures before sending

@@ -5,7 +5,7 @@ import { Machine, until } from '../machines.mjs';
 
 const monitor = new Machine('monitor', '10.0.0.5');
 
-// Stands for a statsd server.
+// A stand-in for a statsd server.
 const metrics = new Map();
 const statsd = createSocket('udp4').bind(monitor.port(8125), monitor.address);
 statsd.on('message', (packet) => {
@@ -14,7 +14,7 @@ statsd.on('message', (packet) => {
   }
 });
 
-// Stands for a chat that shows alerts.
+// A stand-in for a chat service that displays alerts.
 const alerts = [];
 const chat = createServer(async (request, response) => {
   alerts.push((await json(request)).text);
@@ -26,7 +26,7 @@ await monitor.agent('monitor.yaml');
 const [web1, web2] = [1, 2].map((number) => new Machine(`web-${number}`, `10.0.0.1${number}`));
 for (const machine of [web1, web2]) {
   const server =
-    'http.createServer((_, answer) => answer.end()).listen(process.env.PORT, process.env.HOST)';
+    'http.createServer((_, response) => response.end()).listen(process.env.PORT, process.env.HOST)';
   machine.start(`node -e '${server}' & echo $! > /run/web.pid; wait; true`);
   machine.replaceCommand('systemctl', 'kill $(cat /run/web.pid)');
 }
@@ -38,14 +38,14 @@ await monitor.run('tserf query -node=web-1 -early versions');
 
 await web1.run('systemctl stop web');
 await until('an alert arrives', () => alerts.length === 1);
-console.log(`  message in the chat: ${alerts.pop()}`);
+console.log(`  chat message: ${alerts.pop()}`);
 await monitor.run('tserf uptime');
 
 console.log('\nweb-2 crashes:');
 web2.crash();
 await until('an alert arrives', () => alerts.length === 1);
 await until('statsd shows it', () => metrics.get('dead') === '1');
-console.log(`  message in the chat: ${alerts[0].replaceAll('\n', '\n    ')}`);
+console.log(`  chat message: ${alerts[0].replaceAll('\n', '\n    ')}`);
 console.log(`  statsd: ${metrics.get('alive')} alive, ${metrics.get('dead')} dead`);
 await monitor.run('tserf top');
 process.exit();

@@ -1,4 +1,4 @@
-// A service that other services find: node prices.js NAME [ADDRESS OF THIS MACHINE]
+// A service that other services discover. Usage: node prices.js NAME [ADDRESS OF THIS MACHINE]
 import { createServer } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '@tserf/core';
@@ -16,7 +16,7 @@ const cluster = await Cluster.start({
   tags: { role: 'prices', port: PORT },
 });
 
-// Leaves first, and still answers those who have not noticed it yet.
+// Leave first, and keep serving briefly for clients that haven't noticed yet.
 for (const signal of ['SIGINT', 'SIGTERM']) {
   process.once(signal, async () => {
     await cluster.close();

@@ -20,13 +20,13 @@ prices1.crash();
 await show('prices-1 crashes:', '2.50 says prices-2');
 
 const prices3 = new Machine('prices-3', '10.0.0.13');
-const answer = "(_, response) => response.end('2.50 says prices-3')";
-prices3.start(`node -e "require('http').createServer(${answer}).listen($PORT, '$HOST')"`);
+const handler = "(_, response) => response.end('2.50 says prices-3')";
+prices3.start(`node -e "require('http').createServer(${handler}).listen($PORT, '$HOST')"`);
 await prices3.agent('prices.yaml', (text) => text.replace('8080', prices3.port(8080)));
 await show('prices-3 starts, with an agent:', '2.50 says prices-2', '2.50 says prices-3');
 process.exit();
 
-/** Waits until the last lines of the shop are these, in any order. */
+/** Waits until the shop's most recent output consists of these lines, in any order. */
 async function show(title, ...expected) {
   console.log(title);
   const lines = await until(expected.join(), () => {

@@ -1,4 +1,4 @@
-// A service that uses another one: node shop.js [ADDRESS OF THIS MACHINE]
+// A service that calls another one. Usage: node shop.js [ADDRESS OF THIS MACHINE]
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '@tserf/core';
 
@@ -12,7 +12,7 @@ for (const signal of ['SIGINT', 'SIGTERM']) {
 }
 
 /**
- * The URL of a service that is up. With several, each gets its share of the requests.
+ * Returns the URL of a random live instance of a service, which spreads the load.
  * @param {string} role
  */
 function find(role) {

@@ -4,10 +4,13 @@ import { LRUCache } from 'lru-cache';
 /** The members with these tags share the cache. */
 export const tags = { role: 'cache' };
 
-/** A key lives on its owner. While that is unreachable, the member that would take over from it steps in. */
+/** A key lives on its owner. While the owner is unreachable, the next member in line takes over. */
 const replicas = 2;
 
-/** How long a dead machine delays a read, until the cluster declares it failed. A dead process refuses at once. */
+/**
+ * How long a dead machine can delay a read until it is declared failed. A dead process refuses the
+ * connection immediately.
+ */
 const timeoutMs = 1_000;
 
 /**
@@ -17,8 +20,9 @@ const timeoutMs = 1_000;
  * @param {(key: string) => Promise<unknown>} load Reads a value from the source of truth.
  */
 export function shardedCache(cluster, load) {
-  // Promises, so that concurrent misses share one load, and an invalidation also discards a load in progress.
-  // The TTL bounds how long a value stays stale on a member that missed an invalidation.
+  // Store promises, so that concurrent misses share one load and an invalidation also discards a
+  // load in progress. The TTL bounds how long a value stays stale on a member that missed an
+  // invalidation.
   /** @type {LRUCache<string, Promise<unknown>>} */
   const entries = new LRUCache({ max: 10_000, ttl: 60_000 });
 
@@ -35,7 +39,7 @@ export function shardedCache(cluster, load) {
     if (name === 'cache.clear') entries.clear();
   });
 
-  // This member no longer hears about changes to a key that has moved, so it must not keep its value.
+  // Drop keys that have moved, because this member no longer receives their invalidations.
   cluster.watchOwners({ tags }, (owners) => {
     for (const key of [...entries.keys()])
       if (owners.ownerOf(key)?.name !== cluster.name) entries.delete(key);
@@ -56,7 +60,7 @@ export function shardedCache(cluster, load) {
     },
 
     /**
-     * Call it after a write. Resolves when no reachable member has the old value.
+     * Call this after a write. Resolves once no reachable member has the old value.
      * @param {string} key
      */
     async invalidate(key) {
@@ -76,7 +80,7 @@ export function shardedCache(cluster, load) {
 }
 
 /**
- * A `REMOTE_ERROR` is a failure of `load`, which another member would have, too.
+ * A `REMOTE_ERROR` means that `load` failed, which would also happen on another member.
  * @param {unknown} error
  */
 function isDown(error) {

@@ -75,7 +75,7 @@ async function put(server, product, price) {
   prices[product] = price;
 }
 
-/** Asks a server for each price until it is a cache hit, and prints the answer. */
+/** Requests each price from a server until it is a cache hit, and prints the response. */
 async function show(title, server) {
   console.log(title);
   for (const product of Object.keys(prices)) {
@@ -92,5 +92,5 @@ async function until(check) {
     const result = await check();
     if (result) return result;
   }
-  throw new Error(`expected within a minute: ${check}`);
+  throw new Error(`timed out waiting for: ${check}`);
 }

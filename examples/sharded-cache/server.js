@@ -37,7 +37,7 @@ const cluster = await Cluster.start({
   tags,
   logger: app.log,
 });
-// The responders exist before the other members learn of this one.
+// Register the responders before the other members learn about this one.
 const cache = shardedCache(cluster, database.read);
 await cluster.join(flags.join);
 

@@ -1,4 +1,5 @@
-// Bundles the page into dist/page. Each file also gets a gzipped copy, so that the server compresses nothing.
+// Bundles the page into dist/page. Each file also gets a gzipped copy, so that the server doesn't
+// have to compress anything.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
@@ -22,7 +23,7 @@ for (const name of readdirSync('dist/page')) {
   writeFileSync(`dist/page/${name}.gz`, gzipSync(readFileSync(`dist/page/${name}`), { level: 9 }));
 }
 
-// The page contains these libraries, so it ships their licenses.
+// These libraries are bundled into the page, so their licenses must ship with it.
 const licenses = ['preact', '@preact/signals'].map((name) => {
   const file = new URL('../LICENSE', import.meta.resolve(name));
   return `${name}\n\n${readFileSync(file, 'utf8')}`;

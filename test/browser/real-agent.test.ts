@@ -35,7 +35,7 @@ test('a node with a hostile name joins, confirms, answers, shows its log and lea
   const other = await startAgent(hostile, { event_handlers: ['query:echo=cat'] });
   const page = await newTab();
   await page.goto(url);
-  await expectText(page.locator('h1')).toBe('This agent is alone.');
+  await expectText(page.locator('h1')).toBe('This agent has no peers yet.');
 
   await other.agent.join(agent);
   await expectText(page.locator('h1')).toBe('All 2 nodes are up.');
@@ -103,7 +103,7 @@ test('the link of "tserf dashboard" turns a reader into a sender, and its token 
   const { agent, url } = await startAgent('one', { rpc_anonymous: 'read' });
   const page = await newTab();
   await page.goto(`${url}#/query`);
-  await expectText(page.locator('form')).toContain('This page may not do that.');
+  await expectText(page.locator('form')).toContain('This action is not allowed.');
 
   const link = await linkOf(agent);
   await page.goto(link);

@@ -13,7 +13,7 @@ import { kind, protocol } from './protocol.js';
 const kill = defineAgentCommand({
   usage: 'flag kill [options] flag',
   description:
-    'Turns a feature off on all nodes at once, without batches or health checks. The next rollout of the flag turns it on again.',
+    'Turns a feature off on all nodes immediately, without batches or health checks. The next rollout of the flag turns it on again.',
   flags: { ...toFlag, ...signerFlags },
   examples: [['tserf flag kill new-checkout', 'Turn the new checkout off.']],
   failure: 'Error killing the flag',
@@ -30,10 +30,10 @@ const kill = defineAgentCommand({
 
 export const command = defineRolloutCommand(kind, {
   arguments: 'flag percent',
-  description: 'Turns a feature on for a share of the users, a few nodes at a time.',
+  description: 'Turns a feature on for a percentage of users, a few nodes at a time.',
   examples: [['tserf flag new-checkout 25', 'Give a quarter of the users the new checkout.']],
   exampleResource: 'new-checkout',
-  commands: commandTable({ kill: ['Turns a feature off at once', async () => kill] }),
+  commands: commandTable({ kill: ['Turns a feature off immediately', async () => kill] }),
   check: ({ args: [, percent = ''] }) =>
     /^(100|[1-9]?\d)$/.test(percent) ? undefined : 'percent must be a whole number from 0 to 100',
   update: ({ args: [, percent] }) => ({

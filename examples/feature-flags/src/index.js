@@ -4,11 +4,11 @@ import { flagName, kind, protocol } from './protocol.js';
 import { FlagStore } from './store.js';
 
 const options = z.strictObject({
-  /** Where apps read the flags. */
+  /** The directory from which apps read the flags. */
   dir: z.string().min(1),
-  /** The app that reads them. Its rollouts and those of the flags queue up. */
+  /** The app that reads them. Its rollouts and flag rollouts never run at the same time. */
   service: z.string().regex(serviceNamePattern),
-  // `health`, `healthy_for` and the like: how to tell that the app copes with a change.
+  // Options such as `health` and `healthy_for`, which verify that the app survives a change.
   ...serviceShape,
 });
 

@@ -1,11 +1,11 @@
-// What the plugin and its commands share.
+// Definitions shared by the plugin and its commands.
 import { defineProtocol, z } from '@tserf/agent/plugin';
 import { defineRolloutKind } from '@tserf/rollout/protocol';
 
-/** A name becomes a file name, and any member can choose it. */
+/** Strictly validated, because any member can choose a name and it becomes a file name. */
 export const flagName = z.string().regex(/^[a-z][a-z\d-]{0,49}$/, 'must look like new-checkout');
 
-/** The share of users who get a feature. */
+/** The percentage of users who get a feature. */
 export const flagSchema = z.object({ percent: z.int().min(0).max(100) });
 
 /** `tserf flag NAME PERCENT` needs the role `flag.NAME@tserf`. */
@@ -19,7 +19,8 @@ export const kind = defineRolloutKind({
 export const protocol = defineProtocol({
   plugin: 'flags',
   queries: {
-    // It has a role of its own, `kill-flag.NAME@tserf`, so that whoever is on call can turn a feature off, but not on.
+    // This has a separate role, `kill-flag.NAME@tserf`, so that an on-call engineer can turn a
+    // feature off but not on.
     kill: {
       permission: 'plugin',
       input: z.object({ flag: flagName }),

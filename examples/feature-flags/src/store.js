@@ -3,7 +3,10 @@ import { basename, join } from 'node:path';
 import { errorCode, readJson, replaceFile } from '@tserf/agent/plugin';
 import { flagSchema } from './protocol.js';
 
-/** The flags of this node: a directory with one file for each, such as `new-checkout.json`, which apps read. */
+/**
+ * This node's flags, stored in a directory that apps read. Each flag is a file such as
+ * `new-checkout.json`.
+ */
 export class FlagStore {
   #dir;
 
@@ -27,7 +30,8 @@ export class FlagStore {
   }
 
   /**
-   * Replaces the file atomically, so that apps never read half of it. Without a percentage, removes it.
+   * Replaces the file atomically, so that apps never see a partial write. Removes it if `percent`
+   * is undefined.
    *
    * @param {string} name
    * @param {number | undefined} percent

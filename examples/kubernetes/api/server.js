@@ -1,11 +1,11 @@
-// An HTTP service that is a member of the cluster itself, without an agent in its pod.
+// An HTTP service that joins the cluster directly, without an agent in its pod.
 import { createServer } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster, JoinError } from '@tserf/core';
 
 const { SEED = 'agents', KEYRING_FILE = 'keyring.json' } = process.env;
 
-// The defaults suit a pod: its name is the member's name, and its IP address is advertised.
+// The defaults suit a pod. Its name becomes the member name, and its IP address is advertised.
 const cluster = await Cluster.start({
   // After a partition, the node resolves this name again.
   seeds: [SEED],

@@ -25,7 +25,7 @@ metadata:
   name: agent
 spec:
   replicas: 3
-  # One new pod at a time: two with the same wrong key would join each other, and become ready.
+  # Start one new pod at a time, since two with the same wrong key would join each other and become ready.
   strategy:
     type: RollingUpdate
     rollingUpdate:

@@ -27,10 +27,10 @@ async function entriesOf(recorder: Recorder) {
 
 test('returns member events page by page', async () => {
   const recorder = open();
-  recorder.take({ type: 'member-join', members: [member('a'), member('b')] });
-  recorder.take({ type: 'member-update', members: [member('a', 'alive', { down: 'web' })] });
-  recorder.take({ type: 'member-failed', members: [member('a', 'failed', { down: 'web' })] });
-  recorder.take({ type: 'member-join', members: [member('a', 'alive', { role: 'db' })] });
+  recorder.record({ type: 'member-join', members: [member('a'), member('b')] });
+  recorder.record({ type: 'member-update', members: [member('a', 'alive', { down: 'web' })] });
+  recorder.record({ type: 'member-failed', members: [member('a', 'failed', { down: 'web' })] });
+  recorder.record({ type: 'member-join', members: [member('a', 'alive', { role: 'db' })] });
   const all = await entriesOf(recorder);
 
   const first = searchHistory(all, { node: 'a', limit: 4 });
@@ -49,7 +49,7 @@ test('event floods are aggregated, use bounded space, and do not evict node hist
   const event = new UserEvent({ name: 'tick', payload: 'x'.repeat(500) });
 
   for (let floods = 0; floods < 60; floods += 1) {
-    for (let count = 0; count < 150; count += 1) recorder.take(event);
+    for (let count = 0; count < 150; count += 1) recorder.record(event);
     await recorder.stop();
   }
 
@@ -94,7 +94,7 @@ test.each(['deploy-failed', 'push-succeeded', 'build-failed'])(
   async (name) => {
     const recorder = open();
 
-    recorder.take(new UserEvent({ name }));
+    recorder.record(new UserEvent({ name }));
 
     expect(await entriesOf(recorder)).toContainEqual(
       expect.objectContaining({ kind: 'event', name }),
@@ -105,7 +105,7 @@ test.each(['deploy-failed', 'push-succeeded', 'build-failed'])(
 test('records a change of the drain tag', async () => {
   const recorder = open();
 
-  recorder.take({ type: 'member-update', members: [member('self', 'alive', { drain: 'true' })] });
+  recorder.record({ type: 'member-update', members: [member('self', 'alive', { drain: 'true' })] });
 
   expect((await entriesOf(recorder))[0]).toMatchObject({
     type: 'tags',
@@ -115,11 +115,11 @@ test('records a change of the drain tag', async () => {
 
 test('frequent tag changes do not displace the failure of a node', async () => {
   const recorder = open();
-  recorder.take({ type: 'member-failed', members: [member('a', 'failed')] });
+  recorder.record({ type: 'member-failed', members: [member('a', 'failed')] });
 
   for (let change = 0; change < 2_000; change += 1) {
     const tags = { note: `${change}`.repeat(100) };
-    recorder.take({ type: 'member-update', members: [member('self', 'alive', tags)] });
+    recorder.record({ type: 'member-update', members: [member('self', 'alive', tags)] });
     if (change % 50 === 0) await recorder.stop();
   }
 

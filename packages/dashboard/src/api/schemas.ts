@@ -1,6 +1,16 @@
 /**
- * The entry point `@tserf/dashboard/api`: the requests and responses of the HTTP API. These schemas are the single source of its types,
- * its input validation and its OpenAPI document. With `import type`, nothing is loaded.
+ * The request and response schemas of the HTTP API, exported as `@tserf/dashboard/api`. They are
+ * the single source for its types, input validation and OpenAPI document. Use `import type` to
+ * avoid loading them at runtime.
+ *
+ * @example
+ * ```ts
+ * import type { State } from '@tserf/dashboard/api';
+ *
+ * const response = await fetch('http://127.0.0.1:7380/api/state');
+ * const state = (await response.json()) as State;
+ * console.log(state.headline.text);
+ * ```
  */
 
 import {
@@ -25,7 +35,9 @@ const text = z.string().max(20_000);
 const names = z.array(name);
 const patterns = z
   .record(name, name)
-  .describe('Selects nodes as `-to` does: a pattern for each tag, or for `name`. Empty: all.');
+  .describe(
+    'Selects nodes like `-to`, with one pattern per tag or for `name`. An empty object selects all nodes.',
+  );
 
 const { headline, nodes: nodeSummaries, services: serviceSummaries } = clusterStatusSchema.shape;
 const nodeSummary = nodeSummaries.element.shape;
@@ -43,26 +55,35 @@ export const problemSchema = z.object({
 
 export const nodeSchema = z.object({
   name,
-  address: z.string().optional().describe('Missing, like `port`, if it is no longer a member.'),
+  address: z
+    .string()
+    .optional()
+    .describe('Absent, like `port`, if the node is no longer a member.'),
   port: z.int().optional(),
   status: z
     .enum(['alive', 'leaving', 'left', 'failed', 'none'])
-    .describe('As in `tserf members`. `none`: it is no longer a member, but is still expected.'),
+    .describe(
+      'As in `tserf members`. `none` means that the node is no longer a member but is still expected.',
+    ),
   state: nodeSummary.state
     .optional()
-    .describe('As in `tserf status`. Missing for a node that is not expected back.'),
-  isOverdue: nodeSummary.isOverdue.describe('Whether it is `stopped` beyond the grace period.'),
+    .describe('As in `tserf status`. Absent for a node that is not expected back.'),
+  isOverdue: nodeSummary.isOverdue.describe(
+    'Whether the node has been `stopped` for longer than the grace period.',
+  ),
   maintenance: nodeSummary.maintenance,
-  since: time.optional().describe('When it came up or went away, if that is known.'),
+  since: time.optional().describe('When the node came up or went down, if known.'),
   tags: z.record(z.string(), z.string()),
   coordinate: z
     .object({ vec: z.array(z.number()), height: z.number(), adjustment: z.number() })
     .optional()
-    .describe('In seconds. A round trip is the distance, plus both heights and adjustments.'),
+    .describe('In seconds. The round-trip time is the distance plus both heights and adjustments.'),
   load: z.array(z.number()).max(3).optional().describe('Load averages over 1, 5 and 15 minutes.'),
   cores: z.int().optional(),
-  memory: usageSchema.optional().describe('In bytes, without the file cache.'),
-  disk: usageSchema.optional().describe('In bytes: the file system of its data directory.'),
+  memory: usageSchema.optional().describe('In bytes, excluding the file cache.'),
+  disk: usageSchema
+    .optional()
+    .describe('In bytes, for the file system that holds the data directory.'),
   queries: names.optional().describe('Names of queries that its handlers listen for.'),
   problems: z.array(problemSchema),
 });
@@ -77,12 +98,10 @@ export const checkSummarySchema = serviceStatusSchema
     lastHour: z
       .string()
       .describe(
-        'One character per minute, oldest first. A check failed on no node (`1`), on some (`~`) or on all (`0`); `-`: no result.',
+        'One character per minute, oldest first. The check failed on no nodes (`1`), some nodes (`~`) or all nodes (`0`), or had no result (`-`).',
       ),
   })
-  .describe(
-    'The checks of a service on its live nodes: their mean availability, and their median response time.',
-  );
+  .describe('The mean availability and median response time of a service across its live nodes.');
 
 export const serviceSchema = serviceSummaries.element
   .extend({ checks: checkSummarySchema.optional() })
@@ -97,7 +116,7 @@ export const serviceDetailSchema = z.object({
 export const rolloutSchema = rolloutViewSchema
   .partial({ to: true, plan: true })
   .describe(
-    'If its coordinator no longer knows it, `to` and `plan` are missing, and only the nodes that succeeded or failed are counted.',
+    'If its coordinator no longer has a record of it, `to` and `plan` are absent, and only the nodes that succeeded or failed are counted.',
   );
 
 export const specSchema = specViewSchema;
@@ -105,14 +124,14 @@ export const specSchema = specViewSchema;
 export const kindSchema = kindNamesSchema
   .extend({ plugin: name })
   .describe(
-    'A kind of rollout: `tserf COMMAND` manages its resources, and each of them is a NOUN.',
+    'A rollout kind. `command` is the tserf command that manages its resources, and `noun` is the word for one of them.',
   );
 
 export const resourceNodeSchema = localViewSchema.extend({
   name,
   state: z
     .enum([...localViewSchema.shape.state.options, 'unknown'])
-    .describe('`unknown`: the node has not replied.'),
+    .describe('`unknown` means that the node has not replied.'),
 });
 
 export const resourceSchema = z.object({
@@ -166,13 +185,16 @@ export const entrySchema = z.object({
   name: name.optional().describe('The service, resource, event, query or handler.'),
   title: name
     .optional()
-    .describe('What a plugin says has happened, or the command that has changed a secret.'),
+    .describe('The description from a plugin, or the command that changed a secret.'),
   version: name.optional(),
   action: historyEntrySchema.shape.action.optional(),
   nodes: names,
-  nodeCount: z.int().optional().describe('Of a release, whose `nodes` are only the first ten.'),
+  nodeCount: z
+    .int()
+    .optional()
+    .describe('The total number of nodes in a release, of which `nodes` lists only the first ten.'),
   by: name.optional(),
-  facts: z.record(z.string(), text).describe('Details for people, by their heading.'),
+  facts: z.record(z.string(), text).describe('Human-readable details, keyed by label.'),
   output: text.optional().describe('The beginning of the payload of an event or query.'),
 });
 
@@ -181,10 +203,12 @@ export const stateSchema = z.object({
   at: time,
   isComplete: z
     .boolean()
-    .describe('False until the first replies arrive: resources and loads may be missing.'),
+    .describe(
+      'False until the first replies arrive. Until then, resources and load data may be missing.',
+    ),
   refusals: z
     .partialRecord(z.enum(['ping', 'query', 'event', 'rollouts', 'log']), z.string())
-    .describe('What this client may not do, with the reason.'),
+    .describe('The actions that this client is not allowed to perform, with the reasons.'),
   headline: headlineSchema,
   services: z.array(serviceSchema).describe('Worst first.'),
   nodes: z.array(nodeSchema),
@@ -192,19 +216,19 @@ export const stateSchema = z.object({
   resources: z.array(resourceSchema),
   runs: z
     .array(runSchema)
-    .describe('The most recent runs sent through this API, newest first, without answers.'),
+    .describe('The most recent runs sent through this API, newest first, without their responses.'),
 });
 
 export const changeSchema = z.object({
   at: time,
   isComplete: z.boolean(),
   headline: headlineSchema.optional(),
-  services: z.array(serviceSchema).optional().describe('All of them, if one has changed.'),
-  nodes: z.array(nodeSchema).optional().describe('Those that are new or have changed.'),
+  services: z.array(serviceSchema).optional().describe('The full list, if any item has changed.'),
+  nodes: z.array(nodeSchema).optional().describe('Nodes that are new or have changed.'),
   removed: names.optional().describe('Nodes that are no longer in the list.'),
-  kinds: z.array(kindSchema).optional().describe('All of them, if one has changed.'),
-  resources: z.array(resourceSchema).optional().describe('All of them, if one has changed.'),
-  runs: z.array(runSchema).optional().describe('All of them, if one has changed.'),
+  kinds: z.array(kindSchema).optional().describe('The full list, if any item has changed.'),
+  resources: z.array(resourceSchema).optional().describe('The full list, if any item has changed.'),
+  runs: z.array(runSchema).optional().describe('The full list, if any item has changed.'),
   entries: z.array(entrySchema).optional().describe('New timeline entries, newest first.'),
 });
 
@@ -265,7 +289,7 @@ export const rolloutRequestSchema = z.strictObject({
 });
 
 export const outcomeSchema = z.object({
-  hasChanged: z.boolean().describe('False if this had been done before.'),
+  hasChanged: z.boolean().describe('False if the action had already been performed.'),
 });
 
 export const failureSchema = z.object({ error: z.string() });

@@ -6,7 +6,8 @@ import { Frame } from './frame/frame.js';
 import { handleKey } from './frame/keys.js';
 import { followHeadline } from './frame/tab-title.js';
 
-// Otherwise, rendering would prolong the task that has changed the state, or the frame that has scrolled.
+// Render in a separate task, so that rendering doesn't extend the task or scroll frame that changed
+// the state.
 options.debounceRendering = inNextTask;
 followUrl();
 stayConnected();

@@ -3,15 +3,20 @@ import type { Api } from './routes/api.js';
 import { Recorder } from './timeline/recorder.js';
 
 /**
- * The dashboard as an app for an agent's HTTP listener: the page at `/`, and the API below `/api/`. It records the timeline from the
- * start. Everything else is loaded by the first request that needs it.
+ * Starts the dashboard as an app on an agent's HTTP listener. It serves the page at `/` and the API
+ * under `/api/`. Timeline recording starts immediately, and everything else is loaded on first use.
  *
  * @example
- * const agent = await startAgent({ node: 'web-1', httpAddr: '127.0.0.1:7380' }, { httpApp: startDashboard });
+ * ```ts
+ * const agent = await startAgent(
+ *   { node: 'web-1', httpAddr: '127.0.0.1:7380' },
+ *   { httpApp: startDashboard },
+ * );
+ * ```
  */
 export function startDashboard(host: HttpHost): HttpApp {
   const recorder = new Recorder(host.dataDir, host.local, host.log);
-  host.subscribe((event) => recorder.take(event));
+  host.subscribe((event) => recorder.record(event));
   let api: Promise<Api> | undefined;
   return {
     async servePublic(exchange) {
@@ -20,7 +25,7 @@ export function startDashboard(host: HttpHost): HttpApp {
     },
     async serve(exchange, client) {
       api ??= import('./routes/api.js').then(({ Api }) => new Api(host, recorder));
-      await (await api).answer(exchange, client);
+      await (await api).handle(exchange, client);
     },
     async stop() {
       (await api)?.stop();

@@ -4,7 +4,7 @@ import type { HttpExchange } from '@tserf/agent/http';
 /** The same directory, whether this module runs from `src` or from `dist`. */
 const pageDir = new URL('../../dist/page/', import.meta.url);
 
-/** The files of the page by path. They contain no data, so they need no token. */
+/** The page's static files by path. They contain no cluster data, so they don't require a token. */
 const pageFiles = new Map([
   ['/', { name: 'index.html', type: 'text/html' }],
   ['/page.js', { name: 'page.js', type: 'text/javascript' }],
@@ -14,7 +14,7 @@ const pageFiles = new Map([
   ['/icon-critical.svg', { name: 'icon-critical.svg', type: 'image/svg+xml' }],
 ]);
 
-/** Resolves to false if the path is not a file of the page. */
+/** Serves a static file. Resolves to false if the path doesn't match one. */
 export async function servePageFile({ path, request, response }: HttpExchange): Promise<boolean> {
   const file = pageFiles.get(path);
   if (file === undefined) return false;

@@ -7,29 +7,35 @@ import { AgentError, request, stream } from './request.js';
 import { connection, headline, now, update } from './state.js';
 
 export const retryMs = 2_000;
-/** The agent sends something every five seconds. A frozen agent or a broken network closes no connection. */
+/**
+ * The agent sends a heartbeat at least every five seconds. A frozen agent or a network failure
+ * doesn't close the connection, so we need a timeout.
+ */
 const silenceLimitMs = 12_000;
-/** How often a hidden tab asks for the headline, which its title and icon show. */
+/** How often a hidden tab polls the headline for its title and icon. */
 const backgroundMs = 20_000;
 
 let current = new AbortController();
 let timer: number | undefined;
 /** How far the agent's clock is ahead of the browser's. */
-let aheadMs = 0;
+let clockOffsetMs = 0;
 
-/** Keeps the state current while the page is visible, and only the headline while it is hidden. */
+/**
+ * Keeps the state up to date while the page is visible, and only the headline while it is hidden.
+ */
 export function stayConnected(): void {
   token.subscribe(connect);
   document.addEventListener('visibilitychange', connect);
   setInterval(() => {
-    now.value = Date.now() + aheadMs;
+    now.value = Date.now() + clockOffsetMs;
   }, 1_000);
 }
 
 /** Closes the current connection and opens a new one. */
 export function connect(): void {
   disconnect();
-  // A hidden tab would keep the agent busy, and use one of the six connections that a browser allows.
+  // Streaming in a hidden tab would keep the agent busy and use up one of the browser's six
+  // connections per host.
   if (document.hidden) void pollHeadline(current.signal);
   else void follow(current.signal);
 }
@@ -40,12 +46,12 @@ async function pollHeadline(signal: AbortSignal): Promise<void> {
     headline.value = (await request<Status>('status', { signal: limited })).headline;
     if (!signal.aborted) connection.value = 'connecting';
   } catch (error) {
-    if (!signal.aborted) connection.value = isRefusal(error) ? 'needs token' : 'lost';
+    if (!signal.aborted) connection.value = isAuthError(error) ? 'needs token' : 'lost';
   }
   if (!signal.aborted && connection.value !== 'needs token') schedule(connect, backgroundMs);
 }
 
-const isRefusal = (error: unknown) =>
+const isAuthError = (error: unknown) =>
   error instanceof AgentError && [401, 403].includes(error.status);
 
 function disconnect(): void {
@@ -56,11 +62,12 @@ function disconnect(): void {
 
 async function follow(signal: AbortSignal): Promise<void> {
   try {
-    schedule(lose, silenceLimitMs);
+    schedule(onConnectionLost, silenceLimitMs);
     for await (const message of stream<State | Change>('changes', { signal })) {
-      schedule(lose, silenceLimitMs);
-      aheadMs = message.at - Date.now();
-      // With 1,000 nodes, parsing and updating each take a part of a frame.
+      schedule(onConnectionLost, silenceLimitMs);
+      clockOffsetMs = message.at - Date.now();
+      // With 1,000 nodes, parsing and updating each take much of a frame, so run them in separate
+      // tasks.
       await new Promise<void>(inNextTask);
       if (signal.aborted) return;
       batch(() => {
@@ -69,15 +76,15 @@ async function follow(signal: AbortSignal): Promise<void> {
       });
     }
   } catch (error) {
-    if (!signal.aborted && isRefusal(error)) {
+    if (!signal.aborted && isAuthError(error)) {
       disconnect();
       connection.value = 'needs token';
     }
   }
-  if (!signal.aborted) lose();
+  if (!signal.aborted) onConnectionLost();
 }
 
-function lose(): void {
+function onConnectionLost(): void {
   disconnect();
   connection.value = 'lost';
   schedule(connect, retryMs);

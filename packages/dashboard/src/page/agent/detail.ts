@@ -4,7 +4,10 @@ import { connection, now } from './state.js';
 
 const refreshMs = 3_000;
 
-/** Polls the details of a node or a service. When they stop arriving, `last` stays, and `missing` says why. */
+/**
+ * Polls the details of a node or service. If polling fails, `last` keeps the previous result and
+ * `missing` gives the reason.
+ */
 export function useDetail<Detail extends object>(collection: 'nodes' | 'services', name: string) {
   const [last, setLast] = useState<Detail & { at: number }>();
   const [missing, setMissing] = useState<string | undefined>();

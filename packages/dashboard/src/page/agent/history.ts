@@ -4,10 +4,10 @@ import type { Entry, History } from '../../api/schemas.js';
 import { errorText, request } from './request.js';
 import { connection } from './state.js';
 
-/** The limit is for each kind, so that frequent queries don't displace the failures of nodes. */
+/** The limit applies per kind, so that frequent queries don't displace node failures. */
 export const entriesPerKind = 1_000;
 
-/** What has been loaded of the history, and what has happened since. Newest first. */
+/** The loaded history plus all entries received since, newest first. */
 export const entries = signal<readonly Entry[]>([]);
 
 export function addEntries(added: readonly Entry[]): void {
@@ -19,8 +19,8 @@ export function addEntries(added: readonly Entry[]): void {
 }
 
 /**
- * Loads parts of the history into `entries`, and again after each gap in the connection.
- * Returns a sentence that says why they are missing, or nothing when they have arrived.
+ * Loads parts of the history into `entries`, and reloads them after each reconnect. Returns a
+ * loading or error message, or `undefined` once they have arrived.
  */
 export function useHistory(...parts: readonly Record<string, string>[]): string | undefined {
   const [missing, setMissing] = useState<string | undefined>('Loading the history…');

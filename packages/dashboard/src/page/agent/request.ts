@@ -1,7 +1,7 @@
 import type { Failure } from '../../api/schemas.js';
 import { token } from '../browser/token.js';
 
-/** The agent has answered with an error. The message is the agent's own. */
+/** An error response from the agent, with the agent's message. */
 export class AgentError extends Error {
   readonly status: number;
 
@@ -11,7 +11,7 @@ export class AgentError extends Error {
   }
 }
 
-/** What to tell the user about a request that has failed. */
+/** Returns the message to show for a failed request. */
 export const errorText = (error: unknown) =>
   error instanceof AgentError ? error.message : 'the agent does not answer';
 
@@ -21,12 +21,17 @@ interface Options {
   readonly signal?: AbortSignal;
 }
 
-/** Returns the answer of `api/PATH`. Throws `AgentError`, or what `fetch` throws. */
-export async function request<Answer>(path: string, options: Options = {}): Promise<Answer> {
+/**
+ * Requests `api/PATH` and returns the parsed response. Throws `AgentError` or any `fetch` error.
+ */
+export async function request<Body>(path: string, options: Options = {}): Promise<Body> {
   return (await send(path, options)).json();
 }
 
-/** The server-sent events of `api/PATH`. `EventSource` can send neither a token nor a body. */
+/**
+ * Yields the server-sent events from `api/PATH`. `EventSource` isn't used because it can't send a
+ * token or a body.
+ */
 export async function* stream<Data>(path: string, options: Options): AsyncGenerator<Data> {
   const { body } = await send(path, options);
   if (body === null) return;
@@ -41,7 +46,7 @@ export async function* stream<Data>(path: string, options: Options): AsyncGenera
 
 async function send(path: string, { body, signal }: Options): Promise<Response> {
   const secret = token.peek();
-  // `fetch` would refuse the header, which looks like an agent that does not answer.
+  // `fetch` would reject the header, and that error would look like an unreachable agent.
   if (/[^ -~]/.test(secret)) throw new AgentError(401, 'invalid token');
   const response = await fetch(`api/${path}`, {
     headers: {
@@ -52,7 +57,7 @@ async function send(path: string, { body, signal }: Options): Promise<Response> 
     signal: signal ?? null,
   });
   if (response.ok) return response;
-  // A proxy in front of the agent may answer with HTML.
+  // A proxy in front of the agent may respond with HTML.
   const failure: Partial<Failure> = await response.json().catch(() => ({}));
   throw new AgentError(response.status, failure.error ?? `HTTP status ${response.status}`);
 }

@@ -2,7 +2,9 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Run, SendRequest } from '../../api/schemas.js';
 import { errorText, stream } from './request.js';
 
-/** Sends messages to the nodes, and follows the last one: `run` changes as confirmations and answers arrive. */
+/**
+ * Sends messages to nodes and tracks the latest one. `run` is updated as acks and responses arrive.
+ */
 export function useSending() {
   const [state, setState] = useState<{ run?: Run | undefined; failure?: string }>({});
   const following = useRef(new AbortController());
@@ -16,7 +18,7 @@ export function useSending() {
 
   async function follow(kind: Run['kind'], body: object, signal: AbortSignal): Promise<void> {
     let run: Run | undefined;
-    let failure = 'the connection to the agent was closed, so answers may be missing';
+    let failure = 'the connection to the agent was closed, so responses may be missing';
     try {
       for await (run of stream<Run>(kind, { body, signal })) setState({ run });
     } catch (error) {

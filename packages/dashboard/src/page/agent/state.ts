@@ -11,11 +11,12 @@ import type {
 } from '../../api/schemas.js';
 import { naturalOrder } from '../format/words.js';
 
-// Each part of the agent's state is a signal of its own, so that a change draws only what depends on it.
+// Each part of the agent's state is a separate signal, so that a change only rerenders what depends
+// on it.
 
-/** The name of the agent's node. Empty until the agent has answered. */
+/** The name of the agent's node. Empty until the agent has responded. */
 export const ownName = signal('');
-/** The worst thing that users can notice. Undefined until the agent has answered. */
+/** A summary of the most serious problem. Undefined until the agent has responded. */
 export const headline = signal<Headline | undefined>(undefined);
 /** Worst first. */
 export const services = signal<readonly Service[]>([]);
@@ -26,13 +27,16 @@ export const resources = signal<readonly Resource[]>([]);
 export const lastRun = signal<Run | undefined>(undefined);
 export const refusals = signal<State['refusals']>({});
 export const isComplete = signal(false);
-/** The time by the agent's clock: ages are right even if the browser's clock is wrong. */
+/**
+ * The current time on the agent's clock, so that ages are correct even if the browser's clock is
+ * off.
+ */
 export const now = signal(0);
 /** When the agent sent its last message. */
-export const heardAt = signal(0);
+export const lastMessageAt = signal(0);
 export const connection = signal<'connecting' | 'live' | 'lost' | 'needs token'>('connecting');
 
-/** Takes the whole state, with which each connection begins, or a change. */
+/** Applies a change, or the full state that each connection starts with. */
 export function update(message: State | Change): void {
   if ('self' in message) {
     ownName.value = message.self;
@@ -51,7 +55,7 @@ export function update(message: State | Change): void {
   if (message.resources) resources.value = message.resources;
   if (message.runs) lastRun.value = message.runs[0];
   isComplete.value = message.isComplete;
-  heardAt.value = message.at;
+  lastMessageAt.value = message.at;
   now.value = message.at;
   connection.value = 'live';
 }

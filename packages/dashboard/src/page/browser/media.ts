@@ -1,10 +1,10 @@
 import { type ReadonlySignal, signal } from '@preact/signals';
 
-// The widths are those of the style sheets.
+// These breakpoints must match the style sheets.
 export const isPhone = media('(width <= 640px)');
 export const hasTwoColumns = media('(width > 1100px)');
 export const isDark = media('(prefers-color-scheme: dark)');
-export const avoidsMotion = media('(prefers-reduced-motion: reduce)');
+export const prefersReducedMotion = media('(prefers-reduced-motion: reduce)');
 
 function media(query: string): ReadonlySignal<boolean> {
   const list = matchMedia(query);

@@ -2,7 +2,10 @@ const waiting: (() => void)[] = [];
 const channel = new MessageChannel();
 channel.port1.onmessage = () => waiting.shift()?.();
 
-/** Runs `work` in a task of its own, so that the browser can draw before it. A timer would take some milliseconds longer. */
+/**
+ * Runs `work` in a separate task, so that the browser can paint first. A timer would add a few
+ * milliseconds of delay.
+ */
 export function inNextTask(work: () => void): void {
   waiting.push(work);
   channel.port2.postMessage(undefined);

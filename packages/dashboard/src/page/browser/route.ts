@@ -1,7 +1,8 @@
 import { computed, signal } from '@preact/signals';
 import { setToken } from './token.js';
 
-// The URL holds the view and its settings, as in `#/overview?q=failed`, so that it can be sent to others.
+// The URL holds the view and its settings, as in `#/overview?q=failed`, so that links can be
+// shared.
 
 const fragment = signal('');
 const parameters = computed(() => new URLSearchParams(fragment.value.replace(/^[^?]*/, '')));
@@ -10,7 +11,10 @@ export const view = computed(() => /^#\/(\w+)/.exec(fragment.value)?.[1] ?? 'ove
 
 export const parameter = (name: string) => parameters.value.get(name) ?? '';
 
-/** Changes a setting of the view, without a step for the Back button. An empty value removes it. */
+/**
+ * Changes a view setting without adding a browser history entry. An empty value removes the
+ * setting.
+ */
 export function setParameter(name: string, value: string): void {
   fragment.value = linkTo(view.value, { ...Object.fromEntries(parameters.value), [name]: value });
   history.replaceState(null, '', fragment.value);
@@ -34,7 +38,7 @@ function readUrl(): void {
   if (location.hash.startsWith('#token=')) {
     const given = new URLSearchParams(location.hash.slice(1).replaceAll('+', '%2B'));
     setToken(given.get('token') ?? '');
-    // The token must not get into bookmarks, or links that are sent to others.
+    // Keep the token out of bookmarks and shared links.
     history.replaceState(null, '', linkTo('overview'));
   }
   fragment.value = location.hash;

@@ -1,6 +1,8 @@
 import { signal } from '@preact/signals';
 
-/** Sent with each request. Unlike a cookie, it never goes with the requests of other websites. */
+/**
+ * Sent with each request. Unlike a cookie, it is never attached to requests from other websites.
+ */
 export const token = signal(storage()?.getItem('token') ?? '');
 
 /** Keeps the token until the tab is closed. */

@@ -1,12 +1,14 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 
-/** A reference for an element, and its width in pixels: 0 until it has been laid out. */
+/**
+ * Returns an element ref and the element's width in pixels, which is 0 until it has been laid out.
+ */
 export function useWidth() {
   const element = useRef<HTMLDivElement>(null);
   const [width, setWidth] = useState(0);
   useLayoutEffect(() => {
     const observer = new ResizeObserver(() =>
-      // Content that changes the height during the observer's call would be reported as a loop.
+      // Changing the height inside the callback would trigger a ResizeObserver loop error.
       requestAnimationFrame(() => setWidth(element.current?.clientWidth ?? 0)),
     );
     if (element.current) observer.observe(element.current);

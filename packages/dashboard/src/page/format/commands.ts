@@ -1,6 +1,9 @@
 import { pairs } from './words.js';
 
-/** A command line that is safe to paste into a shell, although its words may come from other machines. */
+/**
+ * Builds a command line that is safe to paste into a shell, even if its words come from other
+ * machines.
+ */
 export function commandLine(
   command: string,
   flags: readonly string[],
@@ -10,7 +13,10 @@ export function commandLine(
   return ['tserf', command, ...[...flags, ...endOfFlags, ...args].map(quoted)].join(' ');
 }
 
-/** A command line of a rollout kind. The name of its command comes from another machine, too. */
+/**
+ * Builds a command line for a rollout kind. The command name is quoted because it also comes from
+ * another machine.
+ */
 export function kindCommand(command: string, words: readonly string[], ...args: readonly string[]) {
   return commandLine(quoted(command), words, ...args);
 }
@@ -18,7 +24,7 @@ export function kindCommand(command: string, words: readonly string[], ...args: 
 export const systemctlStatus = (unit: string) =>
   `systemctl status ${unit.startsWith('-') ? '-- ' : ''}${quoted(unit)}`;
 
-/** A pattern for `-to` that matches only this text. */
+/** Returns a `-to` pattern that matches this text literally. */
 export const literalPattern = (text: string) => text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
 
 export const toFlags = (to: Readonly<Record<string, string>>) =>
@@ -26,6 +32,7 @@ export const toFlags = (to: Readonly<Record<string, string>>) =>
 
 function quoted(word: string): string {
   if (/^[\w/.-][\w@%+=:,./-]*$/.test(word)) return word;
-  // A terminal acts on control characters even between quotes. In fish, so does a backslash.
+  // Terminals interpret control characters even inside quotes, and fish does the same with
+  // backslashes.
   return `'${word.replace(/\p{C}/gu, '?').replace(/['\\]/g, "'\\$&'")}'`;
 }

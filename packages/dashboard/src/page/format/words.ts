@@ -5,31 +5,31 @@ export const dayMs = 24 * hourMs;
 /** Sorts `web-2` before `web-10`. */
 export const naturalOrder = new Intl.Collator('en', { numeric: true }).compare;
 
-/** `1,000` */
+/** Formats an integer, such as `1,000`. */
 export const figure = (value: number) => value.toLocaleString('en');
 
-/** `1,000`, `1,234.57`, `0.00123` */
+/** Formats a number, such as `1,000`, `1,234.57` or `0.00123`. */
 export function decimal(value: number): string {
   const rounded = Math.abs(value) < 1 ? value.toPrecision(3) : value.toFixed(2);
   return String(Number(rounded)).replace(/\d+/, (whole) => figure(Number(whole)));
 }
 
-/** `1 node`, `2 nodes` */
+/** Formats a count, such as `1 node` or `2 nodes`. */
 export const count = (value: number, noun = 'node') =>
   `${figure(value)} ${noun}${value === 1 ? '' : 's'}`;
 
-/** `2 of 3 nodes`, `all 3 nodes` */
+/** Formats a fraction of nodes, such as `2 of 3 nodes` or `all 3 nodes`. */
 export const share = (part: number, whole: number) =>
   part === whole && whole > 1 ? `all ${count(whole)}` : `${figure(part)} of ${count(whole)}`;
 
-export const capital = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
+export const capitalize = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
 
-/** Makes a sentence of a message of the agent. One that begins with an address or a name keeps its spelling. */
+/** Turns an agent message into a sentence. A leading address or name isn't capitalized. */
 export const sentence = (text: string) =>
-  `${text.replace(/^[a-z]+ /, capital).replace(/\.$/, '')}.`;
+  `${text.replace(/^[a-z]+ /, capitalize).replace(/\.$/, '')}.`;
 
-/** The parts of `a, b and c`, or of `a, b, c and 9 more`. */
-export function listed<Item>(items: readonly Item[]): (Item | string)[] {
+/** Returns the parts of a list such as `a, b and c` or `a, b, c and 9 more`. */
+export function listParts<Item>(items: readonly Item[]): (Item | string)[] {
   const shown =
     items.length > 4 ? [...items.slice(0, 3), `${figure(items.length - 3)} more`] : items;
   return shown.flatMap((item, index) =>
@@ -44,14 +44,14 @@ const units = [
   { ms: minuteMs, name: 'minute', symbol: 'min' },
 ];
 
-/** `4 minutes`, or `4 min` */
+/** Formats a duration, such as `4 minutes` or `4 min`. */
 export function duration(ms: number, isShort = false): string {
   const unit = units.find((each) => ms >= each.ms) ?? second;
   const value = Math.max(0, Math.floor(ms / unit.ms));
   return isShort ? `${value} ${unit.symbol}` : count(value, unit.name);
 }
 
-/** `1.3 ms`, `25 ms`, `1.4 s`, or a dash if it is not known. */
+/** Formats a latency, such as `1.3 ms`, `25 ms` or `1.4 s`, or a dash if it is unknown. */
 export function latency(ms: number | undefined): string {
   if (ms === undefined) return '–';
   return ms >= 1_000
@@ -59,28 +59,30 @@ export function latency(ms: number | undefined): string {
     : `${ms.toFixed(ms < 9.95 ? 1 : 0)}\u00a0ms`;
 }
 
-/** `99.9 %` for 0.9999. It is rounded down, so that 100 % means no failure at all. */
+/** Formats 0.9999 as `99.9 %`. Rounds down, so that 100% means no failures at all. */
 export const percent = (share: number) => `${Math.floor(share * 1_000) / 10}\u00a0%`;
 
-/** `1.8 of 23.5 GiB` */
+/** Formats usage, such as `1.8 of 23.5 GiB`. */
 export function usageText({ used, total }: { used: number; total: number }): string {
   const gibibytes = (bytes: number) => (bytes / 2 ** 30).toFixed(1);
   return `${gibibytes(used)} of ${gibibytes(total)} GiB`;
 }
 
-/** `03:02`, in the browser's time zone. */
+/** Formats a time of day in the browser's time zone, such as `03:02`. */
 export const clock = (at: number) => new Date(at).toTimeString().slice(0, 5);
 
-/** `Mon Nov 23` */
+/** Formats a date, such as `Mon Nov 23`. */
 export const date = (at: number) => new Date(at).toDateString().slice(0, -5);
 
-/** `03:02` on the day of `today`, and otherwise `Nov 23, 03:02`. */
+/**
+ * Formats a time as `03:02` if it is on the same day as `today`, and as `Nov 23, 03:02` otherwise.
+ */
 export const shortTime = (at: number, today: number) =>
   date(at) === date(today) ? clock(at) : `${date(at).slice(4)}, ${clock(at)}`;
 
-/** `Mon Nov 23, 03:02:41` */
+/** Formats a timestamp, such as `Mon Nov 23, 03:02:41`. */
 export const exactTime = (at: number) => `${date(at)}, ${new Date(at).toTimeString().slice(0, 8)}`;
 
-/** `role=web`, for each tag or pattern. */
+/** Formats each tag or pattern as `key=value`. */
 export const pairs = (table: Readonly<Record<string, string>>) =>
   Object.entries(table).map((pair) => pair.join('='));

@@ -8,14 +8,15 @@ import { ServiceView } from '../service/service-view.js';
 import { Lost, SignIn } from './no-connection.js';
 import { currentTab, tabs, viewTitle } from './tabs.js';
 
-/** The whole page: the navigation, the state of the connection, and the view that the URL names. */
+/** The page layout, with the navigation, the connection status and the view selected by the URL. */
 export function Frame() {
   const main = useRef<HTMLElement>(null);
   const tab = currentTab.value;
   const title = viewTitle.value;
   const DetailView = view.value === 'service' ? ServiceView : NodeView;
   useLayoutEffect(() => {
-    // Each further view begins like a new page, also for screen readers.
+    // Reset the scroll position and focus on navigation, so that screen readers treat it as a new
+    // page.
     return () => {
       scrollTo(0, 0);
       main.current?.focus({ preventScroll: true });

@@ -8,7 +8,7 @@ const help = (
       <kbd>1</kbd> to <kbd>{tabs.length}</kbd> open the views
     </li>
     <li>
-      <kbd>/</kbd> goes to the filter, <kbd>Esc</kbd> clears it
+      <kbd>/</kbd> focuses the filter, <kbd>Esc</kbd> clears it
     </li>
     <li>
       <kbd>↑</kbd> <kbd>↓</kbd> move in the list, <kbd>Enter</kbd> opens a row
@@ -27,7 +27,7 @@ export function handleKey(event: KeyboardEvent): void {
   action();
 }
 
-/** The arrows move between the filter and the elements that have `data-row`. */
+/** The arrow keys move the focus between the filter and elements with `data-row`. */
 function moveInList(key: string, target: HTMLElement) {
   const isDown = key === 'ArrowDown' || (key === 'Enter' && target.matches('[type=search]'));
   if (!isDown && key !== 'ArrowUp') return undefined;
@@ -37,7 +37,7 @@ function moveInList(key: string, target: HTMLElement) {
 }
 
 function shortcut(key: string) {
-  if (key === '?') return () => openDialog({ title: 'Keys', text: help });
+  if (key === '?') return () => openDialog({ title: 'Keyboard shortcuts', text: help });
   if (key === '/') return () => document.querySelector('input')?.focus();
   const tab = tabs[Number(key) - 1];
   return tab && (() => location.assign(linkTo(tab.id)));

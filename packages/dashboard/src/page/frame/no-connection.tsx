@@ -1,13 +1,13 @@
 import { useState } from 'preact/hooks';
 import { connect, retryMs } from '../agent/connection.js';
-import { connection, heardAt, now, ownName } from '../agent/state.js';
+import { connection, lastMessageAt, now, ownName } from '../agent/state.js';
 import { setToken, token } from '../browser/token.js';
 import { duration, exactTime } from '../format/words.js';
 import { Button } from '../parts/controls.js';
 import { Failure } from '../parts/dialog.js';
 import { Command } from '../parts/text.js';
 
-/** Stands above the old data while the agent does not answer. */
+/** Shown above the stale data while the agent is unreachable. */
 export function Lost() {
   return (
     <div class="lost">
@@ -19,11 +19,13 @@ export function Lost() {
         <>
           <h1>
             The agent on {ownName.value}{' '}
-            <span class="failed">has not answered for {duration(now.value - heardAt.value)}.</span>
+            <span class="failed">
+              has not answered for {duration(now.value - lastMessageAt.value)}.
+            </span>
           </h1>
           <p class="lead">
-            What you see below is from {exactTime(heardAt.value)}. The other nodes go on without
-            this agent, and each one that has <code>http_addr</code> serves this page, too.
+            What you see below is from {exactTime(lastMessageAt.value)}. The other nodes go on
+            without this agent, and each one that has <code>http_addr</code> serves this page, too.
           </p>
         </>
       )}
@@ -48,7 +50,7 @@ export function SignIn() {
   };
   return (
     <form class="form sign-in" onSubmit={submit}>
-      <h1>This agent wants a token.</h1>
+      <h1>This agent requires a token.</h1>
       <label>
         Token
         <input

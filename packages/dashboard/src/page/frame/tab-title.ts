@@ -10,18 +10,18 @@ const icons = {
   ok: 'icon.svg',
 };
 
-/** Shows the headline in the title and the icon of the browser's tab, whichever view is open. */
+/** Shows the headline in the browser tab's title and icon, regardless of the current view. */
 export function followHeadline(): void {
   const icon = document.querySelector('link[rel=icon]');
   effect(() => {
     const { level, text } = tabHeadline();
-    const news = level === 'ok' ? [] : [text.replace(/\.$/, '')];
-    document.title = [...news, viewTitle.value, 'tserf'].join(' · ');
+    const alert = level === 'ok' ? [] : [text.replace(/\.$/, '')];
+    document.title = [...alert, viewTitle.value, 'tserf'].join(' · ');
     icon?.setAttribute('href', icons[level]);
   });
 }
 
-/** An old headline must not look current. */
+/** Replaces the headline while disconnected, so that a stale one doesn't look current. */
 function tabHeadline(): Headline {
   if (connection.value === 'lost') return { level: 'warning', text: 'No answer' };
   if (connection.value === 'needs token') return { level: 'warning', text: 'Not signed in' };

@@ -7,7 +7,7 @@ import { type Column, MemberTable } from '../parts/member-table.js';
 import { Section } from '../parts/text.js';
 import { spread } from './spread.js';
 
-/** The figures of the map as a table: failed nodes, then the nearest. */
+/** The map's data as a table, with failed nodes first and the rest by distance. */
 export function Distances({ center }: { center: Member }) {
   const nearestFirst = liveMembers.value
     .filter((member) => member !== center)

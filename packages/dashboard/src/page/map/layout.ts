@@ -6,7 +6,7 @@ import { logScale } from './scale.js';
 /** A node on the map. `x` and `y` are pixels from the center. */
 export interface Spot {
   readonly member: Member;
-  /** The round trip from the center. Missing for the center itself. */
+  /** The round-trip time from the center. Absent for the center itself. */
   readonly ms?: number;
   readonly x: number;
   readonly y: number;
@@ -31,7 +31,9 @@ export const polar = (radius: number, angle: number) => ({
 
 const sum = (values: readonly number[]) => values.reduce((a, b) => a + b, 0);
 
-/** Places each node by its round trip from the center, in one sector for each value of `tag`. */
+/**
+ * Positions each node by its round-trip time from the center, with one sector per value of `tag`.
+ */
 export function layOut(
   center: Member,
   members: readonly Member[],
@@ -43,7 +45,7 @@ export function layOut(
   const radiusOf = (ms: number) => radius * (0.2 + 0.8 * scale.place(ms));
   const groups = [...Map.groupBy(others, ({ member }) => tagOf(member, tag) ?? '')]
     .sort(([a], [b]) => naturalOrder(a, b))
-    // Near nodes need a wider angle, because their circle is shorter.
+    // Nearby nodes need a wider angle, because inner rings have a smaller circumference.
     .map(([name, group]) => ({
       name,
       group,

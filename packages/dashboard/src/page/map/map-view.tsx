@@ -1,6 +1,6 @@
 import { useSending } from '../agent/sending.js';
 import { ownName, refusals } from '../agent/state.js';
-import { avoidsMotion } from '../browser/media.js';
+import { prefersReducedMotion } from '../browser/media.js';
 import { linkTo, linkToNode, parameter, setParameter } from '../browser/route.js';
 import { latency, share } from '../format/words.js';
 import {
@@ -23,7 +23,7 @@ import { play, position, spread } from './spread.js';
 
 const open = ({ name }: Member) => location.assign(linkToNode(name));
 
-/** How far are the nodes from here, and how fast does a message reach them? */
+/** Shows the round-trip times to all nodes, and how fast a message reaches them. */
 export function MapView() {
   const center =
     membersByName.value.get(parameter('from')) ?? membersByName.value.get(ownName.value);
@@ -106,7 +106,7 @@ function TestMessage() {
         >
           Send a test message
         </Button>
-        {spread.value && !avoidsMotion.value && <Button onClick={play}>Play again</Button>}
+        {spread.value && !prefersReducedMotion.value && <Button onClick={play}>Play again</Button>}
       </div>
       <p class="hint">
         The nodes only confirm it, as with <code>tserf reachability</code>.
@@ -117,7 +117,10 @@ function TestMessage() {
   );
 }
 
-/** The map beside the overview of a cluster without services. It shows health, except while a spread is played. */
+/**
+ * The map next to the overview of a cluster without services. It shows node health, except while a
+ * message's spread is being replayed.
+ */
 export function SmallMap() {
   const center = membersByName.value.get(ownName.value);
   if (!center || members.value.length < 2) return null;
@@ -131,7 +134,7 @@ export function SmallMap() {
           {last.title} from {last.run.from},<Ago at={last.run.at} />: confirmed by{' '}
           {progressText(last)}
           {isPlaying && slownessText(last)}.{' '}
-          {!avoidsMotion.value && (
+          {!prefersReducedMotion.value && (
             <Button look="link" onClick={play}>
               Play
             </Button>

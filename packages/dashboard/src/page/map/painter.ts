@@ -8,15 +8,15 @@ interface Box {
   readonly height: number;
 }
 
-/** With more nodes, marks are smaller, and only the center and failed nodes have a name. */
-const crowd = 120;
+/** Above this many nodes, marks are smaller and only the center and failed nodes are labeled. */
+const crowdedAbove = 120;
 
-/** Draws one picture of the map. Boxes and texts are placed by their middle. */
+/** Draws one frame of the map. Boxes and labels are positioned by their center. */
 export class Painter {
   readonly #context: CanvasRenderingContext2D;
   readonly #style: CSSStyleDeclaration;
   readonly #size: { readonly width: number; readonly height: number };
-  /** Where no name may be written. */
+  /** The areas that labels must not overlap. */
   readonly #taken: Box[] = [];
 
   constructor(context: CanvasRenderingContext2D, size: { width: number; height: number }) {
@@ -31,7 +31,7 @@ export class Painter {
   }
 
   paint(layout: Layout, markOf: (spot: Spot) => MarkName): void {
-    const isCrowded = layout.spots.length > crowd;
+    const isCrowded = layout.spots.length > crowdedAbove;
     const markPixels = (this.#size.width < 500 ? 10 : 13) - (isCrowded ? 5 : 0);
     this.#grid(layout);
     const groups = [...Map.groupBy(layout.spots, markOf)].map(([mark, spots]) => ({ mark, spots }));
@@ -46,7 +46,7 @@ export class Painter {
     const named = others
       .filter(({ member }) => !isCrowded || member.status === 'failed')
       .sort((a, b) => urgentFirst(a.member, b.member))
-      .slice(0, crowd);
+      .slice(0, crowdedAbove);
     for (const { x, y } of named) this.#taken.push({ x, y, width: markPixels, height: markPixels });
     if (center) this.#name(center, 'ink');
     for (const spot of named)
@@ -115,7 +115,7 @@ export class Painter {
     ]);
   }
 
-  /** Writes at the first of the places that has room, or not at all. */
+  /** Draws the text at the first free position, or omits it if there is none. */
   #write(text: string, color: string, places: readonly { x: number; y: number }[]): void {
     const width = this.#context.measureText(text).width + 4;
     const box = places

@@ -1,11 +1,11 @@
 import { useEffect, useMemo } from 'preact/hooks';
-import { avoidsMotion } from '../browser/media.js';
+import { prefersReducedMotion } from '../browser/media.js';
 import { count, figure, latency } from '../format/words.js';
 import { Marked } from '../parts/marks.js';
 import { Ago } from '../parts/text.js';
-import { play, playingMs, position, type Spread, seek } from './spread.js';
+import { play, playbackMs, position, type Spread, seek } from './spread.js';
 
-/** Plays each new spread once: a curve of the confirmations, and a slider for the time. */
+/** Replays each new spread once, with a chart of the acks and a time slider. */
 export function Player({ spread }: { spread: Spread }) {
   const { run, title, timesMs, totalMs, isComplete } = spread;
   useEffect(() => {
@@ -48,7 +48,7 @@ export function Player({ spread }: { spread: Spread }) {
   );
 }
 
-/** `12 of 23 nodes after 9.1 ms`, at the moment that is shown. */
+/** Describes the current playback position, such as `12 of 23 nodes after 9.1 ms`. */
 export function progressText({ timesMs, totalMs, targets }: Spread): string {
   const shownMs = position.value * totalMs;
   const reached = timesMs.findLastIndex((ms) => ms <= shownMs) + 1;
@@ -56,6 +56,6 @@ export function progressText({ timesMs, totalMs, targets }: Spread): string {
 }
 
 export function slownessText({ totalMs }: Spread): string {
-  const factor = totalMs > 0 ? Number((playingMs(totalMs) / totalMs).toPrecision(2)) : 1;
-  return factor > 1 && !avoidsMotion.value ? `, shown ${figure(factor)} times slower` : '';
+  const factor = totalMs > 0 ? Number((playbackMs(totalMs) / totalMs).toPrecision(2)) : 1;
+  return factor > 1 && !prefersReducedMotion.value ? `, shown ${figure(factor)} times slower` : '';
 }

@@ -11,19 +11,19 @@ import { position, type Spread } from './spread.js';
 
 interface Props {
   readonly center: Member;
-  /** Its targets show whether they have confirmed, instead of their health. */
+  /** If set, its targets are marked by whether they have acked, instead of by health. */
   readonly spread: Spread | undefined;
   readonly onPick: (member: Member) => void;
 }
 
-/** How far from a node the pointer may be. */
-const reachPixels = 18;
+/** How close the pointer must be to a node to hit it. */
+const hitRadiusPixels = 18;
 
-/** The nodes around a center, each as far from it as a round trip takes. */
+/** Draws the nodes around a center, at distances that reflect their round-trip times. */
 export function Radar({ center, spread, onPick }: Props) {
   const [box, width] = useWidth();
   const canvas = useRef<HTMLCanvasElement>(null);
-  const [pointed, setPointed] = useState<Spot>();
+  const [hovered, setHovered] = useState<Spot>();
   const height = useMemo(() => Math.min(width, Math.max(460, innerHeight - 220)), [width]);
   const layout = useMemo(() => {
     const present = members.value.filter(({ status }) => status !== 'left' && status !== 'none');
@@ -37,7 +37,8 @@ export function Radar({ center, spread, onPick }: Props) {
   };
   useEffect(() => {
     const context = width > 0 && canvas.current?.getContext('2d');
-    // The next rendering may run this effect, and painting 1,000 nodes takes as long as that.
+    // Paint in a separate task, because this effect may run as part of the next render, and
+    // painting 1,000 nodes takes as long as rendering.
     if (context) inNextTask(() => new Painter(context, { width, height }).paint(layout, markOf));
   }, [layout, width, spread, shownMs, isDark.value, devicePixelRatio]);
 
@@ -45,12 +46,12 @@ export function Radar({ center, spread, onPick }: Props) {
     const distance = ({ x, y }: Spot) =>
       Math.hypot(x + width / 2 - offsetX, y + height / 2 - offsetY);
     return layout.spots
-      .filter((spot) => distance(spot) < reachPixels)
+      .filter((spot) => distance(spot) < hitRadiusPixels)
       .sort((a, b) => distance(a) - distance(b))[0];
   };
   const pick = (event: MouseEvent) => {
     const spot = spotAt(event);
-    setPointed(undefined);
+    setHovered(undefined);
     if (spot) onPick(spot.member);
   };
   return (
@@ -58,17 +59,17 @@ export function Radar({ center, spread, onPick }: Props) {
       class="radar"
       ref={box}
       role="img"
-      aria-label={`Map of ${count(layout.spots.length)} around ${center.name}. The table has the same figures.`}
+      aria-label={`Map of ${count(layout.spots.length)} around ${center.name}. The table contains the same data.`}
     >
       <canvas
         ref={canvas}
         width={Math.round(width * devicePixelRatio)}
         height={Math.round(height * devicePixelRatio)}
-        onPointerMove={(event) => setPointed(spotAt(event))}
-        onPointerLeave={() => setPointed(undefined)}
+        onPointerMove={(event) => setHovered(spotAt(event))}
+        onPointerLeave={() => setHovered(undefined)}
         onClick={pick}
       />
-      {pointed && <Tip spot={pointed} confirmedMs={spread?.confirmedMs.get(pointed.member.name)} />}
+      {hovered && <Tip spot={hovered} confirmedMs={spread?.confirmedMs.get(hovered.member.name)} />}
     </div>
   );
 }

@@ -4,7 +4,7 @@ import { siteKey, tagOf } from '../model/tags.js';
 import { Section } from '../parts/text.js';
 import { logScale } from './scale.js';
 
-/** How the round-trip times from a node are distributed, and their range for each site. */
+/** Shows a histogram of the round-trip times from a node, and their range per site. */
 export function RoundTrips({ from }: { from: Member }) {
   const others = distancesFrom(from, liveMembers.value).sort((a, b) => a.ms - b.ms);
   if (others.length === 0) return null;
@@ -22,12 +22,12 @@ export function RoundTrips({ from }: { from: Member }) {
           </tr>
         </thead>
         <tbody>
-          {[...sites].map(([site, there]) => (
+          {[...sites].map(([site, atSite]) => (
             <tr key={site}>
               <td>{site}</td>
-              <td class="number">{figure(there.length)}</td>
-              <td class="number">{latency(there[0]?.ms)}</td>
-              <td class="number">{latency(there.at(-1)?.ms)}</td>
+              <td class="number">{figure(atSite.length)}</td>
+              <td class="number">{latency(atSite[0]?.ms)}</td>
+              <td class="number">{latency(atSite.at(-1)?.ms)}</td>
             </tr>
           ))}
         </tbody>

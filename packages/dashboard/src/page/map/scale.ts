@@ -4,7 +4,10 @@ const roundValuesMs = [0.01, 0.1, 1, 10, 100, 1_000].flatMap((power) => [
   5 * power,
 ]);
 
-/** A logarithmic scale for round-trip times: its round values, and the place of a time between 0 and 1. */
+/**
+ * Creates a logarithmic scale for round-trip times, with tick values and a function that maps a
+ * time to the range 0 to 1.
+ */
 export function logScale(timesMs: readonly number[]) {
   const longest = Math.max(0.1, ...timesMs);
   const high = roundValuesMs.find((ms) => ms >= longest && ms < 1.6 * longest) ?? 1.1 * longest;

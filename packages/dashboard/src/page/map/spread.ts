@@ -1,14 +1,14 @@
 import { computed, signal } from '@preact/signals';
 import { lastRun } from '../agent/state.js';
-import { avoidsMotion } from '../browser/media.js';
+import { prefersReducedMotion } from '../browser/media.js';
 
-/** How the last message of this agent has reached the nodes. */
+/** How this agent's most recent message spread through the cluster. */
 export const spread = computed(() => {
   const run = lastRun.value;
   if (!run) return undefined;
   const confirmedMs = new Map(run.confirmed.map(({ node, ms }) => [node, ms]));
   const timesMs = [...confirmedMs.values()].sort((a, b) => a - b);
-  // A node that has just joined may confirm, too.
+  // A node that has just joined may also send an ack.
   const targets = new Set([...run.targets, ...confirmedMs.keys()]);
   return {
     run,
@@ -23,11 +23,11 @@ export const spread = computed(() => {
 
 export type Spread = NonNullable<typeof spread.value>;
 
-/** How much of the spread is shown: 0 is the moment of sending, 1 the last confirmation. */
+/** The playback position, from 0 (when the message was sent) to 1 (the last ack). */
 export const position = signal(1);
 
-/** How long a spread is played. It is never shown faster than it was. */
-export const playingMs = (totalMs: number) => Math.max(3_000, totalMs);
+/** The playback duration, which is never shorter than real time. */
+export const playbackMs = (totalMs: number) => Math.max(3_000, totalMs);
 
 let frame = 0;
 
@@ -38,9 +38,9 @@ export function seek(to: number): void {
 
 export function play(): void {
   const startMs = performance.now();
-  const lengthMs = playingMs(spread.value?.totalMs ?? 0);
+  const lengthMs = playbackMs(spread.value?.totalMs ?? 0);
   const step = () => {
-    seek(avoidsMotion.value ? 1 : Math.min(1, (performance.now() - startMs) / lengthMs));
+    seek(prefersReducedMotion.value ? 1 : Math.min(1, (performance.now() - startMs) / lengthMs));
     if (position.value < 1) frame = requestAnimationFrame(step);
   };
   step();

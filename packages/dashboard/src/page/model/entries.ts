@@ -1,17 +1,18 @@
 import type { Entry } from '../../api/schemas.js';
-import { capital, count, listed } from '../format/words.js';
+import { capitalize, count, listParts } from '../format/words.js';
 import type { MarkName } from './marks.js';
 import { releaseName } from './rollouts.js';
 
-/** The mark of an entry, and the parts of its sentence: texts, and lists of nodes. */
+/** An entry's mark, followed by the parts of its description, each a string or a list of nodes. */
 type Story = readonly [MarkName, ...(string | readonly string[])[]];
 
 export function storyOf(entry: Entry): Story {
   const { kind, type, name, nodes } = entry;
-  if (type === 'dropped') return ['hollow', 'Too much happened to record all of it'];
+  if (type === 'dropped')
+    return ['hollow', 'Some events were not recorded because there were too many'];
   if (kind === 'release') return releaseStory(entry);
   if (kind === 'plugin') return pluginStory(entry);
-  if (kind !== 'node') return [kind, `${capital(kind)} “${name}” ${type}`];
+  if (kind !== 'node') return [kind, `${capitalize(kind)} “${name}” ${type}`];
   switch (type) {
     case 'started':
       return ['up', 'The agent on ', nodes, ' started'];
@@ -65,15 +66,15 @@ function releaseStory(entry: Entry): Story {
 
 export const markOf = (entry: Entry) => storyOf(entry)[0];
 
-/** The sentence of an entry, without links. */
+/** Describes an entry as plain text. */
 export function entryText(entry: Entry): string {
   const [, ...parts] = storyOf(entry);
-  return parts.flatMap((part) => (typeof part === 'string' ? part : listed(part))).join('');
+  return parts.flatMap((part) => (typeof part === 'string' ? part : listParts(part))).join('');
 }
 
 const searchTexts = new WeakMap<Entry, string>();
 
-/** Whether a word in lower case occurs anywhere in an entry. */
+/** Whether a lowercase word occurs anywhere in an entry. */
 export function entryHas(entry: Entry, word: string): boolean {
   const text =
     searchTexts.get(entry) ??

@@ -1,6 +1,9 @@
 import { conditionMarks, type Member } from './members.js';
 
-/** Makes a test of what the user has typed: all words must match, except those after `!`. Quotes keep words together. */
+/**
+ * Builds a predicate from the user's filter text. All words must match, and words prefixed with `!`
+ * must not. Quotes group words.
+ */
 export function filterOf<Item>(text: string, has: (item: Item, word: string) => boolean) {
   const terms = [...text.toLowerCase().matchAll(/(!?)(?:"([^"]*)"?|(\S*))/g)]
     .map(([, not, quoted, bare]) => ({ isIncluded: not === '', word: quoted ?? bare ?? '' }))
@@ -8,10 +11,13 @@ export function filterOf<Item>(text: string, has: (item: Item, word: string) => 
   return (item: Item) => terms.every(({ word, isIncluded }) => has(item, word) === isIncluded);
 }
 
-/** The filter that finds this text, such as a tag. */
+/** Returns a filter that matches this text, such as a tag. */
 export const filterFor = (text: string) => (/\s|^!/.test(text) ? `"${text}"` : text);
 
-/** States and `KEY=VALUE` match as a whole, `KEY=` matches any value, and other words match a part of any text. */
+/**
+ * States and `KEY=VALUE` match exactly, `KEY=` matches any value, and other words match as
+ * substrings.
+ */
 export function memberHas(member: Member, word: string): boolean {
   if (word === 'up') return member.status === 'alive';
   if (word === 'outage') return member.mark === 'outage';
@@ -20,7 +26,7 @@ export function memberHas(member: Member, word: string): boolean {
   return textOf(member).includes(word.endsWith('=') ? `\n${word}` : `\n${word}\n`);
 }
 
-/** All that the filter searches in, one thing on each line. */
+/** Returns the member's searchable fields, one per line. */
 function textOf(member: Member): string {
   let text = `${member.name}\n${member.address ?? ''}\n${member.condition}\n`;
   for (const key in member.tags) text += `${key}=${member.tags[key]}\n`;

@@ -1,4 +1,7 @@
-/** Each state has a shape as well as a color, and only an outage is red. The paths fill a square of 12 units; the colors are variables of the style sheet. */
+/**
+ * Each state has a shape as well as a color, and only outages are red. The paths fit a 12×12 box,
+ * and the colors name CSS variables.
+ */
 export const marks = {
   up: { color: 'up-fill', path: 'M6 1.6a4.4 4.4 0 1 0 0 8.8 4.4 4.4 0 1 0 0-8.8z' },
   outage: {
@@ -43,7 +46,7 @@ const byUrgency: readonly MarkName[] = [
   'outage',
 ];
 
-/** Higher for what the user should see first. */
+/** Higher values should be shown first. */
 export const urgency = (mark: MarkName) => byUrgency.indexOf(mark);
 
 export const urgentFirst = (a: { mark: MarkName }, b: { mark: MarkName }) =>

@@ -5,17 +5,19 @@ import type { MarkName } from './marks.js';
 import { failuresOf, releaseName, runningRollout, subjectOf } from './rollouts.js';
 import { instancesByNode, isOutageCause, type NodeInstance } from './services.js';
 
-/** A node, together with what the services and resources say about it. */
+/** A node, joined with its service and resource data. */
 export interface Member extends Node {
   readonly mark: MarkName;
   readonly condition: Condition;
   readonly instances: readonly NodeInstance[];
-  /** Its problems, in a few words each. */
+  /** A short description of each of its problems. */
   readonly troubles: readonly string[];
   readonly releases: readonly { readonly resource: Resource; readonly here: ResourceNode }[];
 }
 
-/** What the page calls a node, with its mark. Each of these words is also a filter. */
+/**
+ * The node conditions that the page displays, and their marks. Each also works as a filter term.
+ */
 export const conditionMarks = {
   up: 'up',
   updating: 'updating',
@@ -52,7 +54,7 @@ export const membersByName = computed(
   () => new Map(members.value.map((each) => [each.name, each])),
 );
 export const liveMembers = computed(() => members.value.filter(({ status }) => status === 'alive'));
-/** The last one to fail comes first. */
+/** Sorted by most recent failure first. */
 export const failed = computed(() =>
   members.value
     .filter(({ state }) => state === 'failed')
@@ -88,11 +90,14 @@ export function problemText({ kind, name }: Problem): string {
   return kind === 'handler' ? `handler ${name} fails` : `${name} is out of sync`;
 }
 
-/** `shop 2.8.0, nginx` */
+/** Lists a member's services, such as `shop 2.8.0, nginx`. */
 export const servicesText = ({ instances }: Member) =>
   instances.map(({ service, instance }) => releaseName(service.name, instance.version)).join(', ');
 
-/** The estimate that `tserf rtt` prints (protocol/coordinates §5). Unknown until both nodes have been measured. */
+/**
+ * The same estimate that `tserf rtt` prints (protocol/coordinates §5). Undefined until both nodes
+ * have coordinates.
+ */
 export function roundTripMs(from: Node | undefined, to: Node): number | undefined {
   const a = from?.coordinate;
   const b = to.coordinate;
@@ -104,7 +109,7 @@ export function roundTripMs(from: Node | undefined, to: Node): number | undefine
   return ms > 0 && Number.isFinite(ms) ? ms : undefined;
 }
 
-/** Those of `others` whose distance is known. */
+/** Returns the members of `others` whose distance is known, with their round-trip times. */
 export const distancesFrom = (from: Member, others: readonly Member[]) =>
   others.flatMap((member) => {
     const ms = roundTripMs(from, member);

@@ -5,31 +5,34 @@ export type RolloutNode = Rollout['nodes'][number];
 
 export type NodeState = RolloutNode['state'];
 
-/** `shop 2.8.0`. Of a file's path, only the name is left. */
+/** Formats a release, such as `shop 2.8.0`. A file path is shortened to its base name. */
 export const releaseName = (name: string, version = '') =>
   `${name.slice(name.lastIndexOf('/') + 1)} ${version}`.trim();
 
-/** What a rollout is about: `shop 2.8.0`, or just `shop` for a restart. */
+/** Names a rollout's subject, such as `shop 2.8.0`, or just `shop` for a restart. */
 export const subjectOf = (name: string, rollout: Rollout | undefined) =>
   releaseName(name, rollout?.action === 'restart' ? '' : rollout?.version);
 
 export const nounOf = ({ action }: Rollout) => (action === 'restart' ? 'restart' : 'rollout');
 
-/** Two kinds can have a resource with the same name. */
+/** Includes the kind, because resources of different kinds can have the same name. */
 export const keyOf = ({ kind, name }: Resource) => `${kind.plugin}/${name}`;
 
 export const runningRollout = ({ rollout }: Resource) => (rollout?.end ? undefined : rollout);
 
-/** The last rollout, if it has ended without success. */
+/** Returns the most recent rollout if it finished without succeeding. */
 export const brokenRollout = ({ rollout }: Resource) =>
   rollout?.end && rollout.end.result !== 'succeeded' ? { ...rollout, end: rollout.end } : undefined;
 
-/** Whether a rollout has ended with every node on the version that it had before. */
+/** Whether a rollout finished with every node back on its previous version. */
 export const wasRolledBack = (rollout: Rollout) =>
   (rollout.end?.result === 'failed' || rollout.end?.result === 'canceled') &&
   countOf(rollout, 'applying', 'checking', 'done', 'undoing', 'undo-failed') === 0;
 
-/** The last rollout, while its failure is still news: for an hour if it was rolled back, and otherwise for a day. */
+/**
+ * Returns the most recent rollout if it failed recently, meaning within an hour if it was rolled
+ * back and within a day otherwise.
+ */
 export function recentFailure(resource: Resource, nowMs: number) {
   const rollout = brokenRollout(resource);
   if (!rollout) return undefined;
@@ -39,19 +42,22 @@ export function recentFailure(resource: Resource, nowMs: number) {
 export const failuresOf = ({ nodes }: Rollout) =>
   nodes.filter(({ state }) => state === 'failed' || state === 'undo-failed');
 
-/** How many targets are in these states. A large rollout does not list all of them. */
+/**
+ * Counts the targets in these states. Uses `counts`, because a large rollout doesn't list every
+ * node.
+ */
 export const countOf = ({ counts }: Rollout, ...states: readonly NodeState[]) =>
   states.reduce((sum, state) => sum + (counts[state] ?? 0), 0);
 
 export const failureCount = (rollout: Rollout) => countOf(rollout, 'failed', 'undo-failed');
 
-/** How many targets take part. */
+/** Counts the targets that take part in the rollout. */
 export function participantCount(rollout: Rollout): number {
   const all = Object.values(rollout.counts).reduce((sum, each) => sum + each, 0);
   return all - countOf(rollout, 'skipped', 'unreachable', 'rejected');
 }
 
-/** What happens with the version of a rollout that runs. */
+/** Describes what a running rollout is currently doing. */
 export function activityText(rollout: Rollout): string {
   if (rollout.action === 'restart') return 'is being restarted';
   if (rollout.migration?.state === 'running') return 'is migrating';
@@ -59,7 +65,7 @@ export function activityText(rollout: Rollout): string {
   return rollout.pausedUntil === undefined ? 'is being installed' : 'is waiting to be promoted';
 }
 
-/** `4 of 7 nodes have it` */
+/** Describes a rollout's progress, such as `4 of 7 nodes have it`. */
 export function progressText(rollout: Rollout): string {
   const all = participantCount(rollout);
   const have = countOf(rollout, 'done', 'checking', 'unchanged');

@@ -3,7 +3,7 @@ import type { Service } from '../../api/schemas.js';
 import { resources, services } from '../agent/state.js';
 import type { MarkName } from './marks.js';
 
-// The agent decides every state. This file only says how each one looks.
+// The agent computes all states. This file only defines how they are displayed.
 
 /** One service on one node. */
 export type Instance = Service['nodes'][number];
@@ -16,7 +16,7 @@ export interface NodeInstance {
 interface Look {
   readonly mark: MarkName;
   readonly word: string;
-  /** The class of its text. */
+  /** The CSS class of its text. */
   readonly color: 'failed' | 'problem' | 'updating' | 'quiet';
 }
 
@@ -46,18 +46,18 @@ export const instancesByNode = computed(() => {
   return Map.groupBy(all, ({ instance }) => instance.node);
 });
 
-/** Whether a service has an outage that this node could end. */
+/** Whether this instance is one of the causes of its service's outage. */
 export const isOutageCause = ({ service, instance }: NodeInstance) =>
   service.state === 'outage' && ['down', 'offline', 'drained'].includes(instance.state);
 
-/** The names of the nodes on which a service has this state. */
-export const nodesThatAre = (state: Instance['state'], { nodes }: Service) =>
+/** Returns the names of the nodes on which a service has this state. */
+export const nodesInState = (state: Instance['state'], { nodes }: Service) =>
   nodes.filter((instance) => instance.state === state).map(({ node }) => node);
 
-/** The resource whose rollouts deploy a service, if there is one. */
+/** Returns the resource that deploys a service, if any. */
 export const resourceOf = (service: Service) =>
   resources.value.find(({ name }) => name === service.name);
 
-/** `2.8.0`, `2.8.1, 2.8.0`, or `4 versions` */
+/** Summarizes a service's versions, such as `2.8.0`, `2.8.1, 2.8.0` or `4 versions`. */
 export const versionsText = ({ versions }: Service) =>
   versions.length > 2 ? `${versions.length} versions` : versions.join(', ');

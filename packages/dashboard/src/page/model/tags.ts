@@ -3,7 +3,7 @@ import type { Node } from '../../api/schemas.js';
 import { nodes } from '../agent/state.js';
 import { naturalOrder } from '../format/words.js';
 
-/** The value of a tag, or nothing. A tag may be called `constructor`. */
+/** Returns a tag's value. Checks own properties, because a tag may be named `constructor`. */
 export const tagOf = ({ tags }: Node, key: string | undefined) =>
   key !== undefined && Object.hasOwn(tags, key) ? tags[key] : undefined;
 
@@ -17,12 +17,15 @@ export const tagKeys = computed(() => {
 const firstInUse = (...keys: readonly string[]) =>
   computed(() => keys.find((key) => tagKeys.value.includes(key)));
 
-/** The tag that says what a node does. */
+/** The tag that describes a node's role. */
 export const roleKey = firstInUse('role', 'service', 'app', 'type');
-/** The tag that says where a node is. */
+/** The tag that describes a node's location. */
 export const siteKey = firstInUse('dc', 'datacenter', 'site', 'zone', 'az', 'region', 'rack');
 
-/** The rarest tag that all of these nodes have and most others lack. For failed nodes, it often names the cause. */
+/**
+ * Returns the rarest tag that all of these nodes have and most others lack. For failed nodes, it
+ * often points to the cause.
+ */
 export function commonTag(some: readonly Node[]): string | undefined {
   if (some.length < 2) return undefined;
   const candidates = Object.entries(some[0]?.tags ?? {}).flatMap(([key, value]) => {

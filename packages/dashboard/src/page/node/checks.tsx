@@ -6,7 +6,7 @@ import { Ago, Section, ServiceLink } from '../parts/text.js';
 
 const checkMarks = { up: 'up', down: 'problem', starting: 'updating', unknown: 'hollow' } as const;
 
-/** The warnings among the problems of a node. */
+/** Lists a node's warnings. */
 export function Warnings({ problems }: { problems: readonly Problem[] }) {
   const warnings = problems.filter(({ kind }) => kind === 'warning');
   if (warnings.length === 0) return null;

@@ -3,7 +3,7 @@ import { figure, sentence } from '../format/words.js';
 import { Marked } from '../parts/marks.js';
 import { Ago, Output, Section } from '../parts/text.js';
 
-/** Whether it has a problem now. An error no longer counts after a later success. */
+/** Whether a handler currently has a problem. An error is cleared by a later success. */
 const isTroubled = ({ state, problem, lastErrorAt, lastResultAt = 0 }: Handler) =>
   state === 'hung' ||
   problem !== undefined ||

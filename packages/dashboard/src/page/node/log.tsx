@@ -11,7 +11,7 @@ function lookOf(line: string): string {
   return level === 'WARN' ? 'problem' : '';
 }
 
-/** The end of a node's log. It follows new lines, unless the user has scrolled up. */
+/** Shows the tail of a node's log, and follows new lines unless the user has scrolled up. */
 export function Log({ lines }: { lines: readonly string[] }) {
   const showsAll = parameter('log') !== 'warnings';
   const shown = lines.filter((line) => showsAll || lookOf(line) !== '');

@@ -1,7 +1,15 @@
 import type { Detail } from '../../api/schemas.js';
 import { useDetail } from '../agent/detail.js';
 import { linkTo } from '../browser/route.js';
-import { capital, count, exactTime, listed, pairs, sentence, usageText } from '../format/words.js';
+import {
+  capitalize,
+  count,
+  exactTime,
+  listParts,
+  pairs,
+  sentence,
+  usageText,
+} from '../format/words.js';
 import { hostAndPort, type Member, membersByName } from '../model/members.js';
 import { keyOf } from '../model/rollouts.js';
 import { instanceLooks } from '../model/services.js';
@@ -21,7 +29,7 @@ import { Handlers } from './handlers.js';
 import { Log } from './log.js';
 import { Metrics } from './metrics.js';
 
-/** Is this node healthy, since when not, and what does its log say? */
+/** Shows a node's health, details and log. */
 export function NodeView({ name }: { name: string }) {
   const member = membersByName.value.get(name);
   const history = (
@@ -43,7 +51,7 @@ export function NodeView({ name }: { name: string }) {
             <div>
               <Remedies member={member} />
               <Warnings problems={member.problems} />
-              <Inside name={name} />
+              <RemoteDetails name={name} />
             </div>
             <div>
               <About member={member} />
@@ -92,7 +100,7 @@ function Summary({ member }: { member: Member }) {
     case 'problem':
       return (
         <>
-          {name} is up, but <span class={color}>{listed(troubles)}.</span>
+          {name} is up, but <span class={color}>{listParts(troubles)}.</span>
         </>
       );
     case 'drained':
@@ -121,8 +129,8 @@ function Remedies({ member: { name, state } }: { member: Member }) {
   );
 }
 
-/** What only the node itself knows. */
-function Inside({ name }: { name: string }) {
+/** Shows the details that have to be fetched from the node itself. */
+function RemoteDetails({ name }: { name: string }) {
   const { last, missing } = useDetail<Detail>('nodes', name);
   if (!last) {
     return (
@@ -135,7 +143,7 @@ function Inside({ name }: { name: string }) {
     <div class={missing ? 'stale' : ''}>
       {missing && (
         <p class="section">
-          {sentence(missing)} What follows is from {exactTime(last.at)}.
+          {sentence(missing)} The data below is from {exactTime(last.at)}.
         </p>
       )}
       <Checks checks={last.checks} at={last.at} />
@@ -178,7 +186,7 @@ function About({ member }: { member: Member }) {
         )}
         {maintenance && <Fact name="Maintenance">started by {maintenance.by}</Fact>}
         {releases.map(({ resource, here: { version, state, desired, problem } }) => (
-          <Fact key={keyOf(resource)} name={capital(resource.kind.noun)}>
+          <Fact key={keyOf(resource)} name={capitalize(resource.kind.noun)}>
             <a href={linkTo('releases', { resource: resource.name })}>
               {resource.name} {version}
             </a>

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import type { Resource } from '../../api/schemas.js';
 import { now, resources, services } from '../agent/state.js';
 import { linkTo } from '../browser/route.js';
-import { figure, listed } from '../format/words.js';
+import { figure, listParts } from '../format/words.js';
 import { type MarkName, urgentFirst } from '../model/marks.js';
 import { type Member, members, namesOf, problemText } from '../model/members.js';
 import {
@@ -26,19 +26,19 @@ interface Alert {
   readonly key: string;
   readonly mark: MarkName;
   readonly text: ComponentChildren;
-  /** What it means for users. */
+  /** The effect on users. */
   readonly impact?: ComponentChildren;
   readonly at: number | undefined;
 }
 
-/** What needs attention apart from the services themselves, one line for each cause. */
+/** Lists the problems other than service states, one line per cause. */
 export function Alerts() {
   const [limit, setLimit] = useState(5);
   const all = [
-    ...ofMissingNodes(),
-    ...ofMaintenance(),
-    ...resources.value.flatMap((resource) => [...ofRollout(resource)]),
-    ...ofNodes(),
+    ...missingNodeAlerts(),
+    ...maintenanceAlerts(),
+    ...resources.value.flatMap((resource) => [...rolloutAlerts(resource)]),
+    ...nodeAlerts(),
   ].sort(urgentFirst);
   if (all.length === 0) return null;
   return (
@@ -66,8 +66,8 @@ export function Alerts() {
   );
 }
 
-/** Nodes whose absence causes an outage get a line of their own. */
-function* ofMissingNodes(): Generator<Alert> {
+/** Nodes whose absence causes an outage get a separate alert. */
+function* missingNodeAlerts(): Generator<Alert> {
   const all = members.value.filter(({ state }) => state === 'failed' || state === 'stopped');
   for (const [key, missing] of Map.groupBy(all, ({ state, mark }) => `${state} ${mark}`)) {
     const { state, mark } = missing[0] as Member;
@@ -88,21 +88,22 @@ function* ofMissingNodes(): Generator<Alert> {
   }
 }
 
-/** What the absence of some nodes means for their services. */
+/** Describes how the missing nodes affect their services. */
 function impactOf(missing: readonly Member[]): string | undefined {
   const instances = missing.flatMap((member) => member.instances);
-  const say = (some: typeof instances, predicate: string) => {
+  const describe = (some: typeof instances, predicate: string) => {
     const names = [...new Set(some.map(({ service }) => service.name))];
     if (names.length === 0) return undefined;
-    return `${listed(names).join('')} ${names.length === 1 ? 'is' : 'are'} ${predicate}.`;
+    return `${listParts(names).join('')} ${names.length === 1 ? 'is' : 'are'} ${predicate}.`;
   };
   const served = instances.filter(({ service }) => service.serving > 0);
   return (
-    say(instances.filter(isOutageCause), 'down') ?? say(served, 'still serving on other nodes')
+    describe(instances.filter(isOutageCause), 'down') ??
+    describe(served, 'still serving on other nodes')
   );
 }
 
-function* ofMaintenance(): Generator<Alert> {
+function* maintenanceAlerts(): Generator<Alert> {
   for (const { name, maintenance } of members.value) {
     if (!maintenance) continue;
     const text = (
@@ -114,7 +115,7 @@ function* ofMaintenance(): Generator<Alert> {
   }
 }
 
-function* ofRollout(resource: Resource): Generator<Alert> {
+function* rolloutAlerts(resource: Resource): Generator<Alert> {
   const rollout = runningRollout(resource) ?? recentFailure(resource, now.value);
   if (!rollout) return;
   const { id, end, at } = rollout;
@@ -152,7 +153,7 @@ function* ofRollout(resource: Resource): Generator<Alert> {
   }
 }
 
-function* ofNodes(): Generator<Alert> {
+function* nodeAlerts(): Generator<Alert> {
   const all = members.value
     .filter(({ state }) => state === 'alive')
     .flatMap(({ name, problems }) => problems.map((problem) => ({ name, problem })))

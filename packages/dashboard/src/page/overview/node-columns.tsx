@@ -7,7 +7,7 @@ import { roleKey, siteKey, tagOf } from '../model/tags.js';
 import { type Column, dash } from '../parts/member-table.js';
 import { Ago, MaintenanceText } from '../parts/text.js';
 
-/** The columns of the overview, without those that would be empty in this cluster. */
+/** Returns the overview's columns, omitting those that would be empty in this cluster. */
 export function nodeColumns(): readonly Column[] {
   const role = roleKey.value;
   const site = siteKey.value;
@@ -31,7 +31,7 @@ function textColumn(id: string, title: string, value: (member: Member) => string
 const health: Column = {
   id: 'health',
   title: 'State',
-  descends: true,
+  sortsDescending: true,
   value: ({ mark }) => urgency(mark),
   cell: (member) => <span class={colorOf(member)}>{stateText(member)}</span>,
 };
@@ -70,7 +70,7 @@ function stateText({
 const load: Column = {
   id: 'load',
   title: 'Load',
-  descends: true,
+  sortsDescending: true,
   value: (member) => (member.load?.[0] ?? -1) / (member.cores ?? 1),
   cell({ load: [value] = [], cores, status }) {
     if (value === undefined || !cores || status !== 'alive') return dash;
@@ -84,7 +84,7 @@ function usageColumn(id: 'memory' | 'disk', title: string): Column {
   return {
     id,
     title,
-    descends: true,
+    sortsDescending: true,
     value: shareOf,
     cell(member) {
       const usage = member[id];

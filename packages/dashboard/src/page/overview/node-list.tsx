@@ -23,13 +23,14 @@ const legendEntries: readonly (readonly [MarkName, string])[] = [
   ['hollow', 'removed'],
 ];
 
-/** All nodes twice: as cells for a glance, and as a table. One filter applies to both. */
+/** Shows all nodes both as a compact grid and as a table, with a shared filter. */
 export function NodeList() {
   const all = members.value;
   const filter = parameter('q');
   const shown = all.filter(filterOf(filter, memberHas)).sort(urgentFirst);
   const keys = tagKeys.value;
-  // The agents' own tags come and go, so they would regroup the nodes just when something is wrong.
+  // Skip the tags that agents set themselves, which would regroup the nodes whenever something goes
+  // wrong.
   const firstKey = keys.find((key) => !['down', 'drain', 'maintenance', 'warn'].includes(key));
   const tag = [parameter('by'), roleKey.value, siteKey.value, firstKey].find(
     (key) => key && keys.includes(key),
@@ -70,7 +71,9 @@ export function NodeList() {
   );
 }
 
-/** A change can replace all rows of the table, which fills a frame by itself. */
+/**
+ * Defers rendering by a frame, because replacing all table rows can take a whole frame on its own.
+ */
 function OneFrameLater({ children }: { children: ComponentChildren }) {
   const [shown, setShown] = useState(children);
   useEffect(() => setShown(children), [children]);

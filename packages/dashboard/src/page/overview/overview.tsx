@@ -11,7 +11,7 @@ import { NodeList } from './node-list.js';
 import { ServiceList } from './service-list.js';
 import { Summary } from './summary.js';
 
-/** Is everything OK for users? If not: what is wrong, and since when? */
+/** Shows whether users are affected by any problem, and since when. */
 export function Overview() {
   return services.value.length > 0 ? <WithServices /> : <WithoutServices />;
 }
@@ -64,18 +64,18 @@ function LatestEntries() {
 function Alone({ member: { address = '', port } }: { member: Member }) {
   return (
     <div class="advice">
-      <Headline>This agent is alone.</Headline>
+      <Headline>This agent has no peers yet.</Headline>
       <p class="lead">
-        {ownName.value} runs, but knows no other node yet. As soon as one joins, it appears here.
+        {ownName.value} is running, but no other node has joined. New nodes will appear here.
       </p>
       <h2>Start another agent</h2>
       <Command>{commandLine('agent', [`-join=${hostAndPort({ address, port })}`])}</Command>
-      <h2>Or join an agent that runs already</h2>
+      <h2>Or join a running agent</h2>
       <Command>tserf join ADDRESS</Command>
       <p class="lead">
         {/^127\.|^::1$/.test(address)
           ? 'Other machines cannot reach this agent: set “bind” to an address in their network.'
-          : `If an agent cannot join, a firewall is the usual cause: it must let port ${port} through, both UDP and TCP.`}
+          : `If an agent cannot join, the usual cause is a firewall. Allow both UDP and TCP on port ${port}.`}
       </p>
     </div>
   );

@@ -3,7 +3,7 @@ import type { Service } from '../../api/schemas.js';
 import { services } from '../agent/state.js';
 import { isPhone } from '../browser/media.js';
 import { linkToService } from '../browser/route.js';
-import { capital, figure, latency, percent } from '../format/words.js';
+import { capitalize, figure, latency, percent } from '../format/words.js';
 import { serviceLooks, versionsText } from '../model/services.js';
 import { Button } from '../parts/controls.js';
 import { Marked } from '../parts/marks.js';
@@ -11,10 +11,10 @@ import { Minutes } from '../parts/minutes.js';
 import { Section } from '../parts/text.js';
 import { Causes } from '../service/causes.js';
 
-/** More services would push the alerts and the nodes out of sight. */
+/** More rows would push the alerts and nodes off the screen. */
 const limits = { phone: 5, desktop: 10 };
 
-/** They stand above the last columns of the rows, which have fixed widths. */
+/** Captions for the fixed-width columns at the end of each row. */
 const captions = (
   <p class="service-captions" aria-hidden="true">
     <span class="hour">Last hour</span>
@@ -28,7 +28,7 @@ export function ServiceList() {
   const [showsAll, setShowsAll] = useState(false);
   const all = services.value;
   const limit = limits[isPhone.value ? 'phone' : 'desktop'];
-  // The button takes the room of one row.
+  // Don't hide a single row, since the "Show more" button takes up just as much space.
   const shown = showsAll || all.length <= limit + 1 ? all : all.slice(0, limit);
   return (
     <Section title="Services" extra={captions}>
@@ -58,7 +58,7 @@ function Row({ service }: { service: Service }) {
           <a href={linkToService(name)}>{name}</a>
         </Marked>
       </p>
-      <p class={`state ${color}`}>{capital(word)}</p>
+      <p class={`state ${color}`}>{capitalize(word)}</p>
       <p class="serving">
         {figure(serving)}/{figure(total)} serving
       </p>

@@ -1,7 +1,7 @@
 import type { Headline } from '../../api/schemas.js';
 import { headline, services } from '../agent/state.js';
 import { linkToService } from '../browser/route.js';
-import { capital, share } from '../format/words.js';
+import { capitalize, share } from '../format/words.js';
 import type { MarkName } from '../model/marks.js';
 import { members } from '../model/members.js';
 import { Banner } from '../parts/banner.js';
@@ -14,7 +14,7 @@ const levelMarks: Readonly<Record<Headline['level'], MarkName>> = {
   ok: 'up',
 };
 
-/** The agent's headline, and what it means for users. */
+/** Shows the agent's headline and the impact on users. */
 export function Summary() {
   if (!headline.value) return null;
   const { level, text } = headline.value;
@@ -61,5 +61,5 @@ const isEveryServiceServed = () =>
 function nodesText(): string {
   const expected = members.value.filter(({ state }) => state !== undefined);
   const up = expected.filter(({ status }) => status === 'alive').length;
-  return `${capital(share(up, expected.length))} ${up === 1 ? 'is' : 'are'} up.`;
+  return `${capitalize(share(up, expected.length))} ${up === 1 ? 'is' : 'are'} up.`;
 }

@@ -3,7 +3,9 @@ import type { MarkName } from '../model/marks.js';
 import { Mark } from './marks.js';
 import { Headline } from './text.js';
 
-/** A headline with its mark, and a line on what it means for users. With the mark of an outage, it is a red block. */
+/**
+ * A headline with its mark and a line about the impact on users. Outages are shown as a red block.
+ */
 export function Banner(props: { mark: MarkName; title: string; children: ComponentChildren }) {
   return (
     <div class={props.mark === 'outage' ? 'banner outage' : 'banner'}>

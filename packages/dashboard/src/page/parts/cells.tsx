@@ -7,7 +7,7 @@ export interface Cell {
   readonly text: string;
 }
 
-/** A square has 20 units, and the gap after it 4. */
+/** Each square is 20 units wide, followed by a gap of 4. */
 const pitch = 24;
 const square = 'm3 0h14q3 0 3 3v14q0 3-3 3h-14q-3 0-3-3v-14q0-3 3-3z';
 const holes: Partial<Record<Cell['mark'], string>> = {
@@ -21,8 +21,9 @@ const holes: Partial<Record<Cell['mark'], string>> = {
 };
 
 /**
- * A square for each node, in lines of at most `maxPixels`. A click opens the node; for the keyboard, the lists have links.
- * All squares of one state are one path, because a thousand elements would make the filter stutter.
+ * Draws a square for each node, in rows of at most `maxPixels`. Clicking opens the node, and
+ * keyboard users have the links in the tables. All squares with the same state share one path,
+ * because a thousand elements would make filtering stutter.
  */
 export function Cells({
   cells,

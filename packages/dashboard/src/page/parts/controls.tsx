@@ -18,7 +18,7 @@ export function FilterField({ label, examples }: { label: string; examples: stri
   );
 }
 
-/** For fields that take names, which a phone must not correct. */
+/** Disables autocorrection for fields that take names. */
 export const verbatim = { autocomplete: 'off', autocapitalize: 'off', spellcheck: false } as const;
 
 /** Edits the parameter `name` of the URL. */

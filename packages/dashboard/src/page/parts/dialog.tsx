@@ -12,7 +12,7 @@ import { Command } from './text.js';
 interface Content {
   readonly title: string;
   readonly text: ComponentChildren;
-  /** Does the same in a terminal. */
+  /** The equivalent CLI command. */
   readonly command?: string;
   readonly action?: {
     readonly needs: keyof State['refusals'];
@@ -24,12 +24,15 @@ interface Content {
 
 const shown = signal<Content | undefined>(undefined);
 
-/** The content stays as it is while the cluster changes: the user confirms what they have read. */
+/**
+ * Opens a dialog. Its content doesn't update as the cluster changes, so the user confirms exactly
+ * what they read.
+ */
 export function openDialog(content: Content): void {
   shown.value = content;
 }
 
-/** Where dialogs appear. The page has one. */
+/** Renders the open dialog. The page has exactly one outlet. */
 export function DialogOutlet() {
   return shown.value ? <Dialog {...shown.value} /> : null;
 }
@@ -77,17 +80,17 @@ function Dialog({ title, text, command, action }: Content) {
   );
 }
 
-/** Says why the agent does not allow an action, if it does not. */
+/** Shows why the agent doesn't allow an action, if there is a reason. */
 export function Refusal({ reason }: { reason: string | undefined }) {
   if (reason === undefined) return null;
   return (
     <p>
-      <Marked mark="problem">This page may not do that. {sentence(reason)}</Marked>
+      <Marked mark="problem">This action is not allowed. {sentence(reason)}</Marked>
     </p>
   );
 }
 
-/** Says why an action has failed, if it has. */
+/** Shows why an action failed, if it did. */
 export function Failure({ reason }: { reason: string | undefined }) {
   if (reason === undefined) return null;
   return (

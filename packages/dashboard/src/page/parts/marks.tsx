@@ -2,7 +2,7 @@ import type { ComponentChildren } from 'preact';
 
 import { type MarkName, marks } from '../model/marks.js';
 
-/** The shape of a state. Screen readers skip it, so a word must stand beside it. */
+/** The icon for a state. It is hidden from screen readers, so it needs a text label next to it. */
 export function Mark({ name }: { name: MarkName }) {
   const { path, color } = marks[name];
   return (

@@ -7,17 +7,17 @@ import type { Member } from '../model/members.js';
 import { Mark } from './marks.js';
 
 export interface Column {
-  /** Its class, and its name in the URL. */
+  /** The column's CSS class and its name in the URL. */
   readonly id: string;
   readonly title: string;
   readonly cell: (member: Member) => ComponentChildren;
-  /** What it is sorted by. */
+  /** The sort key. */
   readonly value: (member: Member) => string | number;
-  /** Whether the first click puts the highest value on top. */
-  readonly descends?: boolean;
+  /** Whether the first click sorts in descending order. */
+  readonly sortsDescending?: boolean;
 }
 
-/** The cell of a value that is not known. */
+/** The placeholder for an unknown value. */
 export const dash = <span class="quiet">–</span>;
 
 const nameColumn: Column = {
@@ -32,7 +32,10 @@ const nameColumn: Column = {
   ),
 };
 
-/** A table with a row for each node. Only the rows in and near the window exist, and their elements are used again for other nodes. */
+/**
+ * A virtualized table with a row per node. Only rows in or near the viewport are rendered, and
+ * their elements are recycled.
+ */
 export function MemberTable(props: {
   label: string;
   members: readonly Member[];
@@ -88,9 +91,9 @@ function sorted(members: readonly Member[], columns: readonly Column[]): readonl
     .flatMap(([, equal]) => equal);
 }
 
-function Heading({ id, title, descends }: Column) {
+function Heading({ id, title, sortsDescending }: Column) {
   const sort = parameter('sort');
-  const steps = descends ? [`-${id}`, id] : [id, `-${id}`];
+  const steps = sortsDescending ? [`-${id}`, id] : [id, `-${id}`];
   const direction = sort === id ? 'ascending' : 'descending';
   return (
     <th class={id} aria-sort={steps.includes(sort) ? direction : undefined}>
@@ -104,7 +107,10 @@ function Heading({ id, title, descends }: Column) {
   );
 }
 
-/** A row that stays in the window keeps its key. After a jump, all elements keep their order, because moving them is slow. */
+/**
+ * A row that stays in the viewport keeps its key. After a jump, the elements keep their order,
+ * because moving them is slow.
+ */
 function useFirstKey(start: number, size: number, capacity: number): number {
   const last = useRef({ start, key: 0 }).current;
   const moved = start - last.start;
@@ -113,25 +119,25 @@ function useFirstKey(start: number, size: number, capacity: number): number {
   return last.key;
 }
 
-/** Rows beyond each edge of the window, to which the keyboard can move. */
-const spareRows = 2;
+/** Extra rows beyond each edge of the viewport, so that the keyboard focus can move to them. */
+const overscanRows = 2;
 
-/** New elements are slow to draw, so a frame adds at most so many rows. */
-const newRows = 6;
+/** Maximum number of rows to add per frame, because new elements are slow to render. */
+const maxNewRowsPerFrame = 6;
 
 function useVisibleRows(rowPixels: number) {
   const body = useRef<HTMLTableSectionElement>(null);
   const [fitting, setFitting] = useState(10);
   const [first, setFirst] = useState(0);
   const [visible, setVisible] = useState(4);
-  // After each drawing, because what stands above the table may have changed its height.
+  // Measure after every render, because the content above the table may have changed height.
   useEffect(() => {
     const measure = () => {
       const top = body.current?.getBoundingClientRect().top ?? 0;
-      setFirst(Math.max(0, Math.floor(-top / rowPixels) - spareRows));
+      setFirst(Math.max(0, Math.floor(-top / rowPixels) - overscanRows));
       setFitting(Math.ceil(innerHeight / rowPixels));
       const room = Math.max(0, Math.ceil((innerHeight - Math.max(0, top)) / rowPixels));
-      setVisible(Math.min(room, visible + newRows));
+      setVisible(Math.min(room, visible + maxNewRowsPerFrame));
     };
     measure();
     const listening = new AbortController();
@@ -139,5 +145,5 @@ function useVisibleRows(rowPixels: number) {
       addEventListener(type, measure, { signal: listening.signal });
     return () => listening.abort();
   });
-  return { body, first, size: visible + 2 * spareRows, capacity: fitting + 2 * spareRows };
+  return { body, first, size: visible + 2 * overscanRows, capacity: fitting + 2 * overscanRows };
 }

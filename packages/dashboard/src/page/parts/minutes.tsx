@@ -1,4 +1,4 @@
-/** By the character of a minute: the color of its bar, and its height out of 6. */
+/** The color and height (out of 6) of a minute's bar, keyed by its result character. */
 const bars = {
   '-': { color: 'line', height: 2 },
   '1': { color: 'up-fill', height: 2 },
@@ -6,12 +6,15 @@ const bars = {
   '0': { color: 'failed-fill', height: 6 },
 };
 
-/** The results of one node. Its failures are not red, because other nodes may have been serving. */
+/** Shows one node's results. Its failures aren't red, because other nodes may have kept serving. */
 export function NodeMinutes({ results }: { results: string }) {
   return <Minutes results={results.replaceAll('0', '~')} />;
 }
 
-/** A bar for each minute of the last hour. All bars of one color are one path, because tables have many of these. */
+/**
+ * Draws a bar for each minute of the last hour. Bars of the same color share one path, because a
+ * table contains many of these charts.
+ */
 export function Minutes({ results }: { results: string }) {
   const minutes = [...results];
   const failed = minutes.filter((result) => result === '0' || result === '~').length;

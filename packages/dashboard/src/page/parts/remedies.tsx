@@ -1,7 +1,7 @@
 import { commandLine } from '../format/commands.js';
 import { Remedy } from './text.js';
 
-// Items of a `<ul class="remedies">`, which the pages of nodes and services share.
+// Items for a `<ul class="remedies">`, shared by the node and service pages.
 
 /** For a node that has failed or shut down. */
 export function MissingNodeRemedies({ node }: { node: string }) {

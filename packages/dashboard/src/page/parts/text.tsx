@@ -2,10 +2,10 @@ import type { ComponentChildren, Ref } from 'preact';
 import type { Node } from '../../api/schemas.js';
 import { connection, now } from '../agent/state.js';
 import { linkTo, linkToNode, linkToService } from '../browser/route.js';
-import { duration, exactTime, listed, shortTime } from '../format/words.js';
+import { duration, exactTime, listParts, shortTime } from '../format/words.js';
 import { filterFor } from '../model/filter.js';
 
-/** The sentence that answers the question of a view. It steps back while the agent is lost. */
+/** A view's main heading. It is demoted to a paragraph while the connection is lost. */
 export function Headline({ children }: { children: ComponentChildren }) {
   return connection.value === 'lost' ? <p class="large">{children}</p> : <h1>{children}</h1>;
 }
@@ -26,7 +26,9 @@ export function Section(props: {
   );
 }
 
-/** ` 4 minutes ago`, with a space in front, or nothing if the time is not known. */
+/**
+ * Renders an age with a leading space, such as ` 4 minutes ago`, or nothing if the time is unknown.
+ */
 export function Ago({ at, isShort = false }: { at: number | undefined; isShort?: boolean }) {
   if (at === undefined) return null;
   const ageMs = now.value - at;
@@ -34,7 +36,7 @@ export function Ago({ at, isShort = false }: { at: number | undefined; isShort?:
   return <span title={exactTime(at)}> {ageMs < 3_000 ? 'just now' : age}</span>;
 }
 
-/** `maintenance until 16:00 (kernel upgrade)` */
+/** Renders a maintenance window, such as `maintenance until 16:00 (kernel upgrade)`. */
 export function MaintenanceText({
   maintenance,
 }: {
@@ -65,9 +67,9 @@ export function NodeLink({ name }: { name: string }) {
   );
 }
 
-/** `web-1, web-2, web-3 and 9 more` */
+/** Renders a list of node links, such as `web-1, web-2, web-3 and 9 more`. */
 export function NodeLinks({ names }: { names: readonly string[] }) {
-  return <>{listed(names.map((name) => <NodeLink key={name} name={name} />))}</>;
+  return <>{listParts(names.map((name) => <NodeLink key={name} name={name} />))}</>;
 }
 
 export function TagLink({ tag }: { tag: string }) {
@@ -88,7 +90,7 @@ export function Command({ children }: { children: string }) {
   return <code class="command">{children}</code>;
 }
 
-/** A command, and what it is good for. */
+/** A suggested command with an explanation. */
 export function Remedy({ command, children }: { command: string; children: ComponentChildren }) {
   return (
     <li>
@@ -98,7 +100,7 @@ export function Remedy({ command, children }: { command: string; children: Compo
   );
 }
 
-/** What a program has printed, or the text of a file. */
+/** Displays command output or file contents. */
 export function Output(props: { children: ComponentChildren; ref?: Ref<HTMLPreElement> }) {
   // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it
   return <pre class="output" tabIndex={0} {...props} />;

@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Run } from '../../api/schemas.js';
 import { hasTwoColumns } from '../browser/media.js';
-import { capital, latency, share } from '../format/words.js';
+import { capitalize, latency, share } from '../format/words.js';
 import { failed, namesOf } from '../model/members.js';
 import { Button } from '../parts/controls.js';
 import { Marked } from '../parts/marks.js';
@@ -9,7 +9,7 @@ import { NodeLink, NodeLinks, Output } from '../parts/text.js';
 
 const pageSize = 50;
 
-/** The answers to a query, or the confirmations of an event, in the order of their arrival. */
+/** Lists the responses to a query, or the acks for an event, in order of arrival. */
 export function Answers({ run, onClose }: { run: Run; onClose: () => void }) {
   const [limit, setLimit] = useState(pageSize);
   const section = useRef<HTMLElement>(null);
@@ -22,13 +22,13 @@ export function Answers({ run, onClose }: { run: Run; onClose: () => void }) {
   return (
     <section class="stack answers" ref={section} aria-label="Answers">
       <p class="large" role="status">
-        {capital(share(rows.length, total))} {isQuery ? 'answered' : 'received it'}
+        {capitalize(share(rows.length, total))} {isQuery ? 'answered' : 'received it'}
         {rows.length > 0 && ` within ${latency(rows.at(-1)?.ms)}`}.
       </p>
       <div class="meter">
         <i class="updating" style={{ width: `${(100 * rows.length) / (total || 1)}%` }} />
       </div>
-      <Missing run={run} heard={new Set(rows.map(({ node }) => node))} />
+      <Missing run={run} responded={new Set(rows.map(({ node }) => node))} />
       <p class="quiet">
         {failed.value.length > 0 && Object.keys(run.to).length === 0 && (
           <>
@@ -68,9 +68,9 @@ export function Answers({ run, onClose }: { run: Run; onClose: () => void }) {
   );
 }
 
-/** The targets that have not been heard, and the likely reason. */
-function Missing({ run, heard }: { run: Run; heard: ReadonlySet<string> }) {
-  const missing = run.targets.filter((name) => !heard.has(name));
+/** Lists the targets that haven't responded, and the likely reason. */
+function Missing({ run, responded }: { run: Run; responded: ReadonlySet<string> }) {
+  const missing = run.targets.filter((name) => !responded.has(name));
   if (missing.length === 0) return null;
   if (!run.isOver)
     return (
@@ -94,9 +94,9 @@ function Missing({ run, heard }: { run: Run; heard: ReadonlySet<string> }) {
           <NodeLinks names={silent} /> received the question, but no handler answered.
         </Marked>
       )}
-      {silent && heard.size === 0 && (
+      {silent && responded.size === 0 && (
         <>
-          <p>To answer it, add a handler to the configuration of a node:</p>
+          <p>To respond to it, add a handler to a node’s configuration:</p>
           <Output>{`event_handlers:\n  - query:${run.name}=./answer.sh`}</Output>
         </>
       )}

@@ -2,7 +2,7 @@ import { type Signal, signal } from '@preact/signals';
 import { useSending } from '../agent/sending.js';
 import { refusals } from '../agent/state.js';
 import { commandLine, toFlags } from '../format/commands.js';
-import { capital, count, listed } from '../format/words.js';
+import { capitalize, count, listParts } from '../format/words.js';
 import { Button, verbatim } from '../parts/controls.js';
 import { Failure, openDialog, Refusal } from '../parts/dialog.js';
 import { Command, Headline } from '../parts/text.js';
@@ -10,12 +10,13 @@ import { Answers } from './answers.js';
 import { Suggestions } from './suggestions.js';
 import { patternsOf, targetsOf } from './targets.js';
 
-// The form survives a look at another view. It is not in the URL, so that no link can prepare an action.
+// The form state survives switching views. It isn't kept in the URL, so that a link can't prefill
+// an action.
 const emptyForm = () => ({ name: signal(''), to: signal(''), payload: signal('') });
 const forms = { query: emptyForm(), event: emptyForm() };
 const chosenKind = signal<keyof typeof forms>('query');
 
-/** Sends a query or an event, and shows each answer as it arrives. */
+/** Sends a query or event, and shows each response as it arrives. */
 export function QueryView() {
   const { run, failure, send, forget } = useSending();
   const kind = chosenKind.value;
@@ -26,7 +27,7 @@ export function QueryView() {
     payload: form.payload.value,
   };
   const { name, to, payload } = message;
-  // Only an event with -to is confirmed by its targets.
+  // Targets only acknowledge an event if it is sent with -to.
   const flags = toFlags(kind === 'event' && Object.keys(to).length === 0 ? { name: '.*' } : to);
   const command = commandLine(kind, flags, name || 'NAME', ...(payload ? [payload] : []));
   const refusal = refusals.value[kind];
@@ -34,18 +35,18 @@ export function QueryView() {
   function submit(event: Event): void {
     event.preventDefault();
     if (kind === 'query') send(kind, message);
-    else askFirst();
+    else confirmAndSend();
   }
 
-  /** The page cannot know whether a handler restarts something. */
-  function askFirst(): void {
+  /** Asks for confirmation, because the page can't know whether a handler restarts something. */
+  function confirmAndSend(): void {
     const names = targetsOf(to);
-    const whom = names ? count(names.length) : 'the matching nodes';
+    const audience = names ? count(names.length) : 'the matching nodes';
     openDialog({
-      title: `Send “${name}” to ${whom}?`,
-      text: `Its handlers run on ${names?.length ? listed(names).join('') : whom}, all at the same moment.`,
+      title: `Send “${name}” to ${audience}?`,
+      text: `Its handlers run on ${names?.length ? listParts(names).join('') : audience} simultaneously.`,
       command,
-      action: { needs: 'event', label: `Send to ${whom}`, run: () => send(kind, message) },
+      action: { needs: 'event', label: `Send to ${audience}`, run: () => send(kind, message) },
     });
   }
 
@@ -54,7 +55,7 @@ export function QueryView() {
     forget();
   }
 
-  /** It only fills in the form: the page cannot know whether a handler changes something. */
+  /** Only fills in the form, because the page can't know whether a handler has side effects. */
   function suggest(suggested: string): void {
     form.name.value = suggested;
     document.querySelector('input')?.focus();
@@ -63,7 +64,7 @@ export function QueryView() {
   return (
     <>
       <Headline>
-        {kind === 'query' ? 'Send a query to your nodes.' : 'Tell nodes to do something.'}
+        {kind === 'query' ? 'Send a query to your nodes.' : 'Send an event to your nodes.'}
       </Headline>
       <div class="columns query-view">
         <form class="form" onSubmit={submit}>
@@ -75,7 +76,7 @@ export function QueryView() {
                 aria-pressed={each === kind}
                 onClick={() => choose(each)}
               >
-                {capital(each)}
+                {capitalize(each)}
               </Button>
             ))}
           </div>
@@ -102,7 +103,10 @@ export function QueryView() {
   );
 }
 
-/** `otherwise` says what an empty field means. Without it, the field is required. */
+/**
+ * `otherwise` is a placeholder that explains what an empty field means. Without it, the field is
+ * required.
+ */
 function Field({
   label,
   text,

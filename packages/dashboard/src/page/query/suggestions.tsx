@@ -9,7 +9,10 @@ interface Props {
   readonly onPick: (name: string) => void;
 }
 
-/** What can be sent: the queries that the handlers of the nodes listen for, and the names in the timeline. */
+/**
+ * Suggests names to send, based on the queries that handlers listen for and the names in the
+ * timeline.
+ */
 export function Suggestions({ kind, onPick }: Props) {
   const missing = useHistory({ kind });
   const handled = Map.groupBy(
@@ -25,13 +28,13 @@ export function Suggestions({ kind, onPick }: Props) {
     return (
       <p class="quiet">
         {missing ??
-          `This agent has recorded no ${kind} yet. Each node that receives one runs its handlers for that name.`}
+          `This agent has not recorded any ${kind} yet. Each node that receives one runs its handlers for that name.`}
       </p>
     );
   }
   return (
     <section>
-      <h2>{kind === 'query' ? 'What your nodes can tell you' : 'Events that were sent before'}</h2>
+      <h2>{kind === 'query' ? 'Available queries' : 'Previously sent events'}</h2>
       <table class="table">
         <thead>
           <tr>

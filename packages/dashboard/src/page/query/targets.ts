@@ -1,7 +1,10 @@
 import { liveMembers, namesOf } from '../model/members.js';
 import { tagOf } from '../model/tags.js';
 
-/** Reads `role=web dc=fra1` as the patterns of `-to`. Words without `=` are names, and a repeated key means "or". */
+/**
+ * Parses `role=web dc=fra1` into `-to` patterns. Words without `=` are node names, and repeated
+ * keys are alternatives.
+ */
 export function patternsOf(text: string): Record<string, string> {
   const patterns = new Map<string, string>();
   for (const [, key = 'name', pattern = ''] of text.matchAll(/(?=\S)(?:([^\s=]+)=)?(\S*)/g)) {
@@ -10,7 +13,10 @@ export function patternsOf(text: string): Record<string, string> {
   return Object.fromEntries(patterns);
 }
 
-/** The live nodes that the agent will select. Unknown for patterns that JavaScript cannot read: the agent has Go's syntax. */
+/**
+ * Returns the live nodes that the agent will select. Undefined if JavaScript can't parse a pattern,
+ * since the agent uses Go's regex syntax.
+ */
 export function targetsOf(to: Readonly<Record<string, string>>): readonly string[] | undefined {
   try {
     const tests = Object.entries(to).map(([key, pattern]) => ({

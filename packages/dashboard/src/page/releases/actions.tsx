@@ -20,7 +20,7 @@ import {
 import { Button } from '../parts/controls.js';
 import { openDialog } from '../parts/dialog.js';
 
-/** What can be done with a resource now. Each button asks first. */
+/** The actions currently available for a resource. Each asks for confirmation. */
 export function Actions({ resource }: { resource: Resource }) {
   const { spec } = resource;
   const running = runningRollout(resource);
@@ -45,7 +45,7 @@ export function Actions({ resource }: { resource: Resource }) {
   );
 }
 
-/** The request names the spec or rollout that the user has seen, so it cannot hit a newer one. */
+/** The request identifies the spec or rollout that the user saw, so it can't affect a newer one. */
 const action = (label: string, path: string, body: RollbackRequest | RolloutRequest) =>
   ({
     needs: 'rollouts',
@@ -53,7 +53,7 @@ const action = (label: string, path: string, body: RollbackRequest | RolloutRequ
     run: () => request(path, { body }),
   }) as const;
 
-/** Like the request, the command names its rollout. */
+/** Like the request, the command identifies a specific rollout. */
 const controlCommand = (verb: string, { kind, name }: Resource, { id }: Rollout) =>
   kindCommand(kind.command, [verb, `-rollout=${id.slice(0, 8)}`], name);
 
@@ -76,7 +76,7 @@ function askToCancel(resource: Resource, rollout: Rollout): void {
   const { name, kind } = resource;
   const isRestart = rollout.action === 'restart';
   const effect = isRestart
-    ? 'No further node restarts.'
+    ? 'No more nodes will be restarted.'
     : 'Those that it has changed then return to the version that they had, which may restart services.';
   openDialog({
     title: `Cancel the ${nounOf(rollout)} of ${subjectOf(name, rollout)}?`,

@@ -9,7 +9,7 @@ import { NodeLinks, Output } from '../parts/text.js';
 export const troubledNodes = ({ nodes }: Resource) =>
   nodes.filter(({ state, problem }) => state === 'behind' || problem !== undefined);
 
-/** What went wrong with a resource, and what it printed. Nodes with the same reason share one report. */
+/** Shows a resource's failures and their output. Nodes with the same reason share one report. */
 export function Failures({ resource }: { resource: Resource }) {
   const troubled = Map.groupBy(troubledNodes(resource), (node) => titleOf(node) + reasonOf(node));
   return (

@@ -1,5 +1,5 @@
 import type { Rollout } from '../../api/schemas.js';
-import { capital, count, exactTime, figure } from '../format/words.js';
+import { capitalize, count, exactTime, figure } from '../format/words.js';
 import type { MarkName } from '../model/marks.js';
 import { countOf, type NodeState, participantCount, type RolloutNode } from '../model/rollouts.js';
 import { Cells } from '../parts/cells.js';
@@ -11,7 +11,7 @@ interface Look {
   readonly text: string;
 }
 
-/** In the order of the columns. States with the same text share one. */
+/** Listed in column order. States with the same text share a column. */
 const looks: Record<NodeState, Look> = {
   done: { mark: 'done', text: 'done' },
   unchanged: { mark: 'done', text: 'had it' },
@@ -31,10 +31,10 @@ const looks: Record<NodeState, Look> = {
   rejected: { mark: 'problem', text: 'rejected it' },
 };
 
-/** Above this number, nodes are cells without a name. */
+/** Above this many nodes, they are shown as unlabeled cells. */
 const namesLimit = 40;
 
-/** Where each node stands in a rollout. */
+/** Shows each node's state in a rollout. */
 export function Progress({ rollout }: { rollout: Rollout }) {
   const { version, at, by, plan, pausedUntil, end } = rollout;
   const isRestart = rollout.action === 'restart';
@@ -53,7 +53,7 @@ export function Progress({ rollout }: { rollout: Rollout }) {
         {stagesOf(rollout).map(({ mark, text, size, nodes }) => (
           <div key={text}>
             <h3>
-              {capital(text)} <span class="quiet">{figure(size)}</span>
+              {capitalize(text)} <span class="quiet">{figure(size)}</span>
             </h3>
             {isCrowded ? (
               <Cells
@@ -85,7 +85,7 @@ export function Progress({ rollout }: { rollout: Rollout }) {
   );
 }
 
-/** A migration that is running or has failed shows in the state of its node. */
+/** Only covers unknown and successful migrations. Others are visible in their node's state. */
 function MigrationNote({ rollout: { migration, end } }: { rollout: Rollout }) {
   if (migration?.state === 'unknown')
     return (
@@ -107,7 +107,7 @@ function MigrationNote({ rollout: { migration, end } }: { rollout: Rollout }) {
 
 function NodeList(props: { mark: MarkName; nodes: readonly RolloutNode[]; hasEnded: boolean }) {
   const noteOf = ({ state, phase, reason }: RolloutNode) => {
-    // The reasons of failures are long, and have reports of their own.
+    // Failure reasons are long, so they get separate reports.
     if (state === 'skipped' || state === 'unreachable') return reason;
     return props.hasEnded ? undefined : phase;
   };
@@ -124,7 +124,7 @@ function NodeList(props: { mark: MarkName; nodes: readonly RolloutNode[]; hasEnd
   );
 }
 
-/** The targets, grouped by where they stand. `size` also counts those that are not listed. */
+/** Groups the targets by state. `size` includes the targets that aren't listed. */
 function stagesOf(rollout: Rollout) {
   const present = (Object.keys(looks) as NodeState[]).filter((state) => rollout.counts[state]);
   const byText = Map.groupBy(present, (state) => textOf(looks[state], rollout));

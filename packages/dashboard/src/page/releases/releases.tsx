@@ -22,7 +22,7 @@ import { Actions } from './actions.js';
 import { Failures, troubledNodes } from './failures.js';
 import { Progress } from './progress.js';
 
-/** What should run, what does run where, and how far is the rollout? */
+/** Shows each resource's desired and actual versions, and the progress of its rollout. */
 export function Releases() {
   const sorted = resources.value.toSorted((a, b) => rank(a) - rank(b));
   if (!sorted[0])
@@ -45,7 +45,7 @@ function rank(resource: Resource): number {
   return troubledNodes(resource).length > 0 ? 2 : 3;
 }
 
-/** `resource` is the one that needs a look most. */
+/** `resource` is the one that most needs attention. */
 function Summary({ resource }: { resource: Resource }) {
   const release = subjectOf(resource.name, resource.rollout);
   const running = runningRollout(resource);

@@ -3,21 +3,21 @@ import type { Service } from '../../api/schemas.js';
 import { now } from '../agent/state.js';
 import { duration } from '../format/words.js';
 import { membersByName } from '../model/members.js';
-import { nodesThatAre } from '../model/services.js';
+import { nodesInState } from '../model/services.js';
 import { Ago, NodeLinks } from '../parts/text.js';
 
-/** `No node has served it for 4 minutes.` */
+/** Renders a sentence such as `No node has served it for 4 minutes.` */
 export function Downtime({ service }: { service: Service }) {
   return <>No node has served it for {duration(now.value - service.sinceMs)}.</>;
 }
 
-/** The reason why the check of a service fails on a node, if the node has reported it. */
+/** Returns the problem that a node reported for a service's failing check, if any. */
 export const failureOn = (node: string, service: Service) =>
   membersByName.value
     .get(node)
     ?.problems.find(({ kind, name }) => kind === 'service' && name === service.name);
 
-/** One sentence for each reason why nodes don't serve a service. */
+/** Renders one sentence for each reason why nodes aren't serving a service. */
 export function Causes({ service }: { service: Service }) {
   return (
     <>
@@ -28,7 +28,7 @@ export function Causes({ service }: { service: Service }) {
 }
 
 function FailingChecks({ service }: { service: Service }) {
-  const down = nodesThatAre('down', service);
+  const down = nodesInState('down', service);
   if (down.length === 0) return null;
   const reasons = new Set(down.map((node) => failureOn(node, service)?.reason?.split('\n')[0]));
   const [reason] = reasons;
@@ -52,16 +52,16 @@ export function OtherCauses({ service }: { service: Service }) {
     <>
       <Cause names={away('failed')}>failed{ago}</Cause>
       <Cause names={away('stopped')}>shut down{ago}</Cause>
-      <Cause names={nodesThatAre('starting', service)} hasCopula>
+      <Cause names={nodesInState('starting', service)} hasCopula>
         starting
       </Cause>
-      <Cause names={nodesThatAre('drained', service)} hasCopula>
+      <Cause names={nodesInState('drained', service)} hasCopula>
         drained
       </Cause>
-      <Cause names={nodesThatAre('maintenance', service)} hasCopula>
+      <Cause names={nodesInState('maintenance', service)} hasCopula>
         in maintenance
       </Cause>
-      <Cause names={service.state === 'undeployed' ? [] : nodesThatAre('empty', service)} hasCopula>
+      <Cause names={service.state === 'undeployed' ? [] : nodesInState('empty', service)} hasCopula>
         without a release
       </Cause>
     </>

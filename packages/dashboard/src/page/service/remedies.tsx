@@ -8,17 +8,20 @@ import {
 } from '../format/commands.js';
 import { hourMs } from '../format/words.js';
 import { runningRollout } from '../model/rollouts.js';
-import { nodesThatAre, resourceOf } from '../model/services.js';
+import { nodesInState, resourceOf } from '../model/services.js';
 import { MaintenanceEnd, MissingNodeRemedies } from '../parts/remedies.js';
 import { Ago, Remedy, Section } from '../parts/text.js';
 
-/** The commands that help with the present state of a service. Where several nodes have one problem, they name the first. */
+/**
+ * Suggests commands for a service's current state. If several nodes have the same problem, the
+ * commands target the first one.
+ */
 export function Remedies({ service }: { service: Service }) {
   const resource = resourceOf(service);
-  const [down] = nodesThatAre('down', service);
-  const [offline] = nodesThatAre('offline', service);
-  const [drained] = nodesThatAre('drained', service);
-  const [inMaintenance] = nodesThatAre('maintenance', service);
+  const [down] = nodesInState('down', service);
+  const [offline] = nodesInState('offline', service);
+  const [drained] = nodesInState('drained', service);
+  const [inMaintenance] = nodesInState('maintenance', service);
   const isDrainedByHand = drained !== undefined && !(resource && runningRollout(resource));
   const isUndeployed = service.state === 'undeployed';
   if (!(down || offline || isDrainedByHand || inMaintenance || (resource && isUndeployed)))
@@ -52,7 +55,7 @@ function ReleaseRemedies(props: { service: Service; resource: Resource; node: st
   const isEverywhere = service.nodes.every(({ state }) => state === 'down');
   const to = isEverywhere ? [] : toFlags({ name: literalPattern(node) });
   const where = isEverywhere ? '' : ` on ${node}`;
-  // A release is a suspect only if the trouble began soon after it.
+  // Only suspect a release if the problem started soon after it.
   const isSuspect = spec !== undefined && spec.at > service.sinceMs - hourMs;
   return (
     <>
@@ -74,7 +77,7 @@ function ReleaseRemedies(props: { service: Service; resource: Resource; node: st
   );
 }
 
-/** For a failing service that tserf only checks. */
+/** For a failing service that tserf monitors but doesn't deploy. */
 function RepairRemedies({ service, node }: { service: Service; node: string }) {
   return (
     <>

@@ -6,7 +6,7 @@ import { type Column, dash, MemberTable } from '../parts/member-table.js';
 import { NodeMinutes } from '../parts/minutes.js';
 import { Ago, MaintenanceText } from '../parts/text.js';
 
-/** The nodes of a service, worst first, each with the mark of the service on that node. */
+/** Lists a service's nodes, worst first, each marked with the service's state on that node. */
 export function ServiceNodes({ service, checks }: { service: Service } & ServiceDetail) {
   const instances = new Map(service.nodes.map((instance) => [instance.node, instance]));
   const checksByNode = new Map(checks.map((check) => [check.node, check]));
@@ -51,7 +51,7 @@ export function ServiceNodes({ service, checks }: { service: Service } & Service
   const lastHour: Column = {
     id: 'hour',
     title: 'Last hour',
-    descends: true,
+    sortsDescending: true,
     value: (member) => checkOf(member)?.lastHour.replace(/[^0]/g, '').length ?? 0,
     cell(member) {
       const check = checkOf(member);
@@ -70,7 +70,7 @@ export function ServiceNodes({ service, checks }: { service: Service } & Service
   const response: Column = {
     id: 'response',
     title: 'Response',
-    descends: true,
+    sortsDescending: true,
     value: (member) => checkOf(member)?.responseMs ?? -1,
     cell: (member) => latency(checkOf(member)?.responseMs),
   };

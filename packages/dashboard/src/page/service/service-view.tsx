@@ -5,7 +5,7 @@ import { services } from '../agent/state.js';
 import { linkTo } from '../browser/route.js';
 import { figure, latency, percent, sentence, share } from '../format/words.js';
 import { membersByName, namesOf } from '../model/members.js';
-import { nodesThatAre, resourceOf, serviceLooks, versionsText } from '../model/services.js';
+import { nodesInState, resourceOf, serviceLooks, versionsText } from '../model/services.js';
 import { Banner } from '../parts/banner.js';
 import { Marked } from '../parts/marks.js';
 import { Minutes } from '../parts/minutes.js';
@@ -15,10 +15,10 @@ import { Downtime, failureOn, OtherCauses } from './causes.js';
 import { Remedies } from './remedies.js';
 import { ServiceNodes } from './service-nodes.js';
 
-/** The number of different outputs, and of different warnings, that are shown. The page of each node has its own. */
+/** Maximum number of distinct outputs or warnings to show. The rest are on the node pages. */
 const reportLimit = 5;
 
-/** Does this service work, why not, and what helps? */
+/** Shows a service's health, the causes of any problems, and suggested fixes. */
 export function ServiceView({ name }: { name: string }) {
   const service = services.value.find((each) => each.name === name);
   const { last } = useDetail<ServiceDetail>('services', name);
@@ -73,7 +73,7 @@ function Summary({ service }: { service: Service }) {
 
 /** Nodes with the same output share one report. */
 function FailingChecks({ service }: { service: Service }) {
-  const down = nodesThatAre('down', service);
+  const down = nodesInState('down', service);
   if (down.length === 0) return null;
   const byOutput = Map.groupBy(down, (node) => failureOn(node, service)?.reason);
   return (

@@ -6,7 +6,7 @@ import { storyOf } from '../model/entries.js';
 import { Marked } from '../parts/marks.js';
 import { Ago, Fact, NodeLinks, Output } from '../parts/text.js';
 
-/** The mark and the sentence of an entry, with links to its nodes. */
+/** Renders an entry's mark and description, with links to its nodes. */
 export function Story({ entry }: { entry: Entry }) {
   const [mark, ...parts] = storyOf(entry);
   return (
@@ -51,9 +51,9 @@ export function Details({ entry }: { entry: Entry }) {
 
 const latestCount = 6;
 
-/** The last few entries of the cluster, of one node, or of one service. */
+/** Shows the most recent entries for the cluster, a node or a service. */
 export function Latest({ node, service }: { node?: string; service?: string }) {
-  // The search by text also finds entries about other things.
+  // Fetch extra entries, because the text search also matches unrelated ones.
   const search = service ? { text: service, limit: '100' } : { limit: String(latestCount) };
   const missing = useHistory({ ...search, ...(node && { node }) });
   const shown = entries.value

@@ -11,7 +11,7 @@ import { Details } from './entries.js';
 
 const pageSize = 40;
 
-/** Entries by day. Without a second column, the details of the open one stand below it. */
+/** Lists entries by day. In the single-column layout, the open entry's details appear below it. */
 export function EntryList({
   entries,
   opened,

@@ -5,7 +5,7 @@ import { entryText, markOf } from '../model/entries.js';
 import { urgency } from '../model/marks.js';
 import { Mark } from '../parts/marks.js';
 
-/** The time that the lanes show, and the distance between the labels of their axis. */
+/** The time range of the lanes, and the interval between axis labels. */
 interface Period {
   readonly endAt: number;
   readonly lengthMs: number;
@@ -19,10 +19,13 @@ interface Props {
   readonly onOpen: (entry: Entry) => void;
 }
 
-/** The room for a mark and its number. */
+/** The width of a mark and its count. */
 const markPixels = 40;
 
-/** A line of marks for each kind of entry, which shows what happened at about the same time. */
+/**
+ * Draws a lane of marks for each kind of entry, to show which things happened at about the same
+ * time.
+ */
 export function Lanes({ lanes, period, opened, onOpen }: Props) {
   const [axis, width] = useWidth();
   const pixelsAt = (at: number) => width * Math.min(1, 1 - (period.endAt - at) / period.lengthMs);
@@ -32,24 +35,26 @@ export function Lanes({ lanes, period, opened, onOpen }: Props) {
         <div key={title}>
           <span class="quiet">{title}</span>
           <div class="lane">
-            {bunches(entries, (markPixels * period.lengthMs) / width).map(({ at, all }) => {
-              const worst = mostUrgent(all);
-              const label = `${clock(worst.at)} ${entryText(worst)}${all.length > 1 ? `, one of ${all.length}` : ''}`;
-              return (
-                <button
-                  key={worst.id}
-                  type="button"
-                  style={{ left: `${pixelsAt(at)}px` }}
-                  title={label}
-                  aria-label={label}
-                  aria-pressed={all.some(({ id }) => id === opened?.id)}
-                  onClick={() => onOpen(worst)}
-                >
-                  <Mark name={markOf(worst)} />
-                  {all.length > 1 && <sup>{all.length}</sup>}
-                </button>
-              );
-            })}
+            {groupOverlapping(entries, (markPixels * period.lengthMs) / width).map(
+              ({ at, all }) => {
+                const worst = mostUrgent(all);
+                const label = `${clock(worst.at)} ${entryText(worst)}${all.length > 1 ? `, one of ${all.length}` : ''}`;
+                return (
+                  <button
+                    key={worst.id}
+                    type="button"
+                    style={{ left: `${pixelsAt(at)}px` }}
+                    title={label}
+                    aria-label={label}
+                    aria-pressed={all.some(({ id }) => id === opened?.id)}
+                    onClick={() => onOpen(worst)}
+                  >
+                    <Mark name={markOf(worst)} />
+                    {all.length > 1 && <sup>{all.length}</sup>}
+                  </button>
+                );
+              },
+            )}
           </div>
         </div>
       ))}
@@ -74,8 +79,8 @@ export function Lanes({ lanes, period, opened, onOpen }: Props) {
 export const mostUrgent = (all: readonly Entry[]) =>
   all.reduce((worst, entry) => (urgency(markOf(entry)) > urgency(markOf(worst)) ? entry : worst));
 
-/** Joins entries whose marks would overlap. */
-function bunches(newestFirst: readonly Entry[], withinMs: number) {
+/** Groups entries whose marks would overlap. */
+function groupOverlapping(newestFirst: readonly Entry[], withinMs: number) {
   const result: { at: number; all: Entry[] }[] = [];
   for (const entry of newestFirst) {
     const last = result.at(-1);
@@ -85,7 +90,7 @@ function bunches(newestFirst: readonly Entry[], withinMs: number) {
   return result;
 }
 
-/** Round times of the browser's time zone. */
+/** Returns axis ticks at round times in the browser's time zone. */
 function ticks({ endAt, lengthMs, tickMs }: Period): number[] {
   const last = endAt - ((endAt - new Date(endAt).getTimezoneOffset() * minuteMs) % tickMs);
   return Array.from({ length: Math.ceil(lengthMs / tickMs) }, (_, index) => last - index * tickMs);

@@ -4,7 +4,7 @@ import { entries, entriesPerKind, useHistory } from '../agent/history.js';
 import { now, ownName } from '../agent/state.js';
 import { hasTwoColumns } from '../browser/media.js';
 import { linkTo, parameter, setParameter } from '../browser/route.js';
-import { count, dayMs, figure, hourMs, listed, minuteMs } from '../format/words.js';
+import { count, dayMs, figure, hourMs, listParts, minuteMs } from '../format/words.js';
 import { entryHas } from '../model/entries.js';
 import { filterOf } from '../model/filter.js';
 import { Button, Choice, FilterField } from '../parts/controls.js';
@@ -28,14 +28,15 @@ const periods = [
   { name: '30 days', lengthMs: 30 * dayMs, tickMs: 5 * dayMs },
 ] as const;
 
-/** The view moves on every ten seconds, not with each tick of the clock. */
+/** Advance the view every ten seconds rather than on every clock tick. */
 const endAt = computed(() => Math.ceil(now.value / 10_000) * 10_000);
 
-/** What happened before it broke, and who did it? */
+/** Shows what happened in the cluster, when, and who did it. */
 export function Timeline() {
   const missing = useHistory(...kinds.map(([kind]) => ({ kind, limit: String(entriesPerKind) })));
-  const isYoung = entries.value.every(({ at }) => endAt.value - at < hourMs);
-  const period = periods.find(({ name }) => name === parameter('last')) ?? periods[isYoung ? 0 : 1];
+  const isAllRecent = entries.value.every(({ at }) => endAt.value - at < hourMs);
+  const period =
+    periods.find(({ name }) => name === parameter('last')) ?? periods[isAllRecent ? 0 : 1];
   const inPeriod = entries.value.filter(({ at }) => endAt.value - at < period.lengthMs);
   const chosen = parameter('kinds').split(' ').filter(Boolean);
   const isShown = (kind: string) => chosen.length === 0 || chosen.includes(kind);
@@ -53,13 +54,13 @@ export function Timeline() {
         ' ',
       ),
     );
-  const isCut = kinds.some(([kind]) => ofKind(inPeriod, kind).length === entriesPerKind);
+  const isTruncated = kinds.some(([kind]) => ofKind(inPeriod, kind).length === entriesPerKind);
   return (
     <>
       <Headline>{missing ?? <Summary all={inPeriod} period={period.name} />}</Headline>
       <p class="lead">
         As recorded by the agent on {ownName.value}.
-        {isCut &&
+        {isTruncated &&
           ` Only the newest ${figure(entriesPerKind)} entries of each kind are shown and counted.`}
       </p>
       <Lanes
@@ -115,7 +116,7 @@ export function Timeline() {
 const ofKind = (all: readonly Entry[], kind: string) => all.filter((entry) => entry.kind === kind);
 
 function Summary({ all, period }: { all: readonly Entry[]; period: string }) {
-  const having = (kind: Entry['kind'], type: Entry['type']) =>
+  const entriesWith = (kind: Entry['kind'], type: Entry['type']) =>
     ofKind(all, kind).filter((entry) => entry.type === type);
   const part = (amount: number, noun: string, verb: string, look: string) =>
     amount > 0
@@ -127,20 +128,20 @@ function Summary({ all, period }: { all: readonly Entry[]; period: string }) {
       : [];
   const parts = [
     ...part(
-      new Set(having('node', 'failed').flatMap(({ nodes }) => nodes)).size,
+      new Set(entriesWith('node', 'failed').flatMap(({ nodes }) => nodes)).size,
       'node',
       'failed',
       'problem',
     ),
     ...part(
-      new Set(having('node', 'down').map(({ name }) => name)).size,
+      new Set(entriesWith('node', 'down').map(({ name }) => name)).size,
       'service',
       'went down',
       'problem',
     ),
-    ...part(having('release', 'failed').length, 'rollout', 'failed', 'problem'),
+    ...part(entriesWith('release', 'failed').length, 'rollout', 'failed', 'problem'),
     ...part(
-      new Set(having('plugin', 'error').map(({ name }) => name)).size,
+      new Set(entriesWith('plugin', 'error').map(({ name }) => name)).size,
       'plugin',
       'reported an error',
       'problem',
@@ -148,7 +149,7 @@ function Summary({ all, period }: { all: readonly Entry[]; period: string }) {
   ];
   return parts.length > 0 ? (
     <>
-      In the last {period}, {listed(parts)}.
+      In the last {period}, {listParts(parts)}.
     </>
   ) : (
     <>No failure was recorded in the last {period}.</>

@@ -26,7 +26,7 @@ export const routes: Readonly<Record<string, Route>> = {
   },
 };
 
-/** Everything below `/api/`. */
+/** Handles all requests under `/api/`. */
 export class Api {
   readonly #parts: Omit<Call, 'client' | 'by' | 'response'>;
 
@@ -37,10 +37,10 @@ export class Api {
   }
 
   /** @throws {HttpError} */
-  async answer({ path, request, response }: HttpExchange, client: HttpClient): Promise<void> {
+  async handle({ path, request, response }: HttpExchange, client: HttpClient): Promise<void> {
     const pattern = path.replace(/[^/]+$/, '{name}');
     const route = Object.values(routes).find((each) => [path, pattern].includes(each.path));
-    if (route === undefined) throw new HttpError(404, 'no such path: see /api/openapi.json');
+    if (route === undefined) throw new HttpError(404, 'no such path; see /api/openapi.json');
     if (request.method !== route.method) throw new HttpError(405, `use ${route.method}`);
     if (route.method === 'GET') client.requirePermission('read');
     const input = await inputOf(route, path, request);
@@ -54,7 +54,7 @@ export class Api {
     this.#parts.viewers.close();
   }
 
-  /** Such as `ci@web-1` for the token `ci`. */
+  /** Returns a name such as `ci@web-1` for the token `ci`. */
   #nameOf({ name }: HttpClient): string {
     const [, token = 'dashboard'] = /'(.{1,100})'/.exec(name) ?? [];
     return `${token}@${this.#parts.host.local.name}`;

@@ -3,7 +3,10 @@ import { HttpError } from '@tserf/agent/http';
 
 const bodyLimitBytes = 64 * 1_024;
 
-/** A client that is this far behind on a stream is disconnected. The state of 5,000 nodes fits. */
+/**
+ * A client that falls this far behind on a stream is disconnected. Large enough for the state of
+ * 5,000 nodes.
+ */
 const unreadLimitBytes = 4 * 1_024 * 1_024;
 
 /** Requires the JSON content type, which forms on other websites cannot send. */
@@ -14,7 +17,7 @@ export async function readBody(request: IncomingMessage): Promise<unknown> {
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
     body = Buffer.concat([body, chunk]);
     if (body.length > bodyLimitBytes)
-      throw new HttpError(413, `the request has more than ${bodyLimitBytes} bytes`);
+      throw new HttpError(413, `the request body exceeds ${bodyLimitBytes} bytes`);
   }
   try {
     return JSON.parse(body.toString());

@@ -4,10 +4,10 @@ import type { Route } from './route.js';
 
 const uri = (id: string) => `#/components/schemas/${id}`;
 
-/** `nodeSchema` is called `Node`. */
+/** Converts an export name such as `nodeSchema` to the schema ID `Node`. */
 const idOf = (name: string) => name.replace(/Schema$/, '').replace(/^./, (c) => c.toUpperCase());
 
-/** Describes the routes in the format OpenAPI 3.1. */
+/** Generates an OpenAPI 3.1 document for the routes. */
 export function openApiDocument(routes: Readonly<Record<string, Route>>): object {
   const registry = z.registry<{ id: string }>();
   for (const [name, schema] of Object.entries(schemas)) registry.add(schema, { id: idOf(name) });
@@ -44,19 +44,19 @@ export function openApiDocument(routes: Readonly<Record<string, Route>>): object
 }
 
 function operationOf({ method, path, summary, permissions, input, output, events }: Route): object {
-  const answer = events
+  const success = events
     ? {
         description: `Server-sent events with JSON as their data: ${Object.keys(events).join(', ')}.`,
         content: {
           'text/event-stream': { schema: { anyOf: Object.values(events).map(schemaOf) } },
         },
       }
-    : { description: 'The answer.', content: json(output ?? z.looseObject({})) };
-  const failure = { description: 'What went wrong.', content: json(schemas.failureSchema) };
+    : { description: 'The response.', content: json(output ?? z.looseObject({})) };
+  const failure = { description: 'An error.', content: json(schemas.failureSchema) };
   const operation = {
     summary,
     'x-permissions': permissions,
-    responses: { 200: answer, default: failure },
+    responses: { 200: success, default: failure },
   };
   if (input === undefined) return operation;
   if (method === 'POST')
@@ -78,8 +78,8 @@ function schemaOf(schema: z.ZodType): object {
 }
 
 function textPage(operationId: string, summary: string, permissions: string): object {
-  const answer = { description: 'Text.', content: { 'text/plain': {} } };
+  const success = { description: 'Text.', content: { 'text/plain': {} } };
   return {
-    get: { operationId, summary, 'x-permissions': permissions, responses: { 200: answer } },
+    get: { operationId, summary, 'x-permissions': permissions, responses: { 200: success } },
   };
 }

@@ -82,7 +82,7 @@ export const readRoutes = {
       const kinds = request.kind?.split(',');
       const needsView = !request.kind || kinds?.some((kind) => kind !== 'node' && kind !== 'query');
       const view = needsView ? await viewers.completeView() : undefined;
-      // Reading a full history takes a fifth of a second.
+      // Reading a full history takes about 200 ms, so it counts against the client's budget.
       return client.withinBudget(async () => {
         const recorded = (await recorder.lines()).flatMap(
           (line) => readJson(entrySchema, line) ?? [],
@@ -136,7 +136,10 @@ function stateFor(
   };
 }
 
-/** A failed step may quote a file that the client cannot read. */
+/**
+ * Hides step output from unprivileged clients, because a failed step may quote a file that they
+ * can't read.
+ */
 function visibleResource(resource: Resource, client: HttpClient): Resource {
   const { rollout, kind, nodes } = resource;
   if (client.hasPermission('monitor') || client.hasPermission(`plugin:${kind.plugin}`))
@@ -151,7 +154,7 @@ function visibleResource(resource: Resource, client: HttpClient): Resource {
   };
 }
 
-/** Payloads can be secrets. */
+/** Hides payloads from unprivileged clients, because they may contain secrets. */
 function visible(entries: Entry[], client: HttpClient): Entry[] {
   return client.hasPermission('monitor')
     ? entries

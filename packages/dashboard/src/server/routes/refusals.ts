@@ -4,7 +4,7 @@ import { rolloutProtocol, rolloutTrait } from '@tserf/rollout/protocol';
 import type { State } from '../../api/schemas.js';
 import type { Call } from './route.js';
 
-const needs = {
+const requiredPermissions = {
   query: 'query',
   event: 'event',
   rollouts: 'plugin',
@@ -12,14 +12,14 @@ const needs = {
 } as const;
 
 /** A plugin that hangs must not delay the state. */
-const pluginMs = 200;
+const pluginTimeoutMs = 200;
 
 /** The actions that would be denied, with the reasons. This is advisory: each action is checked when it is requested. */
 export async function refusalsOf({ host, client }: Call): Promise<State['refusals']> {
-  const refused = Object.entries(needs).filter(
+  const refused = Object.entries(requiredPermissions).filter(
     ([, action]) => !client.hasPermissionForAnyName(action),
   );
-  const rollouts = await within(pluginMs, rolloutRefusals(host), {});
+  const rollouts = await within(pluginTimeoutMs, rolloutRefusals(host), {});
   return {
     ...Object.fromEntries(refused.map(([what, action]) => [what, client.denial(action)])),
     ...rollouts,
@@ -34,6 +34,6 @@ async function rolloutRefusals(host: HttpHost): Promise<State['refusals']> {
   const replies = (await Promise.allSettled(rules)).filter((each) => each.status === 'fulfilled');
   if (replies.length === 0) return { rollouts: 'This agent runs no rollout plugin' };
   return replies.every(({ value }) => value?.signatures === 'require')
-    ? { rollouts: 'This needs the signature of an operator' }
+    ? { rollouts: 'This requires a signed command from an operator' }
     : {};
 }

@@ -21,13 +21,19 @@ import { type Call, defineRoute } from './route.js';
 
 const action = { method: 'POST', output: outcomeSchema } as const;
 
-/** Issues a command, unsigned, through the rollout plugin of this agent. Resolves to whether that has changed anything. */
+/**
+ * Issues an unsigned command through this agent's rollout plugin. Resolves to whether anything
+ * changed.
+ */
 type Command = (operator: Operator, requests: EngineRequests) => Promise<boolean>;
 
-/** A request cannot stay open until other rollouts have finished. */
+/** An HTTP request can't stay open until other rollouts have finished. */
 const noWait = { waits: false };
 
-/** Each request names what the client has seen. That makes it idempotent, and an outdated one is rejected. */
+/**
+ * Each request identifies the state that the client saw. This makes it idempotent, and lets us
+ * reject outdated requests.
+ */
 export const rolloutRoutes = {
   rollback: defineRoute({
     ...action,
@@ -72,7 +78,8 @@ export const rolloutRoutes = {
         const { id, coordinator, pausedUntil, end } = seenRollout(resource, request);
         if (end?.result === 'succeeded') return undefined;
         if (end !== undefined) throw outdated(resource.name);
-        // Only the coordinator can tell a rollout that has been promoted from one that has not paused yet.
+        // Only the coordinator can distinguish an already promoted rollout from one that hasn't
+        // paused yet.
         return async (operator) => {
           await operator.control('promote', resource.name, { rollout: id, coordinator });
           return pausedUntil !== undefined;
@@ -109,7 +116,9 @@ function repeat(resource: string, { id, coordinator, version }: Rollout): Comman
   return async (operator, requests) => {
     const progress = await requests.progress({ rollout: id, coordinator, offset: 0 });
     if (progress?.spec.content === undefined)
-      throw new Error(`${coordinator} no longer knows this rollout: use the command line`);
+      throw new Error(
+        `${coordinator} no longer has a record of this rollout; use the command line`,
+      );
     const { content, to, plan } = progress.spec;
     const changes = {
       update: { type: 'update', resource, version, content, to },
@@ -121,9 +130,12 @@ function repeat(resource: string, { id, coordinator, version }: Rollout): Comman
 }
 
 const outdated = (resource: string) =>
-  new HttpError(409, `${resource} has changed in the meantime: look at its new state first`);
+  new HttpError(409, `${resource} has changed in the meantime; review its new state first`);
 
-/** Refreshes a resource, and issues the command that `decide` returns for it. Without a command, nothing has to change. */
+/**
+ * Refreshes a resource and issues the command that `decide` returns for it. No command means that
+ * there is nothing to do.
+ */
 async function change(
   { host, viewers, client, by, inTurn, response }: Call,
   target: Pick<RolloutRequest, 'kind' | 'resource'>,
@@ -131,7 +143,7 @@ async function change(
 ): Promise<Outcome> {
   client.requirePermission('read');
   return inTurn(async () => {
-    // Otherwise, clients that do not wait could fill the queue.
+    // Skip requests whose client has disconnected, so that they can't clog the queue.
     if (response.destroyed) return { hasChanged: false };
     const view = await viewers.completeView();
     const current = () => {

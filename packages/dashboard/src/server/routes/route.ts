@@ -24,7 +24,7 @@ export interface Call {
 export interface Route<Input = unknown, Output = unknown> {
   /** `GET` needs the permission `read`. Other routes check permissions themselves. */
   readonly method: 'GET' | 'POST';
-  /** It may end with `{name}`. */
+  /** May end with `{name}`. */
   readonly path: string;
   readonly summary: string;
   /** The permissions that a client needs, in Markdown. This only documents them. */

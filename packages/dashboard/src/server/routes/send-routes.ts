@@ -20,7 +20,7 @@ export const sendRoutes = {
     input: sendRequestSchema,
     async run(call, request) {
       if (/^_t?serf_/.test(request.name))
-        throw new HttpError(400, 'names that begin with _serf_ or _tserf_ are reserved');
+        throw new HttpError(400, 'names that start with _serf_ or _tserf_ are reserved');
       await send(call, 'query', request);
     },
   }),
@@ -56,7 +56,7 @@ async function send(call: Call, kind: Run['kind'], request: SendRequest) {
   void closed(response).then(stop);
   for (let reported = -1; !run.isOver; await within(reportMs, over, undefined)) {
     const arrived = run.confirmed.length + run.answers.length;
-    // A slow client gets fewer events: each one replaces those before it.
+    // A slow client gets fewer events, which is safe because each one supersedes the previous ones.
     if (arrived === reported || response.writableNeedDrain) continue;
     sendEvent(response, 'run', run);
     reported = arrived;

@@ -7,7 +7,10 @@ import { entryId, TimelineFile } from './timeline-file.js';
 
 type Fields = Pick<Entry, 'kind' | 'type'> & Partial<Omit<Entry, 'id'>>;
 
-/** In a flood, only the first events and queries of each period are recorded. The others are counted. */
+/**
+ * During a flood, only the first events and queries of each period are recorded. The rest are just
+ * counted.
+ */
 const flood = { periodMs: 10_000, entries: 50 };
 
 const payloadLimit = 512;
@@ -28,12 +31,12 @@ const memberTypes = {
   'member-reap': 'removed',
 } as const;
 
-/** Records the member changes, events and queries that this agent sees. It sends nothing. */
+/** Passively records the member changes, events and queries that this agent sees. */
 export class Recorder {
   onEntry: ((entry: Entry) => void) | undefined;
   readonly #selfName: string;
   readonly #expected = new Set<OwnMessage>();
-  /** Separate files, so that frequent events or tag changes do not displace the failure of a node. */
+  /** Separate files keep frequent events or tag changes from displacing node failures. */
   readonly #files: Readonly<Record<'nodes' | 'tags' | 'messages', TimelineFile>>;
   readonly #known = new Map<string, { member: SerfMember; since?: number | undefined }>();
   #count = 0;
@@ -51,9 +54,9 @@ export class Recorder {
     this.add({ kind: 'node', type: 'started', nodes: [self.name] });
   }
 
-  take(event: MemberEvent | UserEvent | QueryEvent): void {
-    if (event.type === 'user' || event.type === 'query') this.#takeMessage(event);
-    else this.#takeMembers(event);
+  record(event: MemberEvent | UserEvent | QueryEvent): void {
+    if (event.type === 'user' || event.type === 'query') this.#recordMessage(event);
+    else this.#recordMembers(event);
   }
 
   add({ at = Date.now(), output, ...fields }: Fields): void {
@@ -66,13 +69,16 @@ export class Recorder {
     this.onEntry?.(entry);
   }
 
-  /** Skips one arrival of a message whose sender adds its own entry, until the returned function is called. */
+  /**
+   * Suppresses the entry for one local delivery of a message, because its sender records it
+   * already. The returned function cancels this.
+   */
   skipArrival(message: OwnMessage): () => void {
     this.#expected.add(message);
     return () => void this.#expected.delete(message);
   }
 
-  /** When this agent saw a member change to its status. */
+  /** Returns when this agent saw a member enter its current status. */
   since({ name, status }: SerfMember): number | undefined {
     const known = this.#known.get(name);
     return known?.member.status === status ? known.since : undefined;
@@ -88,7 +94,7 @@ export class Recorder {
     await within(stopLimitMs, Promise.all(writing), undefined);
   }
 
-  #takeMessage(event: UserEvent | QueryEvent): void {
+  #recordMessage(event: UserEvent | QueryEvent): void {
     const { name, from, text } = event;
     const kind = event.type === 'user' ? 'event' : 'query';
     if (from === this.#selfName) {
@@ -111,7 +117,7 @@ export class Recorder {
       this.add({ kind: 'event', type: 'dropped', facts: { Count: String(dropped) } });
   }
 
-  #takeMembers({ type, members }: MemberEvent): void {
+  #recordMembers({ type, members }: MemberEvent): void {
     /** Members with the same change share an entry. */
     const groups = new Map<string, { change: Change; members: SerfMember[] }>();
     for (const member of members) {
@@ -161,7 +167,7 @@ function factsOf([only, other]: readonly SerfMember[]): Entry['facts'] {
   return { Address: joinHostPort(only.address, only.port), Tags: tagsText(only.tags) };
 }
 
-/** Leaves out the tags `down` and `warn`, whose changes have entries of their own. */
+/** Omits the `down` and `warn` tags, whose changes get separate entries. */
 function tagsText(tags: Tags): string {
   const pairs = Object.entries(tags).filter(([name]) => name !== downTag && name !== warnTag);
   return (

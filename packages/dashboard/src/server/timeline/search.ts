@@ -7,7 +7,7 @@ export function newestFirst(entries: readonly Entry[]): Entry[] {
   return [...byId.values()].sort((one, other) => byCodePoint(other.id, one.id));
 }
 
-/** One page of the entries that a request selects. */
+/** Returns one page of the entries that match a request. */
 export function searchHistory(entries: readonly Entry[], request: HistoryRequest): History {
   const { before, kind, node, text = '', limit } = request;
   const words = text.toLowerCase().match(/\S+/g) ?? [];

@@ -4,10 +4,10 @@ import type { HttpHost } from '@tserf/agent/http';
 import { after, systemErrorText, type Timer } from '@tserf/core/internal';
 import type { Entry } from '../../api/schemas.js';
 
-/** A full file is rotated, which replaces the previous one. */
+/** A file is rotated when it reaches this size, replacing the previously rotated one. */
 const fileLimitBytes = 512 * 1_024;
 
-/** While the disk fails, the newest entries stay in memory. */
+/** Limits the buffer that holds the newest entries while writes are failing. */
 const pendingLimitCharacters = 128 * 1_024;
 
 const writeMs = 1_000;
@@ -32,18 +32,18 @@ export class TimelineFile {
   }
 
   add(entry: Entry): void {
-    // The line break comes first, so that a line that a crash has cut off does not damage the next one.
+    // Write the newline first, so that a line truncated by a crash doesn't corrupt the next one.
     this.#pending = `${this.#pending}\n${JSON.stringify(entry)}`.slice(-pendingLimitCharacters);
     this.#timer ??= after(writeMs, () => void this.flush());
   }
 
-  /** Some lines may be damaged, or occur twice. */
+  /** Returns all lines. Some may be corrupt or duplicated. */
   async lines(): Promise<string[]> {
     await this.#writing;
     const texts = [this.#pending];
     for (const path of [this.#path, `${this.#path}.old`])
       texts.push(await readFile(path, 'utf8').catch(() => ''));
-    // A power failure can leave zero bytes in place of a line and its line break.
+    // A power failure can leave NUL bytes in place of a line and its newline.
     return texts.flatMap((text) => text.split(/[\n\0]+/)).filter((line) => line !== '');
   }
 

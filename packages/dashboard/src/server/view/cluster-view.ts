@@ -29,10 +29,13 @@ import { Survey } from './survey.js';
 
 const tickMs = 500;
 
-/** Interval of the queries to all nodes: 2 seconds, and longer in a large cluster, where each query brings many replies. */
+/**
+ * The interval for polling all nodes. It starts at 2 seconds and grows with the cluster, since each
+ * query produces many replies.
+ */
 const roundMs = (members: number) => Math.max(2_000, members * 15);
 
-/** Interval of the queries for the results of health checks, and for warnings. */
+/** The interval for polling health check results and warnings. */
 const servicesMs = 15_000;
 
 /** How long each of the first three rounds of queries waits for slow nodes. */
@@ -65,12 +68,12 @@ export class ClusterView {
   readonly #warnings;
   readonly #pluginEntries: PluginEntries;
   #snapshot: Snapshot;
-  /** By the name of the service. */
+  /** Keyed by service name. */
   #checks = new Map<string, ServiceDetail['checks']>();
-  /** By the name of the plugin. */
+  /** Keyed by plugin name. */
   #kindViews = new Map<string, KindView>();
   #coordinates = new Map<string, Node['coordinate']>();
-  /** For each live member: the services that were down and its warnings, at the last tick. */
+  /** Each live member's down services and warnings as of the last tick. */
   #troubles = new Map<string, string>();
   readonly #dueMs = { nodes: 0, kinds: 0, services: 0 };
 
@@ -135,13 +138,16 @@ export class ClusterView {
     return [...this.#kindViews.values()].flatMap(({ resources }) => resources);
   }
 
-  /** The timeline entries that the nodes keep themselves: those of rollouts and those of plugins. */
+  /** The timeline entries that are stored on the nodes, from rollouts and plugins. */
   get entries(): Entry[] {
-    const ofRollouts = [...this.#kindViews.values()].flatMap(({ entries }) => entries);
-    return [...ofRollouts, ...this.#pluginEntries.entries];
+    const rolloutEntries = [...this.#kindViews.values()].flatMap(({ entries }) => entries);
+    return [...rolloutEntries, ...this.#pluginEntries.entries];
   }
 
-  /** Leaves out the events that only announce the result of a rollout or reconciliation, so that each result appears once. */
+  /**
+   * Filters out events that merely announce the result of a rollout or reconciliation, so that each
+   * result appears once.
+   */
   withoutAnnouncements(recorded: readonly Entry[]): Entry[] {
     const views = [...this.#kindViews.values()];
     return recorded.filter((entry) => !views.some((view) => view.isAnnouncement(entry)));
@@ -150,27 +156,27 @@ export class ClusterView {
   /** All members, and the nodes that are no longer members but still expected. */
   get nodes(): Node[] {
     const { members, status } = this.#snapshot;
-    const ofResources = new Map<string, ResourceProblem[]>();
+    const resourceProblems = new Map<string, ResourceProblem[]>();
     for (const resource of this.resources)
       for (const { name, problem: reason } of resource.nodes)
-        if (reason) append(ofResources, name, { resource, reason });
+        if (reason) append(resourceProblems, name, { resource, reason });
     const down = new Map<string, string[]>();
     for (const service of status.services)
       for (const { node, state } of service.nodes)
         if (state === 'down') append(down, node, service.name);
     const summaries = new Map(status.nodes.map((summary) => [summary.name, summary]));
     const memberNames = new Set(members.map(({ name }) => name));
-    const ofMembers = members.map((member) => {
+    const memberNodes = members.map((member) => {
       const { name } = member;
-      return this.#nodeOf(member, summaries.get(name), down.get(name), ofResources.get(name));
+      return this.#nodeOf(member, summaries.get(name), down.get(name), resourceProblems.get(name));
     });
     return [
-      ...ofMembers,
+      ...memberNodes,
       ...status.nodes.filter(({ name }) => !memberNames.has(name)).map(formerMember),
     ];
   }
 
-  /** Reads a resource again from this node and from the coordinator of its rollout. */
+  /** Refetches a resource from this node and from its rollout's coordinator. */
   async refresh({ kind, rollout }: Resource): Promise<void> {
     const nodes = new Set([this.#host.local.name, ...(rollout ? [rollout.coordinator] : [])]);
     const reports = this.#kindViews.get(kind.plugin)?.reports;
@@ -178,7 +184,10 @@ export class ClusterView {
     await this.#update();
   }
 
-  /** Each round needs the replies to the one before: node reports name the kinds, and both name the entries to fetch. */
+  /**
+   * Each round depends on the previous one. Node reports list the rollout kinds, and both determine
+   * which entries to fetch.
+   */
   async #start(): Promise<void> {
     await within(firstRepliesMs, this.#pollNodes(), undefined);
     await within(firstRepliesMs, this.#pollKinds(), undefined);
@@ -189,14 +198,17 @@ export class ClusterView {
 
   async #update(): Promise<void> {
     for (const view of this.#kindViews.values()) await view.update();
-    // It rejects only while the agent shuts down.
+    // This only rejects while the agent is shutting down.
     this.#snapshot = await takeSnapshot(this.#host).catch(() => this.#snapshot);
     this.#checks = new Map();
     for (const [node, checks] of this.#services.live())
       for (const check of checks) append(this.#checks, check.name, { ...check, node });
   }
 
-  /** Queries all nodes periodically, and at once those that have joined or whose services have changed. */
+  /**
+   * Queries all nodes periodically, and immediately queries those that have joined or whose
+   * services have changed.
+   */
   async #pollNodes(): Promise<void> {
     const live = this.#host.members().filter(({ status }) => status === 'alive');
     const down = new Map(live.map(({ name, tags }) => [name, downServices(tags).join()]));
@@ -226,7 +238,10 @@ export class ClusterView {
     ]);
   }
 
-  /** Queries all nodes for their resources periodically, and at once for a new kind. In between, it follows running rollouts. */
+  /**
+   * Queries all nodes for their resources periodically, and immediately for a new kind. In between,
+   * polls running rollouts.
+   */
   async #pollKinds(): Promise<void> {
     const self = this.#host.local.name;
     const known = this.#kindViews;
@@ -264,7 +279,7 @@ export class ClusterView {
   async #readCoordinates(): Promise<void> {
     const microseconds = (seconds: number) => Number(seconds.toFixed(6));
     const reading = this.#host.members().map(async ({ name }) => {
-      // It rejects if coordinates are disabled.
+      // This rejects if coordinates are disabled.
       const exact = await this.#host.coordinate(name).catch(() => undefined);
       const coordinate = exact && {
         vec: exact.vec.map(microseconds),
@@ -280,7 +295,7 @@ export class ClusterView {
     member: SerfMember,
     summary: NodeSummary | undefined,
     down: readonly string[] = [],
-    ofResources: readonly ResourceProblem[] = [],
+    resourceProblems: readonly ResourceProblem[] = [],
   ): Node {
     const { name, address, port, status, tags } = member;
     const coordinate = this.#coordinates.get(name);
@@ -298,12 +313,12 @@ export class ClusterView {
       queries: report?.queries,
       problems: [
         ...down.map((service) => this.#serviceProblem(name, service)),
-        ...ofResources
+        ...resourceProblems
           .filter(({ resource }) => !down.includes(resource.name))
           .map(
             ({ resource, reason }): Problem => ({ kind: 'resource', name: resource.name, reason }),
           ),
-        ...handlerProblems(report, ofResources),
+        ...handlerProblems(report, resourceProblems),
         ...(summary?.warnings ?? []).map((warning) => this.#warningProblem(name, warning)),
       ],
     };
@@ -354,15 +369,15 @@ function awaySince(summary: NodeSummary | undefined): number | undefined {
   return summary?.state === 'failed' || summary?.state === 'stopped' ? summary.sinceMs : undefined;
 }
 
-/** Leaves out the problems in which a rollout plugin only repeats those of its own resources. */
+/** Omits problems in which a rollout plugin merely repeats a problem with one of its resources. */
 function handlerProblems(
   report: NodeReport | undefined,
-  ofResources: readonly ResourceProblem[],
+  resourceProblems: readonly ResourceProblem[],
 ): Problem[] {
   return (report?.problems ?? [])
     .filter(
       ({ plugin, reason }) =>
-        !ofResources.some(
+        !resourceProblems.some(
           ({ resource }) => resource.kind.plugin === plugin && reason.includes(resource.name),
         ),
     )

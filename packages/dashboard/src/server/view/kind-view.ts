@@ -20,25 +20,28 @@ import { type QueryHost, Survey } from './survey.js';
 /** A resource as one node reports it. */
 type ReportedResource = View['resources'][number];
 
-/** Any member can report anything. `patternCost` is the total `compileCost` of all specs. */
+/**
+ * Reports from members are untrusted, so they are bounded. `patternCost` is the total `compileCost`
+ * of all specs.
+ */
 const limits = { resources: 1_000, patternCost: 10_000 };
 
-/** How far apart a result and its event may be, given delays and the clocks of two nodes. */
+/** Maximum time between a result and its announcement event, allowing for delays and clock skew. */
 const announcementMs = 60_000;
 
 /** The resources of one rollout kind in the whole cluster, merged from what each node reports. */
 export class KindView {
   readonly reports: Survey<RolloutProtocol['queries']['view']>;
-  /** Undefined while no node has replied. */
+  /** Undefined until a node has replied. */
   kind: Kind | undefined;
   resources: readonly Resource[] = [];
   readonly #host: QueryHost;
   readonly #selfName: string;
   readonly #protocol: RolloutProtocol;
   readonly #history: ReleaseHistory;
-  /** By the ID of the spec. */
+  /** Keyed by spec ID. */
   #selectors = new Map<string, MemberSelector>();
-  /** The events that announce results are named after these. */
+  /** The command names from which the names of result events are derived. */
   #commands: readonly string[] = [];
 
   constructor(host: QueryHost, selfName: string, plugin: string) {
@@ -76,7 +79,9 @@ export class KindView {
     return this.#history.fetch([...this.reports.live()]);
   }
 
-  /** Whether an entry is the event about a result that has an entry of its own, or is about to get one. */
+  /**
+   * Whether an entry is the announcement of a result that has its own entry or is about to get one.
+   */
   isAnnouncement({ kind, type, name, at }: Entry): boolean {
     const isSuccess = this.#commands.some((command) => name === `${command}-succeeded`);
     const isResult = isSuccess || this.#commands.some((command) => name === `${command}-failed`);
@@ -89,7 +94,7 @@ export class KindView {
   /** Computes `kind` and `resources` from the replies so far. */
   async update(): Promise<void> {
     const reports = [...this.reports.live()];
-    // The names appear in commands that the page suggests, so this node's own plugin has the last word.
+    // These names appear in suggested commands, so prefer the local plugin's report.
     const view = this.reports.of(this.#selfName) ?? reports[0]?.[1];
     const names = view?.kind;
     const kind = names && { ...names, plugin: this.#protocol.plugin };
@@ -134,7 +139,10 @@ export class KindView {
   }
 }
 
-/** A spec without patterns selects no silent member, because nobody knows which of them have the plugin. */
+/**
+ * A spec without patterns selects no unresponsive members, because we can't know which of them run
+ * the plugin.
+ */
 async function selectorOf({ to }: Spec): Promise<MemberSelector> {
   const none = () => false;
   return Object.keys(to).length === 0 ? none : memberSelector(to).catch(() => none);

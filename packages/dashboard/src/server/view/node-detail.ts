@@ -19,7 +19,7 @@ export async function nodeDetail(
     withLog ? readLog() : [],
   ]);
   if (handlers === undefined)
-    return emptyDetail(`${name} does not answer, or is not a tserf agent`);
+    return emptyDetail(`${name} is not responding or is not a tserf agent`);
   return { checks, handlers, log };
 }
 

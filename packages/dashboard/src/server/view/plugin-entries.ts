@@ -7,7 +7,10 @@ const limits = {
   /** Total size of all entries, as JSON. Each node gets an equal share, so a noisy one displaces only its own older entries. */
   characters: 4_000_000,
   concurrentFetches: 16,
-  /** An entry from further in the future gets the time of its arrival. Otherwise it would stay at the top of the timeline. */
+  /**
+   * An entry dated further in the future gets its arrival time instead. Otherwise, it would stay at
+   * the top of the timeline.
+   */
   clockSkewMs: 60_000,
 };
 
@@ -16,12 +19,18 @@ interface StoredEntry {
   readonly characters: number;
 }
 
-/** The timeline entries that plugins have added, on any node. Those of a node that fails or restarts are kept. */
+/**
+ * Collects the timeline entries that plugins have added on any node. They are kept if the node
+ * fails or restarts.
+ */
 export class PluginEntries {
   readonly #host: QueryHost;
-  /** By node, and then by the ID that the node gave the entry. The oldest comes first. */
+  /** Keyed by node, then by the node's ID for the entry. Oldest first. */
   readonly #byNode = new Map<string, Map<string, StoredEntry>>();
-  /** For each node, the newest ID that it had announced at the last attempt to fetch, and whether that succeeded. Least recent first. */
+  /**
+   * Each node's newest announced ID at the last fetch attempt, and whether the fetch succeeded.
+   * Least recently attempted first.
+   */
   readonly #attempts = new Map<string, { readonly id: string; isFetched: boolean }>();
   readonly #fetching = new Map<string, Promise<void>>();
 
@@ -66,7 +75,7 @@ export class PluginEntries {
     const stored = this.#byNode.get(node) ?? new Map<string, StoredEntry>();
     for (const each of reported) {
       const entry = stored.get(each.id)?.entry ?? entryOf(each, node);
-      // Inserting it again restores the order of entries that were evicted earlier.
+      // Reinsert the entry to keep the map in order when previously evicted entries return.
       stored.delete(each.id);
       stored.set(each.id, { entry, characters: JSON.stringify(entry).length });
     }
@@ -96,7 +105,8 @@ function entryOf(reported: TimelineEntry, node: string): Entry {
   const { id, atMs, handler, title, level, nodes, by, details } = reported;
   const at = atMs > Date.now() + limits.clockSkewMs ? Date.now() : atMs;
   return {
-    // With the node in the ID and in the facts, no member can replace the entries of another, or pose as their source.
+    // Including the node in the ID and the facts keeps a member from overwriting or forging
+    // another's entries.
     id: entryId(at, `${id}-${node}`),
     at,
     kind: 'plugin',

@@ -10,32 +10,35 @@ import {
 } from '@tserf/rollout/protocol';
 import { askNode, type QueryHost } from './survey.js';
 
-/** Any member can report anything. */
+/** Reports from members are untrusted, so they are bounded. */
 const limits = { entries: 2_000, characters: 4_000_000, logsPerFetch: 16 };
 
-/** How long a log that nobody has sent is left alone, so that it cannot starve the others. */
+/** The backoff for a log that no member delivered, so that it can't starve the others. */
 const retryMs = 15_000;
 
 /** The finished rollouts and reconciliations of one kind in the whole cluster. Each entry is fetched once. */
 export class ReleaseHistory {
-  /** The oldest comes first. */
+  /** Oldest first. */
   entries: readonly HistoryEntry[] = [];
   readonly #ask: AskForHistory;
-  /** For each log that some member still reports: when it is due again, by the monotonic clock. */
+  /** The next fetch time, on the monotonic clock, for each log that a member still reports. */
   readonly #dueMs = new Map<string, number>();
-  /** Older entries have been dropped for lack of room, and are not fetched again. */
+  /** Entries older than this have been evicted and aren't fetched again. */
   #sinceMs = 0;
   #isFetching = false;
 
   constructor(host: QueryHost, { queries }: RolloutProtocol) {
     this.#ask = (member, name, input) => {
       const message = { ...input, protocol: protocolVersion };
-      // The compiler cannot tell that the name, the input and the reply belong together.
+      // The compiler can't correlate the types of the name, the input and the reply.
       return askNode(host, queries[name], message as never, member) as Promise<never>;
     };
   }
 
-  /** Fetches what is new in some of the logs that have changed. It does nothing while an earlier call is running. */
+  /**
+   * Fetches new entries from a batch of changed logs. Does nothing while an earlier call is
+   * running.
+   */
   async fetch(reports: readonly [node: string, view: View][]): Promise<void> {
     if (this.#isFetching) return;
     const logs = this.#dueLogs(reports);
@@ -60,7 +63,7 @@ export class ReleaseHistory {
       .slice(0, limits.logsPerFetch);
   }
 
-  /** Keeps as many of the newest as the limits allow. */
+  /** Adds entries, keeping as many of the newest as the limits allow. */
   #add(added: readonly HistoryEntry[]): void {
     const all = [...this.entries, ...added].sort((a, b) => a.endedMs - b.endedMs);
     let characters = 0;

@@ -2,10 +2,16 @@ import type { NodeReport } from '@tserf/agent/plugin';
 import { byCodePoint } from '@tserf/core/internal';
 import { rolloutTrait } from '@tserf/rollout/protocol';
 
-/** Maximum number of rollout kinds. Each costs memory and a periodic query, and any member can invent some. */
+/**
+ * Maximum number of rollout kinds. Each costs memory and a periodic query, and any member can
+ * report made-up ones.
+ */
 const kindLimit = 12;
 
-/** The names of the rollout plugins in the cluster. Above the limit, those of this node win, and then those that most nodes run. */
+/**
+ * Returns the names of the cluster's rollout plugins. Above the limit, local plugins take priority,
+ * followed by those that run on the most nodes.
+ */
 export function rolloutPlugins(
   reports: Iterable<[node: string, report: Pick<NodeReport, 'plugins'>]>,
   selfName: string,

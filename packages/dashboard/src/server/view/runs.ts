@@ -7,17 +7,23 @@ import type { Recorder } from '../timeline/recorder.js';
 
 const limits = { kept: 3, answerCharacters: 16_000, allCharacters: 2_000_000 };
 
-/** The name and the filter of the query that carries a run. Events travel as queries, so that their targets confirm them. */
+/**
+ * Returns the name and filter of the query that carries a run. Events are sent as queries, so that
+ * their targets acknowledge them.
+ */
 export function carrierOf(kind: Run['kind'], name: string) {
   if (kind === 'event') return targetedEvent(name);
   return { name: kind === 'ping' ? '_serf_ping' : name, filterTags: {} };
 }
 
-/** Sends queries and events, and measures when each confirmation and each answer arrives. */
+/** Sends queries and events, and times each ack and response. */
 export class Runs {
   readonly #host: HttpHost;
   readonly #recorder: Recorder;
-  /** Finished runs, newest first. Their answers were only for the client that asked. */
+  /**
+   * Finished runs, newest first. Responses are omitted, because only the sending client may see
+   * them.
+   */
   latest: Run[] = [];
 
   constructor(host: HttpHost, recorder: Recorder) {
@@ -26,9 +32,10 @@ export class Runs {
   }
 
   /**
-   * Resolves when the message was sent. `run` then grows until `over` resolves; `stop` closes it early.
+   * Resolves once the message has been sent. `run` is then updated until `over` resolves, and
+   * `stop` closes it early.
    *
-   * @throws {Error} with a message for the client, for example when no node is selected
+   * @throws {Error} With a message for the client, for example if no node is selected.
    */
   async start(kind: Run['kind'], request: SendRequest, by: string) {
     const { name, payload, to = {}, timeoutMs = 0 } = request;
@@ -60,7 +67,8 @@ export class Runs {
         await collect(run, query, sentMs);
         this.#remember(run, payload, by);
       })
-      // The caller learns of a failure to send. Later ones mean that the agent is shutting down.
+      // The caller gets send failures through `sending`. Any later failure means that the agent is
+      // shutting down.
       .catch(() => {})
       .finally(() => {
         run.isOver = true;
@@ -93,7 +101,7 @@ async function collect(run: Run, query: Query, sentMs: number): Promise<void> {
   const maxLength = Math.min(limits.answerCharacters, limits.allCharacters / run.targets.length);
   for await (const update of query) {
     const arrival = { node: update.from, ms: Number((performance.now() - sentMs).toFixed(2)) };
-    // An answer confirms the query, too: the packet with the confirmation may be lost.
+    // A response also counts as an ack, because the ack packet may have been lost.
     if (unconfirmed.delete(update.from)) run.confirmed.push(arrival);
     if (update.type === 'response' && unanswered.delete(update.from)) {
       const { text } = update;

@@ -2,17 +2,20 @@ import type { HttpHost } from '@tserf/agent/http';
 import type { InputOf, OutputOf, TwoWayQuery } from '@tserf/client';
 import { errorText } from '@tserf/core/internal';
 
-/** How long a node that is queried directly may take. */
+/** Timeout for querying a node directly. */
 const directTimeoutMs = 3_000;
 
-/** Maximum size of all replies of one survey, as JSON. A member can invent further members, and reply for each of them. */
+/**
+ * Maximum total size of a survey's replies, as JSON. A member could forge additional members and
+ * reply for each of them.
+ */
 const limitCharacters = 8_000_000;
 
 export type QueryHost = Pick<HttpHost, 'ask' | 'leaving' | 'log' | 'members'>;
 
 interface StoredReply<Output> {
   readonly output: Output;
-  /** By the monotonic clock. */
+  /** On the monotonic clock. */
   readonly receivedMs: number;
   /** Milliseconds since the epoch. */
   readonly receivedAt: number;
@@ -50,7 +53,10 @@ export class Survey<Query extends TwoWayQuery> {
     }
   }
 
-  /** Queries some nodes directly, or all by gossip. Replies count as soon as they arrive. Never rejects. */
+  /**
+   * Queries the given nodes directly, or all nodes by gossip. Replies are stored as they arrive.
+   * Never rejects.
+   */
   async ask(nodes?: readonly string[]): Promise<void> {
     for await (const { from, output } of replies(this.#host, this.#query, this.#input, nodes))
       this.#store(from, output);
@@ -78,7 +84,7 @@ export class Survey<Query extends TwoWayQuery> {
   }
 }
 
-/** The reply of one node, or undefined if it sends no valid one in time. Never rejects. */
+/** Resolves to one node's reply, or undefined if no valid reply arrives in time. Never rejects. */
 export async function askNode<Query extends TwoWayQuery>(
   host: QueryHost,
   query: Query,

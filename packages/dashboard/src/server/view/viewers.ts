@@ -5,7 +5,10 @@ import { newestFirst } from '../timeline/search.js';
 import { ClusterView } from './cluster-view.js';
 import type { Runs } from './runs.js';
 
-/** The view stays for this long after its last use, so that a reloaded page is complete at once. */
+/**
+ * How long the view is kept after its last use, so that a reloaded page gets complete data
+ * immediately.
+ */
 const lingerMs = 10_000;
 
 /** A change is sent at least this often, so that clients notice a dead connection. */
@@ -14,7 +17,10 @@ const heartbeatMs = 4_000;
 /** Maximum number of entries in one change. Clients get older ones from `/api/history`. */
 const entriesLimit = 200;
 
-/** What the listeners know, as JSON, and the entries that they lack. */
+/**
+ * Returns the initial record of what listeners have received, as JSON, and of the entries still
+ * pending.
+ */
 function nothingSent() {
   const nodes = new Map<string, string>();
   const fetched = new Set<string>();
@@ -32,7 +38,7 @@ function nothingSent() {
   };
 }
 
-/** Keeps one view of the cluster for all clients while there are any, and tells them what changes. */
+/** Shares one cluster view among all clients while there are any, and publishes changes to them. */
 export class Viewers {
   readonly #host: HttpHost;
   readonly #recorder: Recorder;
@@ -76,7 +82,7 @@ export class Viewers {
     this.#sent = nothingSent();
   }
 
-  /** Resolves before the nodes have replied. */
+  /** Resolves without waiting for the nodes to reply. */
   view(): Promise<ClusterView> {
     this.#usedMs = performance.now();
     if (this.#open !== undefined) return this.#open.view;
@@ -87,7 +93,7 @@ export class Viewers {
       else if (performance.now() - this.#usedMs > lingerMs) this.close();
     };
     const view = ClusterView.open(this.#host, this.#recorder, onUpdate, closing.signal);
-    // The callers get the error, and the next one tries again.
+    // Current callers get the error, and the next call retries.
     view.catch(() => this.close());
     this.#recorder.onEntry = (entry) => {
       if (this.#sent.entries.push(entry) > entriesLimit) this.#sent.entries.shift();
