@@ -15,7 +15,7 @@ import {
 } from '../src/api/schemas.js';
 import { sendEvent } from '../src/server/routes/bodies.js';
 import { Recorder } from '../src/server/timeline/recorder.js';
-import { follow, serve, temporaryFolder, tokens } from './served-agent.js';
+import { follow, serve, temporaryDir, tokens } from './served-agent.js';
 
 vi.setConfig({ testTimeout: 90_000 });
 
@@ -271,7 +271,7 @@ test('a reader does not see the output of a failed step or reconciliation', asyn
 });
 
 test('a token allows what it allows over RPC, also for the history from before a restart', async () => {
-  const options = { tokens, dataDir: temporaryFolder() };
+  const options = { tokens, dataDir: temporaryDir() };
   const { agent, request } = await serve(options);
   const event = { name: 'deploy', payload: 'secret' };
   expect((await request('/api/event', event)).status).toBe(403);

@@ -14,7 +14,7 @@ export const tokens: NonNullable<AgentOptions['tokens']> = [
   { name: 'ci', sha256: hash('sha256', 'ci'), permissions: ['read', 'monitor', 'event:deploy'] },
 ];
 
-export function temporaryFolder(): string {
+export function temporaryDir(): string {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-http-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   return dir;
@@ -26,7 +26,7 @@ export async function serve(options: Partial<AgentOptions> = {}) {
     {
       node: 'web-1',
       profile: 'local',
-      dataDir: temporaryFolder(),
+      dataDir: temporaryDir(),
       bind: { host: '127.0.0.1', port: 0 },
       rpcAddr: '127.0.0.1:0',
       httpAddr: '127.0.0.1:0',

@@ -6,12 +6,12 @@ import { expect, test, vi } from 'vitest';
 import { entrySchema } from '../src/api/schemas.js';
 import { Recorder } from '../src/server/timeline/recorder.js';
 import { newestFirst, searchHistory } from '../src/server/timeline/search.js';
-import { temporaryFolder } from './served-agent.js';
+import { temporaryDir } from './served-agent.js';
 
 const member = (name: string, status = 'alive', tags = {}) =>
   ({ name, status, tags, address: '10.0.0.1', port: 1 }) as SerfMember;
 
-const open = (dir = temporaryFolder(), log = () => {}) => new Recorder(dir, member('self'), log);
+const open = (dir = temporaryDir(), log = () => {}) => new Recorder(dir, member('self'), log);
 
 /** An entry's ID consists of its time and a counter, so a restart within the same millisecond would repeat one. */
 async function reopen(dir: string): Promise<Recorder> {
@@ -60,14 +60,14 @@ test('event floods are aggregated, use bounded space, and do not evict node hist
 });
 
 test('a line truncated by a crash does not corrupt other lines', async () => {
-  const dir = temporaryFolder();
+  const dir = temporaryDir();
   appendFileSync(join(dir, 'node-timeline.jsonl'), '\n{"id":"17');
 
   expect(await entriesOf(open(dir))).toMatchObject([{ type: 'started' }]);
 });
 
 test('zero bytes from a power failure do not hide the entry before them', async () => {
-  const dir = temporaryFolder();
+  const dir = temporaryDir();
   await open(dir).stop();
   appendFileSync(join(dir, 'node-timeline.jsonl'), Buffer.alloc(100));
 
@@ -75,7 +75,7 @@ test('zero bytes from a power failure do not hide the entry before them', async 
 });
 
 test('keeps entries in memory and warns once while the disk is failing', async () => {
-  const dir = join(temporaryFolder(), 'file');
+  const dir = join(temporaryDir(), 'file');
   const log = vi.fn();
   writeFileSync(dir, '');
   const recorder = open(dir, log);
