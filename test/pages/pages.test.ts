@@ -80,6 +80,10 @@ const readings: readonly Reading[] = [
   },
   { page: 'docs/guides/writing-plugins.md' },
   { page: 'docs/guides/testing-plugins.md' },
+  {
+    page: 'docs/guides/publishing-plugins.md',
+    left: { peerDependenciesMeta: 'shows a file, not the output of a command' },
+  },
   { page: 'packages/handlers/README.md' },
   {
     page: 'docs/guides/handlers.md',
