@@ -29,7 +29,7 @@ test('an example runs with all its machines on 127.0.0.1', async () => {
   const { code, stdout, stderr } = await likeMacos(process.execPath, ...example);
 
   expect(code, stdout + stderr).toBe(0);
-  expect(stdout).toContain('message in the chat: web: 1 of 2 serving; down on web-1');
+  expect(stdout).toContain('chat message: web: 1 of 2 serving; down on web-1');
 });
 
 test('an example that needs more addresses says how to add them, before it builds', async () => {
