@@ -52,3 +52,13 @@ export function blocksOf(page: string): readonly Block[] {
     };
   });
 }
+
+/** These are for Compose, Swarm and Kubernetes, whose suites apply them. */
+const orchestratorFile = /\b(compose|stack|kustomization)\.yaml$|\bmanifests\b/;
+
+/** Absolute paths of the agent configurations in `examples/`. */
+export function exampleConfigs(): readonly string[] {
+  return readdirSync(join(root, 'examples'), { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.yaml') && !orchestratorFile.test(name))
+    .map((name) => join(root, 'examples', name));
+}

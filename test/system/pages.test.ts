@@ -1,18 +1,11 @@
-import {
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { checkConfigFiles } from '@tserf/agent';
 import type { CommandEntry } from '@tserf/command';
 import { listCommands } from 'tserf';
 import { afterAll, expect, test } from 'vitest';
-import { type Block, blocksOf, pages, root } from '../harness/pages.ts';
+import { type Block, blocksOf, exampleConfigs, pages, root } from '../harness/pages.ts';
 import { run } from '../harness/processes.ts';
 
 /*
@@ -60,17 +53,8 @@ test('every example in the help texts uses existing commands and flags', async (
   }
 });
 
-/** These are for Compose, Swarm and Kubernetes, whose suites apply them. */
-const orchestratorFile = /\b(compose|stack|kustomization)\.yaml$|\bmanifests\b/;
-
 test('every YAML block is a valid agent configuration', async () => {
-  const examples = readdirSync(join(root, 'examples'), { recursive: true, encoding: 'utf8' });
-  const files = [
-    ...of('yaml').map((block) => written(block, 'yaml')),
-    ...examples
-      .filter((name) => name.endsWith('.yaml') && !orchestratorFile.test(name))
-      .map((name) => join(root, 'examples', name)),
-  ];
+  const files = [...of('yaml').map((block) => written(block, 'yaml')), ...exampleConfigs()];
   expect(files.length).toBeGreaterThan(6);
 
   // One at a time: each file is a configuration of its own.
