@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { CommandEntry, FlagTable } from '@tserf/command';
 import { listCommands } from 'tserf';
 import { expect, test } from 'vitest';
-import { root } from '../harness/pages.ts';
+import { pages, root } from '../harness/pages.ts';
 
 /*
  * Flags are written as in Serf: with one dash and `=` (`-format=json`), but with a space before a value that itself contains `=`
@@ -43,6 +43,20 @@ test('command lines in the documentation, examples and sources write flags one w
     corrections(line).map((correct) => `${file}: tserf ${line}: write ${correct}`),
   );
   expect(problems).toEqual([]);
+});
+
+test('the documentation names no flag of tserf with two dashes', () => {
+  const names = new Set([...flagsByCommand.values()].flatMap(Object.keys));
+  // Docker has this flag too.
+  names.delete('restart');
+
+  for (const page of pages) {
+    const named = [...readFileSync(join(root, page), 'utf8').matchAll(/`--([a-z-]+)/g)];
+    expect(
+      named.filter(([, name = '']) => names.has(name)).map(([flag]) => flag),
+      page,
+    ).toEqual([]);
+  }
 });
 
 test.each([

@@ -146,7 +146,7 @@ function commandLines(page: string): readonly CommandLine[] {
 
 /** Returns the problem with a command line, or `undefined`. */
 async function problemOf(line: string): Promise<string | undefined> {
-  if (line.trim() === '--version') return undefined;
+  if (['--help', '--version'].includes(line.trim())) return undefined;
   let words: readonly string[] = line.match(/(?:[^\s'"]|'[^']*'|"[^"]*")+/g) ?? [];
   let table: readonly CommandEntry[] = commands;
   let entry: CommandEntry | undefined;
