@@ -56,7 +56,7 @@ test('an agent on a full disk keeps running, logs the error, and updates its fil
   }
   await fill(full, false);
 
-  await full.process.printed(/serf: Snapshot is written again/, 60_000);
+  await full.process.printed(/serf: Snapshot writes have recovered/, 60_000);
   await full.process.printed(/serf: keyring file written/, 60_000);
   expect(JSON.parse(await readFile(keyring, 'utf8'))).toEqual(keys);
   await full.kill();

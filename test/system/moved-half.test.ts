@@ -117,6 +117,6 @@ test('members find seeds that moved to new addresses during a partition by resol
 
   await all([a1, a2, ...again], { ...halfA, ...halfB }, 200_000);
   expect(a1.process.stdout + a2.process.stdout).toMatch(
-    /no member is at 127\.62\.0\.2[12]:\d+ \(seed b\.test:\d+\): contacting it/,
+    /no known member at 127\.62\.0\.2[12]:\d+ \(seed b\.test:\d+\), contacting it/,
   );
 });

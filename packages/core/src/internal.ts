@@ -1,6 +1,6 @@
 /**
- * The entry point `@tserf/core/internal`: what the other packages of tserf share, one place for each thing. It can change in
- * any version.
+ * The `@tserf/core/internal` entry point, with helpers shared by the other tserf packages. It can
+ * change in any release.
  */
 
 export { RequestError } from './cluster/cluster-error.js';

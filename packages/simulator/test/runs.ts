@@ -7,7 +7,7 @@ import {
   simulate,
 } from '../src/index.js';
 
-/** Runs a scenario that must not break a rule. */
+/** Runs a scenario that must not violate any invariant. */
 export function play(scenario: Scenario, seed: number, log?: (line: string) => void): Result {
   const result = simulate(scenario, seed, log);
   if (result.violations.length > 0) expect.fail(describeFailure(result));

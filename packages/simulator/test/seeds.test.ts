@@ -2,10 +2,11 @@ import { expect, test, vi } from 'vitest';
 import { describeFailure, randomScenario, simulate } from '../src/index.js';
 import { seedsFrom } from './runs.js';
 
-// Simulations compute all the time, so a busy machine makes them slow.
+// Simulations are CPU-bound, so they are slow on a busy machine.
 vi.setConfig({ testTimeout: 400_000 });
 
-// The seeds are fixed, so that a change fails only for its own faults. `npm run test:nightly` also tries 1,000 new ones.
+// The seeds are fixed, so that a change only fails because of its own bugs. `npm run test:nightly`
+// also tries 1,000 new ones.
 const title = 'seed %i breaks no rule, and all nodes agree at the end';
 
 test.each(seedsFrom(1, 6))(title, checkSeed);

@@ -171,7 +171,7 @@ describe.concurrent('other ends', () => {
 
     expect(await rival.exitCode).toBe(1);
     expect(rival.stdout).toMatch(
-      /==> Error: another member is called 'a', .* \(each member needs a name of its own\)\n/,
+      /==> Error: another member is also named 'a' .* \(give each member a unique name\)\n/,
     );
     for (const holder of holders) holder.signal('SIGTERM');
     await Promise.all(holders.map(({ exitCode }) => exitCode));

@@ -242,7 +242,7 @@ describe.concurrent('a failed start prints one line with the reason and a remedy
     ],
     [
       { encrypt: 'abc' },
-      /^Invalid encryption key: illegal base64 data at input byte 0 \(a key is base64 of 16, 24 or 32 bytes/,
+      /^Invalid encryption key: illegal base64 data at input byte 0 \(a key is 16, 24 or 32 bytes in base64/,
     ],
     [{ profile: 'LAN' }, /^Unknown profile: LAN \(choose lan, wan or local\)$/],
   ];
@@ -313,7 +313,7 @@ describe.concurrent('a failed start prints one line with the reason and a remedy
 
     expect(await agent.exitCode).toBe(1);
     expect(agent.stdout).toContain(
-      `listen tcp 127.0.0.1:${taken.port}: bind: address already in use (another process uses this port: stop it, or choose another port)\n`,
+      `listen tcp 127.0.0.1:${taken.port}: bind: address already in use (another process is using this port: stop it, or choose another port)\n`,
     );
   });
 
@@ -360,7 +360,9 @@ describe.concurrent('a failed start prints one line with the reason and a remedy
     const second = new RunningAgent({ ...local('b'), ...patient, join: [`127.0.0.1:${port}`] });
 
     expect(await second.exitCode).toBe(1);
-    expect(second.stdout).toContain('have no common key: give this node a key of the cluster\n');
+    expect(second.stdout).toContain(
+      'shares no encryption key with the cluster; configure it with one of the cluster keys\n',
+    );
 
     first.signal('SIGTERM');
     await first.exitCode;

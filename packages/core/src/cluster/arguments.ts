@@ -4,8 +4,8 @@ import { decodeKeyText, KeyTextError } from '../wire/key-text.js';
 import { ClusterError } from './cluster-error.js';
 
 /**
- * Checks of what an application passes in. Behind them, a wrong type would be a bug of the engine and end the node. Each
- * throws a ClusterError `BAD_OPTION`.
+ * Validators for arguments from the application. Past this point, a wrong type would look like an
+ * engine bug and stop the node. Each one throws a ClusterError with code `BAD_OPTION`.
  */
 
 export function textOf(value: unknown, what: string): string {
@@ -24,7 +24,7 @@ export function booleanOf(value: unknown, what: string): boolean {
 }
 
 function objectOf(value: unknown, what: string): object {
-  // A Map would count as an object without entries.
+  // A Map would otherwise pass as an empty object.
   if (typeof value === 'object' && value !== null && !(Symbol.iterator in value)) return value;
   throw badArgument(`${what} must be an object, got ${kindOf(value)}`);
 }
@@ -43,7 +43,7 @@ export function payloadOf(value: unknown): Uint8Array | undefined {
   return bytesOf(value, 'payload');
 }
 
-/** Copies the bytes, so that the caller may reuse its buffer. Text becomes UTF-8. */
+/** Copies the bytes so that the caller can reuse its buffer. Strings are encoded as UTF-8. */
 function bytesOf(value: unknown, what: string): Uint8Array {
   if (typeof value === 'string') return new TextEncoder().encode(value);
   if (!ArrayBuffer.isView(value)) {
@@ -52,7 +52,7 @@ function bytesOf(value: unknown, what: string): Uint8Array {
   return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
 }
 
-/** A key, raw or in base64. */
+/** Accepts a key as raw bytes or as a base64 string. */
 export function keyOf(value: unknown): Uint8Array {
   if (typeof value !== 'string') return bytesOf(value, 'key');
   try {
@@ -63,25 +63,25 @@ export function keyOf(value: unknown): Uint8Array {
   }
 }
 
-export function integerOf(value: unknown, [least, most]: [number, number], what: string): number {
-  if (typeof value === 'number' && Number.isInteger(value) && value >= least && value <= most) {
+export function integerOf(value: unknown, [min, max]: [number, number], what: string): number {
+  if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max) {
     return value;
   }
   const given = typeof value === 'number' ? value : kindOf(value);
-  throw badArgument(`${what} must be a whole number from ${least} to ${most}, got ${given}`);
+  throw badArgument(`${what} must be a whole number from ${min} to ${max}, got ${given}`);
 }
 
-/** An unknown name is usually a misspelt one, so the message names the one that was probably meant. */
+/** Rejects unknown keys. They are usually typos, so the error suggests the closest match. */
 export function refuseUnknown(value: unknown, keys: object, what: string, prefix = ''): void {
   for (const key of Object.keys(objectOf(value, what))) {
     if (Object.hasOwn(keys, key)) continue;
-    const meant = nearestWord(key, Object.keys(keys));
-    const hint = meant === undefined ? '' : `, did you mean '${prefix}${meant}'?`;
+    const suggestion = nearestWord(key, Object.keys(keys));
+    const hint = suggestion === undefined ? '' : `, did you mean '${prefix}${suggestion}'?`;
     throw badArgument(`unknown option '${prefix}${key}'${hint}`);
   }
 }
 
-/** The type only: the value may be a secret. */
+/** Describes only the type, because the value may be a secret. */
 function kindOf(value: unknown): string {
   if (value === null || value === undefined) return String(value);
   if (Array.isArray(value)) return 'array';

@@ -1,6 +1,7 @@
 import type { EngineStartErrorCode } from '../engine/engine-parts.js';
 import type { KeyReport } from '../serf/output.js';
 
+/** The stable `code` of a `ClusterError`. */
 export type ClusterErrorCode =
   | EngineStartErrorCode
   /** The keyring file is not a JSON list of valid keys. */
@@ -25,16 +26,19 @@ export type RequestErrorCode =
   | 'UNKNOWN_MEMBER'
   /** The member has failed or left, or the connection to it failed. */
   | 'UNREACHABLE'
-  /** The member has no responder for this name. */
+  /** The member has no responder registered under this name. */
   | 'NO_RESPONDER'
   /** The responder was not called: the request is too large, too many are in progress, or the sender is not allowed. */
   | 'REFUSED'
-  /** The responder threw an error, whose message is included, or its response is too large. */
+  /** The responder threw an error (its message is included), or the response is too large. */
   | 'REMOTE_ERROR'
-  /** No response arrived in time. A member that runs Serf never responds. */
+  /** No response arrived in time. Members that run Serf never respond to requests. */
   | 'TIMEOUT';
 
-/** The error of all operations of a Cluster. `code` is stable; the message is for people, and Serf's where Serf has one. */
+/**
+ * Base class of the errors that `Cluster` throws. Branch on `code`, which is stable. The message is
+ * meant for humans and matches Serf's where Serf has an equivalent.
+ */
 export class ClusterError extends Error {
   override readonly name: string = 'ClusterError';
   readonly code: ClusterErrorCode;
@@ -49,7 +53,7 @@ export class ClusterError extends Error {
 export class RequestError extends ClusterError {
   override readonly name = 'RequestError';
   declare readonly code: RequestErrorCode;
-  /** The name of the member that was asked. */
+  /** The name of the member that the request was sent to. */
   readonly member: string;
 
   constructor(code: RequestErrorCode, member: string, message: string) {
@@ -58,10 +62,12 @@ export class RequestError extends ClusterError {
   }
 }
 
-/** None of the addresses to join answered. The message lists a reason for each address, as Serf does. */
+/**
+ * None of the join addresses responded. As in Serf, the message lists the error for each address.
+ */
 export class JoinError extends ClusterError {
   override readonly name = 'JoinError';
-  /** One line for each address, in the order of the list. */
+  /** One message per address, in the order the addresses were given. */
   readonly errors: readonly string[];
 
   constructor(errors: readonly string[]) {
@@ -77,20 +83,23 @@ function joinMessage(errors: readonly string[]): string {
 }
 
 /**
- * Some members did not answer a request about keys, or refused it. The others have carried it out: `report` has the details.
- * Repeating the request is harmless.
+ * A key operation failed or went unanswered on some members. The other members have applied it; see
+ * `report` for details. Key operations are idempotent, so it is safe to retry.
  */
 export class KeysError extends ClusterError {
   override readonly name = 'KeysError';
   readonly report: KeyReport;
 
   constructor(report: KeyReport) {
-    super('KEYS_FAILED', keysProblem(report) ?? 'not every member answered');
+    super('KEYS_FAILED', keysProblem(report) ?? 'not every member responded');
     this.report = report;
   }
 }
 
-/** The message about a request that failed on some members, with their reasons; `undefined` when all have succeeded. */
+/**
+ * Summarizes a key operation that failed on some members. Returns `undefined` if it succeeded
+ * everywhere.
+ */
 export function keysProblem(report: KeyReport): string | undefined {
   const { numNodes, numResponses, numErrors, messages } = report;
   if (numErrors > 0) {

@@ -2,26 +2,32 @@ import { printable } from '../common/printable.js';
 import type { MemberEvent, MemberEventType } from '../serf/member.js';
 import type { ClusterError } from './cluster-error.js';
 
-/** Everything that happens in the cluster: changes of members, user events, and queries that this node may answer. */
+/** Any event that a node receives: a membership change, a user event or a query. */
 export type ClusterEvent = MemberEvent | UserEvent | QueryEvent;
 
-/** Bytes, or text that is sent as UTF-8. Serf distinguishes an empty payload from none (`undefined`). */
+/**
+ * Raw bytes, or a string that is sent as UTF-8. Serf distinguishes an empty payload from no payload
+ * (`undefined`).
+ */
 export type Payload = Uint8Array | string | undefined;
 
-/** A value that is sent as JSON. `json()` of the receiver returns it. */
+/** A value that is serialized as JSON. The receiver reads it with `json()`. */
 export type Json = number | boolean | object;
 
-/** JSON as text; anything else unchanged. Other objects, such as a Map, would become `{}`. */
+/**
+ * Serializes numbers, booleans, arrays and plain objects as JSON. Anything else is returned
+ * unchanged, because objects such as a Map would serialize to `{}`.
+ */
 export function withJson(value: Payload | Json): Payload {
   const isObject = typeof value === 'object' && value !== null;
   const prototype: unknown = isObject && Object.getPrototypeOf(value);
   const isPlain = [Object.prototype, Array.prototype, null].includes(prototype as object | null);
   const isJson = typeof value === 'number' || typeof value === 'boolean' || isPlain;
-  // What is neither is refused by the check of the arguments.
+  // Unsupported values are rejected later, by argument validation.
   return isJson ? JSON.stringify(value) : (value as Payload);
 }
 
-/** The payload of an event, a query or an answer, in three forms. */
+/** Exposes the payload of an event, query or response as bytes, text and JSON. */
 class Message {
   readonly payload: Uint8Array | undefined;
 
@@ -29,17 +35,22 @@ class Message {
     this.payload = typeof payload === 'string' ? new TextEncoder().encode(payload) : payload;
   }
 
-  /** The payload as text; empty without a payload. */
+  /** The payload decoded as UTF-8, or an empty string if there is no payload. */
   get text(): string {
     return new TextDecoder().decode(this.payload);
   }
 
-  /** The payload parsed as JSON. Throws a SyntaxError when it is not JSON. */
+  /**
+   * Parses the payload as JSON.
+   *
+   * @throws {SyntaxError} If the payload is not valid JSON.
+   */
   json(): unknown {
     try {
       return JSON.parse(this.text);
     } catch {
-      // The parser's message quotes the payload, and the errors of handlers reach clients that may not see payloads.
+      // The parser's message quotes the payload, and handler errors can reach clients that aren't
+      // allowed to see payloads.
       const reason = this.text === '' ? ': it is empty' : '';
       throw new SyntaxError(printable(`payload of ${this.toString()} is not JSON${reason}`));
     }
@@ -47,22 +58,26 @@ class Message {
 }
 
 /**
- * An event that a member sent, to the whole cluster or to some members. Each of them receives it once.
+ * A custom event that a member sent to the whole cluster or to selected members. Each recipient
+ * receives it once.
  *
- * To test a handler, create one: `new UserEvent({ name: 'deploy', payload: 'v1.2' })`.
+ * To test a handler, construct one yourself: `new UserEvent({ name: 'deploy', payload: 'v1.2' })`.
  */
 export class UserEvent extends Message {
   readonly type = 'user';
   /** The event's Lamport time. */
   readonly ltime: number;
   readonly name: string;
-  /** Whether the newest event of this name is enough when several arrive within seconds. */
+  /**
+   * Whether receivers may keep only the latest event of this name when several arrive within a few
+   * seconds.
+   */
   readonly coalesce: boolean;
-  /** The name of the sender, if it sent the event to some members only. Events for the whole cluster do not name theirs. */
+  /** The sender's name. Only set on targeted events; cluster-wide events are anonymous. */
   readonly from: string | undefined;
-  /** The number that this sender chose. */
+  /** The ID that the sender assigned. Only set on targeted events. */
   readonly id: number | undefined;
-  /** The operator who has signed it. Only handlers of an agent with `signed: true` get one. */
+  /** The operator who signed the event. Only set for agent handlers with `signed: true`. */
   readonly signer: string | undefined;
 
   constructor(fields: {
@@ -89,24 +104,25 @@ export class UserEvent extends Message {
 }
 
 /**
- * A query that a member asks, and that this node may answer once, until the deadline.
+ * An incoming query. This node can respond to it once, before the deadline.
  *
- * To test a handler, create one: `new QueryEvent({ name: 'load', respond: async (answer) => { … } })`.
+ * To test a handler, construct one yourself: `new QueryEvent({ name: 'load', respond: async
+ * (payload) => { … } })`.
  */
 export class QueryEvent extends Message {
   readonly type = 'query';
-  /** The number of this query on this node. */
+  /** Identifies the query on this node. */
   readonly query: number;
-  /** The number that the asking node chose. */
+  /** The ID that the sender assigned. */
   readonly id: number;
   /** The query's Lamport time. */
   readonly ltime: number;
   readonly name: string;
-  /** The name of the asking member; empty when that member runs Serf before 0.9.0. */
+  /** The sender's name. Empty if the sender runs a Serf version older than 0.9.0. */
   readonly from: string;
-  /** When the query ends, in milliseconds since the epoch. */
+  /** The deadline for responses, in milliseconds since the epoch. */
   readonly deadline: number;
-  /** The operator who has signed it. Only handlers of an agent with `signed: true` get one. */
+  /** The operator who signed the query. Only set for agent handlers with `signed: true`. */
   readonly signer: string | undefined;
   /** Private, so that the event can be cloned into another thread. */
   readonly #respond: (payload: Payload) => Promise<void>;
@@ -119,9 +135,9 @@ export class QueryEvent extends Message {
     readonly id?: number;
     readonly ltime?: number;
     readonly signer?: string | undefined;
-    /** Default: in one minute. */
+    /** Default: one minute from now. */
     readonly deadline?: number;
-    /** Default: accepts every answer. */
+    /** Default: accepts and discards the response. */
     readonly respond?: (payload: Payload) => Promise<void>;
   }) {
     super(fields.payload);
@@ -136,8 +152,11 @@ export class QueryEvent extends Message {
   }
 
   /**
-   * Answers the query. Rejects with a ClusterError `REFUSED` when the answer is too large or too late, or when this node
-   * has already answered.
+   * Responds to the query.
+   *
+   * @param payload Up to 1 MiB. Objects and numbers are sent as JSON.
+   * @throws {ClusterError} With `code` `REFUSED` if the response is too large, the deadline has
+   *   passed, or this node has already responded.
    */
   respond(payload?: Payload | Json): Promise<void> {
     return this.#respond(withJson(payload));
@@ -151,22 +170,23 @@ export class QueryEvent extends Message {
 /**
  * A request that a member sent to this node.
  *
- * To test a responder, create one: `new IncomingRequest({ name: 'get', payload: 'user:42' })`.
+ * To test a responder, construct one yourself: `new IncomingRequest({ name: 'get', payload:
+ * 'user:42' })`.
  */
 export class IncomingRequest extends Message {
   readonly name: string;
-  /** The name of the sender, as it states it. */
+  /** The sender's name, as claimed by the sender. */
   readonly from: string;
   /** When the sender stops waiting, in milliseconds since the epoch. */
   readonly deadline: number;
-  /** Aborted at the deadline, and when this node shuts down. Pass it to `fetch` and the like. */
+  /** Aborted at the deadline or when this node shuts down. Pass it to `fetch` and similar APIs. */
   readonly signal: AbortSignal;
 
   constructor(fields: {
     readonly name: string;
     readonly payload?: Payload;
     readonly from?: string;
-    /** Default: in one minute. */
+    /** Default: one minute from now. */
     readonly deadline?: number | undefined;
     readonly signal?: AbortSignal;
   }) {
@@ -182,10 +202,10 @@ export class IncomingRequest extends Message {
   }
 }
 
-/** A member's answer to a query or a request. */
+/** A member's response to a query or a request. */
 export class QueryResponse extends Message {
   readonly type = 'response';
-  /** The name of the member that answered. */
+  /** The name of the member that responded. */
   readonly from: string;
 
   constructor(fields: { readonly from: string; readonly payload?: Payload }) {
@@ -198,12 +218,15 @@ export class QueryResponse extends Message {
   }
 }
 
-/** The arguments of the listeners of a Cluster, by type. */
+/** Maps each event type that a `Cluster` emits to its listener arguments. */
 export type ClusterEvents = { readonly [Type in MemberEventType]: [event: MemberEvent] } & {
   readonly user: [event: UserEvent];
   readonly query: [event: QueryEvent];
-  /** Every event of the types above. */
+  /** Emitted for every member event, user event and query. */
   readonly event: [event: ClusterEvent];
-  /** The node ended by itself, as when `closed` rejects. Unlike with other emitters, nobody needs to listen. */
+  /**
+   * The node stopped unexpectedly. Unlike with other emitters, an unhandled `error` event doesn't
+   * throw.
+   */
   readonly error: [error: ClusterError];
 };

@@ -15,68 +15,91 @@ import { badArgument, booleanOf, refuseUnknown, tagsOf, textOf, textsOf } from '
 import { ClusterError } from './cluster-error.js';
 import type { Logger } from './listeners.js';
 
-/** The options of a node. The defaults suit a node in a local network. */
+/** Options for a node. The defaults are suitable for a LAN. */
 export interface NodeOptions {
   /** This node's name, unique in the cluster. Default: the host name. */
   readonly node?: string;
   /**
-   * The address to listen on, TCP and UDP: `host:port`, `host` or `:port`. With port 0 the system chooses a port. Default:
-   * `0.0.0.0:7946`, which is every address.
+   * The address to listen on for TCP and UDP: `host:port`, `host` or `:port`. Port 0 picks a free
+   * port. Default: `0.0.0.0:7946` (all interfaces).
    */
   readonly bind?: string;
-  /** The address at which other members reach this node, if it is not the bound one: `host:port` or `host`. */
+  /**
+   * The address that other members use to reach this node, if it differs from `bind`: `host:port`
+   * or `host`.
+   */
   readonly advertise?: string;
-  /** Members to join at the start, as in `join`. When none of them answers, the start fails. */
+  /** Addresses to join on startup, as in `Cluster.join`. Startup fails if none of them responds. */
   readonly join?: readonly string[];
   /**
-   * Addresses that this node contacts again, like those of `join`, whenever no member is found there. It resolves their names
-   * anew each time, with growing pauses. Unlike with `join`, the start succeeds when none of them answers.
+   * Addresses that this node keeps retrying, with exponential backoff, whenever no live member is
+   * known there. The `join` addresses are retried in the same way. Host names are resolved again on
+   * each attempt. Unlike with `join`, startup succeeds even if no seed responds.
    */
   readonly seeds?: readonly string[];
   /** This node's tags; at most 512 bytes when encoded. */
   readonly tags?: Tags;
-  /** A key of 16, 24 or 32 bytes in base64. The node then encrypts all messages, and drops unencrypted ones. */
+  /**
+   * A base64-encoded key of 16, 24 or 32 bytes. The node encrypts all messages and drops
+   * unencrypted ones.
+   */
   readonly encryptionKey?: string;
-  /** A file with a JSON array of such keys, the primary key first; instead of `encryptionKey`. */
+  /**
+   * Path to a file with a JSON array of base64-encoded keys, primary key first. Cannot be combined
+   * with `encryptionKey`.
+   */
   readonly keyringFile?: string;
-  /** The timing: for a local network (`lan`), a wide one (`wan`), or a single machine (`local`). Default: `lan`. */
+  /** The timing profile: `lan`, `wan`, or `local` for a single machine. Default: `lan`. */
   readonly profile?: ProfileName;
   /** Serf's protocol version, 2 to 5. Default: 5. */
   readonly protocol?: number;
-  /** Whether to compress sent messages. Received messages may always be compressed. Default: true. */
+  /**
+   * Whether to compress outgoing messages. Compressed incoming messages are always accepted.
+   * Default: true.
+   */
   readonly compression?: boolean;
-  /** Separates clusters in one network: members with another label are ignored. Default: empty, as in Serf. */
+  /**
+   * Separates clusters that share a network: members with a different label are ignored. Up to 255
+   * bytes. Default: empty, as in Serf.
+   */
   readonly label?: string;
   /**
-   * The networks (`10.0.0.0/8`) or single addresses that members may have, and that packets and streams may come from.
-   * Default: all.
+   * Restricts member addresses and the sources of packets and streams to these CIDR ranges
+   * (`10.0.0.0/8`) or single addresses. Default: no restriction.
    */
   readonly allowedNetworks?: readonly string[];
   /**
-   * A file that keeps the members and the Lamport times. After a restart the node joins the same members again, and receives no
-   * event twice. Snapshots written by Serf work, too.
+   * Path to a file that persists the known members and the Lamport clocks. After a restart, the
+   * node rejoins those members and receives no event twice. Compatible with Serf's snapshots.
    */
   readonly snapshotFile?: string;
-  /** Whether a node that has left joins the members of its snapshot again. Default: false. */
+  /** Whether to rejoin the members in the snapshot even after a graceful leave. Default: false. */
   readonly rejoinAfterLeave?: boolean;
   /**
-   * Binds the ports, but exchanges nothing with other nodes until `goOnline`, so that they never see this node without tags that are not
-   * known yet. Incoming connections and calls of `join` wait. It excludes the option `join`. Default: false.
+   * Binds the ports but doesn't communicate until `goOnline` is called, so that the node can finish
+   * setting its tags before other members see it. Incoming connections and calls to `join` wait
+   * until then. Cannot be combined with the `join` option. Default: false.
    */
   readonly startOffline?: boolean;
-  /** Gets the log, also that of a start that fails: `console`, or a logger of pino or winston. Where Serf logs the same, the text is Serf's. */
+  /**
+   * Receives log messages, including those of a failed startup. Pass `console`, or a pino or
+   * winston logger. Messages match Serf's where Serf has an equivalent.
+   */
   readonly logger?: Logger;
-  /** Aborts the start, which then rejects with the signal's reason. */
+  /** Aborts startup. `Cluster.start` then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
-  /** Whether the engine runs in its own thread, which a busy application cannot block. Default: true. */
+  /**
+   * Whether the engine runs in a worker thread, where a busy application cannot block it. Default:
+   * true.
+   */
   readonly thread?: boolean;
-  /** Single values that replace those of the profile. */
+  /** Overrides individual settings of the timing profile. */
   readonly swim?: Partial<SwimProfile>;
-  /** Single values that replace Serf's defaults. */
+  /** Overrides individual settings of `serfDefaults`. */
   readonly serf?: Partial<Omit<SerfOptions, 'swim' | 'tags' | 'protocol' | 'seeds'>>;
 }
 
-/** Tags, protocol and seeds are options of their own. */
+/** `tags`, `protocol` and `seeds` are top-level options. */
 const { tags: _tags, protocol: _protocol, seeds: _seeds, ...serfSettings } = serfDefaults;
 
 /** Checks the type of each option of `Cluster.start`. `resolveOptions` checks the values. */
@@ -158,7 +181,7 @@ function functionOf(value: unknown, key: string): void {
 function loggerOf(value: unknown): void {
   for (const method of ['debug', 'info', 'warn', 'error'] satisfies (keyof Logger)[]) {
     const found: unknown = (value as Partial<Logger> | null)?.[method];
-    if (typeof found !== 'function') throw badArgument(`logger must have a function ${method}`);
+    if (typeof found !== 'function') throw badArgument(`logger.${method} must be a function`);
   }
 }
 
@@ -186,7 +209,7 @@ function profileOf({ profile = 'lan' }: NodeOptions): ProfileName {
   throw badArgument(`Unknown profile: ${profile}`);
 }
 
-/** An option that is `undefined` has its default. */
+/** Drops `undefined` values so that they don't override the defaults. */
 function withoutUndefined<T extends object>(options: T): T {
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   return Object.fromEntries(given) as T;
@@ -196,7 +219,8 @@ async function keysOf({ encryptionKey, keyringFile }: NodeOptions): Promise<read
   if (keyringFile === undefined) return encryptionKey === undefined ? [] : [key(encryptionKey)];
   if (encryptionKey !== undefined) {
     const message = 'Encryption key not allowed while using a keyring';
-    const remedy = 'the keyring file contains the keys: leave out the other one';
+    const remedy =
+      'the keyring file already contains the keys, so remove the separate encryption key';
     throw withRemedy(new ClusterError('BAD_KEYRING_FILE', message), remedy);
   }
   try {
@@ -220,7 +244,7 @@ function key(text: string): Uint8Array {
 function labelOf({ label = '' }: NodeOptions): string {
   const bytes = Buffer.byteLength(label);
   if (bytes <= labelLimitBytes) return label;
-  throw badArgument(`label must have at most ${labelLimitBytes} bytes, got ${bytes}`);
+  throw badArgument(`label must be at most ${labelLimitBytes} bytes, got ${bytes}`);
 }
 
 function networksIn({ allowedNetworks = [] }: NodeOptions): readonly string[] {

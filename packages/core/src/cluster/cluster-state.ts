@@ -28,7 +28,10 @@ import {
 import { Requests, requestPrefix } from './requests.js';
 import { Responders } from './responders.js';
 
-/** Every event of every cluster in this process, as `{ node, event }`, for tools such as OpenTelemetry. */
+/**
+ * Publishes every event of every cluster in this process as `{ node, event }`, for tools such as
+ * OpenTelemetry.
+ */
 const eventChannel = channel('tserf:event');
 
 /** The state behind a `Cluster`. It applies the engine's notices to the member list, and routes them to listeners, queries and responders. */
@@ -48,12 +51,12 @@ export class ClusterState {
   );
   readonly metrics = new Metrics(nodeMetrics);
   readonly #members = new Map<string, SerfMember>();
-  /** The same members as an array, until one changes. */
+  /** Cached array of the members. Invalidated whenever one changes. */
   #memberList: readonly SerfMember[] | undefined;
   #bind: { readonly host: string; readonly port: number } | undefined;
   readonly #name: string;
 
-  /** @param thread Whether the engine runs in a thread of its own. */
+  /** @param thread Whether the engine runs in a worker thread. */
   constructor(name: string, listeners: Listeners, thread: boolean) {
     this.#name = name;
     this.listeners = listeners;
@@ -80,7 +83,7 @@ export class ClusterState {
     return this.#members.get(name);
   }
 
-  /** Sends a query, and routes its answers to the result. */
+  /** Sends a query and routes its responses to the returned object. */
   async query(
     name: string,
     payload: Payload | Json,
@@ -91,7 +94,7 @@ export class ClusterState {
     const request = this.link.nextRequest();
     const query = new RunningQuery(name, () => {
       this.#queries.remove(request);
-      // Fails only when the node has ended, and its queries with it.
+      // This fails only if the node has stopped, which also closes its queries.
       this.link.expectOk({ type: 'endQuery', query: request }).catch(() => undefined);
     });
     this.#queries.add(request, query, onUndelivered);
@@ -131,8 +134,8 @@ export class ClusterState {
         this.#queries.handleNotice(notice);
         break;
       case 'conflictLost': {
-        const text = `another member is called '${this.#name}', and won the vote of the cluster`;
-        const remedy = 'each member needs a name of its own';
+        const text = `another member is also named '${this.#name}' and won the cluster's vote`;
+        const remedy = 'give each member a unique name';
         this.link.evict(withRemedy(new ClusterError('NAME_CONFLICT', text), remedy));
         break;
       }
@@ -177,10 +180,10 @@ export class ClusterState {
   }
 
   #ended(end: ClusterError): void {
-    const isDeath = end.code === 'ENGINE_DIED';
-    if (isDeath) this.listeners.log('ERR', `serf: ${end.message}`);
-    this.#queries.fail(end, isDeath);
+    const hasCrashed = end.code === 'ENGINE_DIED';
+    if (hasCrashed) this.listeners.log('ERR', `serf: ${end.message}`);
+    this.#queries.fail(end, hasCrashed);
     this.requests.end();
-    this.listeners.end(isDeath ? end : undefined);
+    this.listeners.end(hasCrashed ? end : undefined);
   }
 }

@@ -27,36 +27,42 @@ import type { Query, QueryOptions } from './query.js';
 import type { RequestOptions, RequestResponder } from './requests.js';
 import type { QueryResponder } from './responders.js';
 
-/** How long `close` waits for the leave. */
-const farewellMs = 5_000;
+/** How long `close` waits for the graceful leave. */
+const leaveTimeoutMs = 5_000;
 
-/** The options of `Cluster.start`. */
+/** Options for `Cluster.start`. */
 export interface ClusterOptions extends NodeOptions {
   /**
-   * Called for every event from the first one on, such as this node's own `member-join`. Until `Cluster.start` resolves,
-   * the handle is available only as the argument `cluster`.
+   * Called for every event, including those emitted during startup, such as this node's own
+   * `member-join`. Until `Cluster.start` resolves, the `cluster` argument is the only way to access
+   * the instance.
    */
   readonly onEvent?: (event: ClusterEvent, cluster: Cluster) => unknown;
 }
 
 /**
- * A member of a cluster: the handle of one node, whose engine runs in its own thread. The engine keeps the list of members up to
- * date, so that reading it needs no request.
+ * A running cluster node. The gossip engine runs in a worker thread and keeps a local copy of the
+ * member list up to date, so reading `members` is synchronous.
  *
+ * `Cluster` is an EventEmitter. If a listener throws, the error is logged and the remaining
+ * listeners still run.
+ *
+ * @example
  * ```ts
+ * import { Cluster } from '@tserf/core';
+ *
  * const cluster = await Cluster.start({ node: 'api-1', join: ['10.0.0.5'] });
  * cluster.on('member-failed', ({ members }) => console.log('failed:', members[0]?.name));
  * for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => cluster.close());
  * ```
- *
- * It is an EventEmitter, but a listener that throws does not affect the others: the error is logged.
  */
 export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposable {
   /** This node's name. */
   readonly name: string;
   /**
-   * Resolves after a shutdown. Rejects with a ClusterError when the node ended by itself: `ENGINE_DIED`, or `NAME_CONFLICT`
-   * when another member has the same name. This rejection need not be handled.
+   * Resolves after a shutdown. Rejects with a ClusterError if the node stops unexpectedly:
+   * `ENGINE_DIED`, or `NAME_CONFLICT` if another member has the same name. It is safe to leave the
+   * rejection unhandled.
    */
   readonly closed: Promise<void>;
   readonly #state: ClusterState;
@@ -71,10 +77,15 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Starts a node and, with `join`, makes it a member of a cluster. Rejects with a ClusterError, or with a JoinError when no
-   * address of `join` answered; then all ports are free and no thread is left.
+   * Starts a node and, if `join` is set, joins a cluster. If startup fails, the ports and the
+   * worker thread are released.
    *
-   * Events of the start, such as this node's own `member-join`, are passed to the option `onEvent` only.
+   * Events emitted during startup, such as this node's own `member-join`, are only passed to the
+   * `onEvent` option.
+   *
+   * @throws {JoinError} If none of the `join` addresses responded.
+   * @throws {ClusterError} With `code` `BAD_OPTION`, `BAD_KEY`, `BAD_KEYRING_FILE`, `BAD_SNAPSHOT`,
+   *   `ADDRESS_IN_USE`, `BIND_FAILED` or `NO_ADDRESS`.
    */
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
     const resolved = await resolveOptions(options);
@@ -98,26 +109,35 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     return member;
   }
 
-  /** The address on which this node listens, with the real port when 0 was configured. */
+  /** The address that this node listens on. If port 0 was configured, this is the assigned port. */
   get bind(): { readonly host: string; readonly port: number } {
     const { bind } = this.#state;
     if (bind === undefined) throw new Error('the node has not started yet');
     return bind;
   }
 
-  /** All known members of any status, including this node. The array stays the same until a member changes. */
+  /**
+   * All known members, whatever their status, including this node. The same array is returned until
+   * a member changes.
+   */
   get members(): readonly SerfMember[] {
     return this.#state.members;
   }
 
+  /** Returns the member with this name, whatever its status, or `undefined` if it is unknown. */
   member(name: string): SerfMember | undefined {
     return this.#state.member(name);
   }
 
   /**
-   * Contacts all `addresses` (`host`, `host:port` or `name/host:port`; the default port is this node's own) and resolves to the
-   * number of those that answered. Rejects with a JoinError when none did. With `replay`, this node also receives earlier user
-   * events. After an abort, addresses that are being contacted may still answer.
+   * Joins a cluster by contacting all of the given addresses. With `replay`, this node also
+   * receives past user events. Aborting `signal` doesn't cancel connection attempts that are
+   * already in progress.
+   *
+   * @param addresses Each is `host`, `host:port` or `name/host:port`. The port defaults to this
+   *   node's own.
+   * @returns The number of addresses that responded.
+   * @throws {JoinError} If none of them responded.
    */
   async join(
     addresses: readonly string[],
@@ -133,27 +153,39 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     return contacted;
   }
 
-  /** After `startOffline`: starts to answer other nodes, and rejoins those of the snapshot. Calling it again is harmless. */
+  /**
+   * Brings a node that was started with `startOffline` online, and rejoins the members in its
+   * snapshot. Idempotent.
+   */
   goOnline(): Promise<void> {
     return this.#state.link.expectOk({ type: 'goOnline' });
   }
 
   /**
-   * Leaves the cluster. Resolves when the other members know, after about a second. The node still answers until `shutdown`.
-   * Leaving twice is harmless. Most programs call `close`.
+   * Leaves the cluster gracefully. Resolves once the leave has been broadcast, after about a
+   * second. The node keeps responding until `shutdown`. Idempotent. Most applications should call
+   * `close` instead.
    */
   leave(): Promise<void> {
     this.#leaving ??= this.#state.link.expectOk({ type: 'leave' });
     return this.#leaving;
   }
 
-  /** Changes a failed member to one that left, so that no member contacts it again. `prune` removes it from the list at once. */
+  /**
+   * Marks a failed member as left, so that other members stop trying to reconnect to it. With
+   * `prune`, it is removed from the member list immediately.
+   */
   async forceLeave(node: string, options: { readonly prune?: boolean } = {}): Promise<void> {
     const prune = options.prune ?? false;
     await this.#state.link.expectOk({ type: 'forceLeave', node: textOf(node, 'node'), prune });
   }
 
-  /** Changes this node's own tags; other tags stay. Resolves when the change was sent to other members. */
+  /**
+   * Sets or deletes tags of this node, leaving the others unchanged. Resolves once the change has
+   * been broadcast.
+   *
+   * @throws {ClusterError} With `code` `REFUSED` if the encoded tags would exceed 512 bytes.
+   */
   async updateTags(changes: TagChanges): Promise<void> {
     refuseUnknown(changes, { set: true, delete: true }, 'changes');
     const set = tagsOf(changes.set ?? {}, 'set');
@@ -162,20 +194,25 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Sends a user event to every member, including this one, or to those that `to` selects. Resolves when it was sent.
+   * Sends a user event to every member, including this one, or to the members that `to` selects.
+   * Resolves once the event is sent, not when it is delivered.
    *
-   * @param payload Objects and numbers are sent as JSON. With the name, it may have almost 512 bytes (`serf.userEventSizeLimit`); with
-   * `to`, about 850 bytes including the patterns.
-   * @throws {ClusterError} With `code` `REFUSED` if it is too large, or `UNKNOWN_MEMBER` if `to` selects no live member.
+   * @param payload Objects and numbers are sent as JSON. Name and payload together are limited to
+   *   just under 512 bytes (`serf.userEventSizeLimit`). With `to`, the limit is about 850 bytes,
+   *   including the patterns.
+   * @throws {ClusterError} With `code` `REFUSED` if the event is too large, or `UNKNOWN_MEMBER` if
+   *   `to` selects no live member.
    * @example
+   * ```ts
    * await cluster.event('invalidate', key, { to: { role: 'cache' } });
+   * ```
    */
   async event(name: string, payload?: Payload | Json, options: EventOptions = {}): Promise<void> {
     checkEventOptions(options);
     if (options.to !== undefined) {
       const carrier = await queryForEvent(name, options.to, this.members);
       const query = await this.#state.query(carrier.name, payload, carrier.options);
-      // Nobody answers. Gossip spreads it all the same.
+      // No responses are expected. Closing the query doesn't stop gossip from spreading it.
       return query.close();
     }
     await this.#state.link.expectOk({
@@ -187,9 +224,11 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Sends a query to all members, including this one, or to those that the options select. Resolves when it was sent; the
-   * returned query receives the answers. Rejects with a ClusterError `REFUSED` when the query is larger than 1 KiB.
+   * Sends a query to all members, including this one, or to the members that the filters select.
+   * Resolves once the query is sent; read the responses from the returned object.
    *
+   * @throws {ClusterError} With `code` `REFUSED` if the encoded query is larger than 1 KiB.
+   * @example
    * ```ts
    * const query = await cluster.query('load', '15m', { filterTags: { role: 'web' } });
    * for await (const { from, text } of query.responses()) console.log(from, text);
@@ -200,28 +239,39 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Answers queries of one name with the return value of `responder`; `undefined` gives no answer. An error of the responder is
-   * logged, and the query stays without an answer. An answer may have up to 1 MiB. Throws when the name has a responder already.
+   * Registers the responder for queries with this name. Its return value, up to 1 MiB, is sent as
+   * the response. If it returns `undefined`, no response is sent. If it throws, the error is logged
+   * and no response is sent.
+   *
+   * @throws {ClusterError} With `code` `BAD_OPTION` if the name already has a responder.
+   * @example
+   * ```ts
+   * cluster.onQuery('load', () => os.loadavg());
+   * ```
    */
   onQuery(name: string, responder: QueryResponder): this {
     this.#state.responders.add(name, responder);
     return this;
   }
 
+  /** Removes the responder for queries with this name, if there is one. */
   offQuery(name: string): this {
     this.#state.responders.remove(name);
     return this;
   }
 
   /**
-   * Sends a request to one member, which may be this node, and waits for its response. Both travel over TCP. It is never retried.
+   * Sends a request to one member, which may be this node, and waits for the response. Both are
+   * sent over TCP. Requests are never retried.
    *
    * @param payload Up to 59 kB. Objects and numbers are sent as JSON.
    * @returns The response, up to 1 MiB. It has no payload if the responder returned nothing.
-   * @throws {RequestError} As soon as the reason is known, with `code` `UNKNOWN_MEMBER`, `UNREACHABLE`, `NO_RESPONDER`, `REFUSED`,
-   * `REMOTE_ERROR` or `TIMEOUT`.
+   * @throws {RequestError} As soon as the cause is known, with `code` `UNKNOWN_MEMBER`,
+   *   `UNREACHABLE`, `NO_RESPONDER`, `REFUSED`, `REMOTE_ERROR` or `TIMEOUT`.
    * @example
+   * ```ts
    * const { text } = await cluster.request('cache-2', 'get', key, { timeoutMs: 500 });
+   * ```
    */
   request(
     member: string,
@@ -233,89 +283,125 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Answers requests of one name with the return value of `responder`. If it throws, the sender gets the error's message. Up to 1,024
-   * calls run at once.
+   * Registers the responder for requests with this name. Its return value is sent as the response.
+   * If it throws, the sender receives the error message. Up to 1,024 calls can run concurrently.
    *
-   * @throws {ClusterError} With `code` `BAD_OPTION` if the name has a responder already.
+   * @throws {ClusterError} With `code` `BAD_OPTION` if the name already has a responder.
    * @example
+   * ```ts
    * cluster.onRequest('get', ({ text }) => values.get(text));
+   * ```
    */
   onRequest(name: string, responder: RequestResponder): this {
     this.#state.requests.add(name, responder);
     return this;
   }
 
+  /** Removes the responder for requests with this name, if there is one. */
   offRequest(name: string): this {
     this.#state.requests.remove(name);
     return this;
   }
 
   /**
-   * The live member that owns a key, by rendezvous hashing; undefined if none has the `tags`. It sends nothing: members with the same
-   * member list agree. They can disagree for seconds after a change, and throughout a partition, so this is not a lock.
+   * Returns the live member that owns a key according to rendezvous hashing, or `undefined` if no
+   * live member has the given `tags`. The result is computed locally, and members with the same
+   * member list agree on it. They can disagree for a few seconds after a change and for the
+   * duration of a partition, so this is not a lock.
    *
    * @example
-   * if (cluster.ownerOf('invoices', { tags: { role: 'api' } })?.name === cluster.name) await sendInvoices();
+   * ```ts
+   * const owner = cluster.ownerOf('invoices', { tags: { role: 'api' } });
+   * if (owner?.name === cluster.name) await sendInvoices();
+   * ```
    */
   ownerOf(key: string, options?: OwnerOptions): SerfMember | undefined {
     return this.#state.ownership.ownerOf(key, options);
   }
 
   /**
-   * The owner of a key, followed by the members that would take over from it in turn.
+   * Returns the owner of a key, followed by the other candidates in failover order.
    *
    * @example
+   * ```ts
    * const [primary, backup] = cluster.ownersOf(key, { tags: { role: 'cache' }, replicas: 2 });
+   * ```
    */
   ownersOf(key: string, options?: ReplicaOptions): SerfMember[] {
     return this.#state.ownership.ownersOf(key, options);
   }
 
   /**
-   * Calls `listener` whenever keys change owners, that is, when the set of live members with the `tags` changes. Its errors are logged.
+   * Calls `listener` whenever keys change owners, that is, whenever the set of live members with
+   * the given `tags` changes. Errors from the listener are logged.
    *
    * @returns A function that stops watching.
    * @example
+   * ```ts
    * cluster.watchOwners({ tags }, (owners) => {
-   *   for (const key of values.keys()) if (owners.ownerOf(key)?.name !== cluster.name) values.delete(key);
+   *   for (const key of values.keys()) {
+   *     if (owners.ownerOf(key)?.name !== cluster.name) values.delete(key);
+   *   }
    * });
+   * ```
    */
   watchOwners(options: OwnerOptions, listener: OwnersListener): () => void {
     return this.#state.ownership.watchOwners(options, listener);
   }
 
   /**
-   * Installs a key on every member, which can then decrypt messages with it. The key is raw, or in base64. This is the first
-   * step of a key rotation; the next ones are `useKey` with the new key and `removeKey` with the old one. Rejects with a
-   * KeysError when it failed on some members.
+   * Installs an encryption key on every member, so that all of them can decrypt with it. To rotate
+   * keys, call this first, then `useKey` with the new key and `removeKey` with the old one.
+   *
+   * @param key 16, 24 or 32 bytes, either raw or base64-encoded.
+   * @throws {KeysError} If the operation failed on some members.
    */
   installKey(key: Uint8Array | string): Promise<KeyReport> {
     return this.#changeKeys('install', key);
   }
 
-  /** Makes every member encrypt with an installed key. Rejects with a KeysError when it failed on some members. */
+  /**
+   * Makes an installed key the primary key on every member.
+   *
+   * @throws {KeysError} If the operation failed on some members.
+   */
   useKey(key: Uint8Array | string): Promise<KeyReport> {
     return this.#changeKeys('use', key);
   }
 
-  /** Removes a key from every member; it must not be in use. Rejects with a KeysError when it failed on some members. */
+  /**
+   * Removes a key from every member. The primary key cannot be removed.
+   *
+   * @throws {KeysError} If the operation failed on some members.
+   */
   removeKey(key: Uint8Array | string): Promise<KeyReport> {
     return this.#changeKeys('remove', key);
   }
 
-  /** Counts the members that have, and that use, each key. Rejects with a KeysError when some members did not answer. */
+  /**
+   * Reports, for each key, how many members have it installed and how many use it as their primary
+   * key.
+   *
+   * @throws {KeysError} If some members failed or did not respond.
+   */
   listKeys(): Promise<KeyReport> {
     return this.#changeKeys('list', undefined);
   }
 
-  /** All metrics of this node, with totals since the start. Reading them changes nothing. */
+  /**
+   * Returns all metrics of this node. Counters are cumulative since startup; reading doesn't reset
+   * them.
+   */
   async metrics(): Promise<readonly Metric[]> {
     const result = await this.#state.link.request({ type: 'metrics' });
     if (result.type !== 'metrics') throw unexpected(result);
     return [...result.metrics, ...this.#state.metrics.read()];
   }
 
-  /** Serf's statistics under Serf's names, and counters of everything that was refused or dropped, as text. */
+  /**
+   * Returns the statistics that Serf reports, under the same names, plus counters of rejected and
+   * dropped messages. All values are strings.
+   */
   async stats(): Promise<Record<string, string>> {
     const result = await this.#state.link.request({ type: 'stats' });
     if (result.type !== 'stats') throw unexpected(result);
@@ -323,8 +409,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * The network coordinate of a node, by default of this one. `undefined` when this node has not probed the other one yet, or
-   * when coordinates are disabled.
+   * Returns the network coordinate of a node (default: this one), or `undefined` if that node
+   * hasn't been probed yet or coordinates are disabled.
    */
   async coordinate(node: string = this.name): Promise<Coordinate | undefined> {
     const result = await this.#state.link.request({
@@ -336,8 +422,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * The estimated round-trip time between two nodes in milliseconds; `b` is this node by default. `undefined` when one of the
-   * coordinates is unknown. Sends nothing.
+   * Estimates the round-trip time between two nodes in milliseconds, without any network traffic.
+   * `b` defaults to this node. Returns `undefined` if either coordinate is unknown.
    */
   async rtt(a: string, b: string = this.name): Promise<number | undefined> {
     const [one, other] = await Promise.all([this.coordinate(a), this.coordinate(b)]);
@@ -345,36 +431,42 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
   }
 
   /**
-   * Leaves the cluster, for at most five seconds, and ends the node. Call it for SIGINT and SIGTERM. Never rejects; calling it
-   * twice is harmless.
+   * Leaves the cluster gracefully, waiting up to five seconds, and then stops the node. Call it on
+   * SIGINT and SIGTERM. It is idempotent and never rejects.
    */
   async close(): Promise<void> {
     const leaving = this.#state.link.end === undefined ? this.leave() : Promise.resolve();
     await within(
-      farewellMs,
+      leaveTimeoutMs,
       leaving.catch(() => undefined),
       undefined,
     );
     await this.shutdown();
   }
 
+  /** Calls `close`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
-  /** Ends the node. Without a `leave` before, the other members report a failure. Calling it twice is harmless. */
+  /**
+   * Stops the node. Unless `leave` was called first, the other members will report it as failed.
+   * Idempotent.
+   */
   shutdown(): Promise<void> {
     return this.#state.link.shutdown();
   }
 
   /**
-   * All events from now on, for `for await`. A reader that falls behind by more than 16,384 events loses the oldest
-   * (`dropped_deliveries` in `stats`). Ends with the shutdown, and throws at an abort or when the engine failed.
+   * Returns an async iterator over all future events. A consumer that falls more than 16,384 events
+   * behind loses the oldest ones (see `dropped_deliveries` in `stats`). Iteration ends on shutdown,
+   * and throws if `signal` is aborted or the engine crashes.
    */
   events(options: { readonly signal?: AbortSignal } = {}): AsyncIterableIterator<ClusterEvent> {
     return this.#state.listeners.stream(options.signal);
   }
 
+  /** Same as `events()`, for `for await (const event of cluster)`. */
   [Symbol.asyncIterator](): AsyncIterator<ClusterEvent> {
     return this.events();
   }

@@ -13,8 +13,11 @@ import { ClusterError, type ClusterErrorCode } from './cluster-error.js';
 /** How long the engine may take to close its sockets before its thread is terminated. */
 const shutdownMs = 2_000;
 
-/** How long a terminated thread is waited for. Until then its sockets are closed, but a slow lookup of a host name holds the thread. */
-const threadEndMs = 500;
+/**
+ * How long to wait for a terminated thread to exit. Its sockets are closed by then, but a slow DNS
+ * lookup can keep it alive.
+ */
+const threadExitMs = 500;
 
 /** The commands that have a result. */
 export type Command = EngineCommand extends infer C
@@ -24,7 +27,10 @@ export type Command = EngineCommand extends infer C
   : never;
 type CommandWithout<C> = C extends { request: number } ? Omit<C, 'request'> : never;
 
-/** The notices for the owner of a link. The link itself handles results, the start and the end. */
+/**
+ * Notices that are forwarded to the link's owner. The link handles results, startup failures and
+ * crashes itself.
+ */
 export type ClusterNotice = Exclude<
   EngineNotice,
   { type: 'startFailed' } | { type: 'died' } | { type: 'done' }
@@ -32,7 +38,7 @@ export type ClusterNotice = Exclude<
 
 export interface EngineListener {
   notice(notice: ClusterNotice): void;
-  /** The engine has ended, for this reason. Called once. */
+  /** Called once when the engine has stopped, with the reason. */
   ended(end: ClusterError): void;
 }
 
@@ -41,7 +47,10 @@ interface Request {
   reject(error: Error): void;
 }
 
-/** Connects a handle with its engine: each request gets its result, or an error when the engine ends. */
+/**
+ * Connects a `Cluster` to its engine. Every request settles, either with its result or with an
+ * error when the engine stops.
+ */
 export class EngineLink {
   /** Resolves after a requested shutdown. Rejects when the engine failed or was evicted. */
   readonly closed: Promise<void>;
@@ -61,7 +70,7 @@ export class EngineLink {
     this.closed = new Promise((resolve, reject) => {
       this.#settleClosed = { resolve, reject };
     });
-    // Without this, a rejection that the application does not handle would end the process.
+    // Prevents an unhandled rejection from crashing the process.
     this.closed.catch(() => undefined);
     this.#host = (inThread ? workerHost : inlineHost)({
       notices: (batch) => {
@@ -71,7 +80,7 @@ export class EngineLink {
     });
   }
 
-  /** Why the engine has ended; `undefined` while it runs. */
+  /** Why the engine stopped, or `undefined` while it is running. */
   get end(): ClusterError | undefined {
     return this.#end;
   }
@@ -89,14 +98,14 @@ export class EngineLink {
     return this.#lastRequest;
   }
 
-  /** Rejects with a ClusterError when the engine refuses the request or has ended. */
+  /** Rejects with a ClusterError if the engine refuses the request or has stopped. */
   async request(
     command: CommandWithout<Command>,
     request: number = this.nextRequest(),
   ): Promise<EngineResult> {
     if (this.#end !== undefined) throw this.#end;
     if (this.#shuttingDown !== undefined) throw this.#eviction ?? shutDownError();
-    const result = await this.#ask({ ...command, request } as Command);
+    const result = await this.#send({ ...command, request } as Command);
     if (result.type === 'error') throw new ClusterError('REFUSED', result.message);
     return result;
   }
@@ -106,13 +115,13 @@ export class EngineLink {
     if (result.type !== 'ok') throw unexpected(result);
   }
 
-  /** Shuts down without a request of the application. */
+  /** Shuts the node down although the application didn't ask for it. */
   evict(reason: ClusterError): void {
     this.#eviction ??= reason;
     void this.shutdown();
   }
 
-  /** Harmless when done. */
+  /** Idempotent. */
   shutdown(): Promise<void> {
     this.#shuttingDown ??= this.#shutDown();
     return this.#shuttingDown;
@@ -120,15 +129,15 @@ export class EngineLink {
 
   async #shutDown(): Promise<void> {
     if (this.#end === undefined) {
-      const farewell = this.#ask({ type: 'shutdown', request: shutdownRequest });
+      const acknowledged = this.#send({ type: 'shutdown', request: shutdownRequest });
       await within(
         shutdownMs,
-        farewell.catch(() => undefined),
+        acknowledged.catch(() => undefined),
         undefined,
       );
     }
     this.#finish(this.#eviction ?? shutDownError());
-    await within(threadEndMs, this.#host.stop(), undefined);
+    await within(threadExitMs, this.#host.stop(), undefined);
     if (this.#eviction === undefined) this.#settleClosed.resolve();
     else this.#settleClosed.reject(this.#eviction);
   }
@@ -141,7 +150,7 @@ export class EngineLink {
         this.#starting = undefined;
         break;
       case 'startFailed': {
-        // The protocol has the code as a string.
+        // The thread protocol carries the code as a plain string.
         const error = new ClusterError(notice.code as ClusterErrorCode, notice.message);
         this.#finish(withRemedy(error, notice.remedy));
         break;
@@ -149,7 +158,7 @@ export class EngineLink {
       case 'died': {
         const cause = new Error(notice.message);
         if (notice.stack !== undefined) cause.stack = notice.stack;
-        this.#finish(diedOf(cause));
+        this.#finish(engineDiedError(cause));
         break;
       }
       case 'done':
@@ -163,10 +172,10 @@ export class EngineLink {
 
   #engineEnded(cause: Error | undefined): void {
     if (this.#shuttingDown !== undefined) this.#finish(this.#eviction ?? shutDownError());
-    else this.#finish(diedOf(cause ?? new Error('its thread exited unexpectedly')));
+    else this.#finish(engineDiedError(cause ?? new Error('its thread exited unexpectedly')));
   }
 
-  /** Rejects everything that is waiting. */
+  /** Rejects all pending requests. */
   #finish(end: ClusterError): void {
     if (this.#end !== undefined) return;
     this.#end = end;
@@ -178,7 +187,7 @@ export class EngineLink {
     if (end.code === 'ENGINE_DIED') this.#settleClosed.reject(end);
   }
 
-  #ask(command: Command): Promise<EngineResult> {
+  #send(command: Command): Promise<EngineResult> {
     return new Promise((resolve, reject) => {
       this.#requests.set(command.request, { resolve, reject });
       this.#host.send(command);
@@ -188,10 +197,10 @@ export class EngineLink {
 
 /** A result of the wrong type is a bug. */
 export function unexpected(result: EngineResult): Error {
-  return new Error(`the engine answered with '${result.type}'`);
+  return new Error(`unexpected result from the engine: '${result.type}'`);
 }
 
-function diedOf(cause: Error): ClusterError {
+function engineDiedError(cause: Error): ClusterError {
   return new ClusterError('ENGINE_DIED', `the engine stopped: ${cause.message}`, { cause });
 }
 

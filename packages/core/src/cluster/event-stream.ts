@@ -1,11 +1,16 @@
 import { DroppingQueue, type QueueLimits } from '../engine/thread/dropping-queue.js';
 
-/** Limits of the unread events of one reader. Beyond them the oldest are dropped and counted. */
+/**
+ * Limits on one consumer's unread events. Beyond them, the oldest events are dropped and counted.
+ */
 const unreadLimits: QueueLimits = { items: 16_384, bytes: 64 * 1_024 * 1_024 };
 
-/** The events of one reader, as an async iterator. Events before the first `next` are kept. */
+/**
+ * An async iterator over the events for one consumer. Events that arrive before the first `next`
+ * are buffered.
+ */
 export class EventStream<T> implements AsyncIterableIterator<T> {
-  readonly #left: (stream: EventStream<T>) => void;
+  readonly #onClose: (stream: EventStream<T>) => void;
   readonly #unread: DroppingQueue<T>;
   #waiting: {
     resolve: (result: IteratorResult<T>) => void;
@@ -13,13 +18,16 @@ export class EventStream<T> implements AsyncIterableIterator<T> {
   }[] = [];
   #end: { readonly error: Error | undefined } | undefined;
 
-  /** Calls `left` when the stream ends or the reader stops. `weigh` returns the size of an event in bytes. */
+  /**
+   * Calls `onClose` when the stream ends or the consumer stops. `weigh` returns the size of an
+   * event in bytes.
+   */
   constructor(
-    left: (stream: EventStream<T>) => void,
+    onClose: (stream: EventStream<T>) => void,
     weigh: (event: T) => number,
     limits: QueueLimits = unreadLimits,
   ) {
-    this.#left = left;
+    this.#onClose = onClose;
     this.#unread = new DroppingQueue(limits, weigh);
   }
 
@@ -38,7 +46,7 @@ export class EventStream<T> implements AsyncIterableIterator<T> {
   end(error?: Error): void {
     if (this.#end !== undefined) return;
     this.#end = { error };
-    this.#left(this);
+    this.#onClose(this);
     for (const { resolve, reject } of this.#waiting.splice(0)) {
       if (error === undefined) resolve({ done: true, value: undefined });
       else reject(error);
@@ -47,7 +55,7 @@ export class EventStream<T> implements AsyncIterableIterator<T> {
 
   next(): Promise<IteratorResult<T>> {
     if (this.#unread.size > 0) {
-      const value = this.#unread.shift() as T; // there is one
+      const value = this.#unread.shift() as T; // the queue is not empty
       return Promise.resolve({ done: false, value });
     }
     if (this.#end === undefined) {

@@ -7,14 +7,18 @@ import { badArgument, refuseUnknown, tagsOf, textOf } from './arguments.js';
 import { ClusterError } from './cluster-error.js';
 import type { QueryOptions } from './query.js';
 
-/** The options of a user event. */
+/** Options for `Cluster.event`. */
 export interface EventOptions {
   /**
-   * Selects the members that receive the event, as `-to` of the command line does: for each tag, or for `name`, a regular expression in
-   * Go's syntax that must match the whole value. Members that run Serf never receive such an event. Default: all members.
+   * Selects the recipients, like the CLI's `-to` flag. Maps a tag (or `name`) to a regular
+   * expression in Go syntax that must match the whole value. Members that run Serf never receive
+   * targeted events. Default: all members.
    */
   readonly to?: Tags;
-  /** Whether an agent that receives several events of this name within seconds may skip all but the last. Not with `to`. Default: false. */
+  /**
+   * Whether an agent may skip all but the last event of this name when several arrive within a few
+   * seconds. Cannot be combined with `to`. Default: false.
+   */
   readonly coalesce?: boolean;
 }
 
@@ -25,7 +29,10 @@ export function checkEventOptions(options: EventOptions): void {
     throw badArgument("an event with 'to' cannot be coalesced");
 }
 
-/** The query that carries an event to some members. Rejects with a ClusterError if `to` is invalid or selects none. */
+/**
+ * Builds the query that carries a targeted event. Rejects with a ClusterError if `to` is invalid or
+ * matches no member.
+ */
 export async function queryForEvent(
   name: string,
   to: Tags,

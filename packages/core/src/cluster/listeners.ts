@@ -8,7 +8,10 @@ import type { ClusterError } from './cluster-error.js';
 import type { ClusterEvent, ClusterEvents } from './cluster-events.js';
 import { EventStream } from './event-stream.js';
 
-/** What pino, winston and `console` have in common. Time and format are theirs. */
+/**
+ * The subset that pino, winston and `console` have in common. Timestamps and formatting are up to
+ * the logger.
+ */
 export interface Logger {
   debug(text: string): unknown;
   info(text: string): unknown;
@@ -37,8 +40,8 @@ const eventNames: readonly string[] = Object.keys({
 } satisfies Record<keyof ClusterEvents, true>);
 
 /**
- * Hands events to the listeners of an emitter and to event streams. When a listener throws or rejects, the error is logged and the
- * other listeners are still called.
+ * Dispatches events to an emitter's listeners and to event streams. If a listener throws or
+ * rejects, the error is logged and the remaining listeners still run.
  */
 export class Listeners {
   readonly #emitter: EventEmitter<ClusterEvents>;
@@ -67,7 +70,7 @@ export class Listeners {
     }
   }
 
-  /** The events from now on. */
+  /** Returns a stream of all future events. */
   stream(signal: AbortSignal | undefined): EventStream<ClusterEvent> {
     const abort = (): void => stream.end(signal?.reason);
     const stream = new EventStream<ClusterEvent>((closed) => {
@@ -82,12 +85,15 @@ export class Listeners {
     return stream;
   }
 
-  /** Events that streams dropped because they were not read in time. */
+  /** Number of events dropped because a consumer was too slow. */
   get dropped(): number {
     return [...this.#streams].reduce((sum, stream) => sum + stream.dropped, this.#dropped);
   }
 
-  /** Ends all streams. With an `error`, the node ended by itself: readers and listeners get it. */
+  /**
+   * Ends all streams. An `error` means that the node stopped unexpectedly; it is passed to
+   * consumers and listeners.
+   */
   end(error: ClusterError | undefined): void {
     this.#end = { error };
     for (const stream of this.#streams) stream.end(error);
@@ -95,7 +101,7 @@ export class Listeners {
   }
 
   #call(type: keyof ClusterEvents, value: ClusterEvent | ClusterError): void {
-    // The raw listeners of `once` remove themselves.
+    // Raw listeners include the `once` wrappers, which remove themselves when called.
     for (const listener of this.#emitter.rawListeners(type)) {
       try {
         const result: unknown = Reflect.apply(listener, this.#emitter, [value]);
@@ -106,7 +112,7 @@ export class Listeners {
     }
   }
 
-  /** Reports the error of a listener. */
+  /** Reports an error thrown by a listener. */
   failed(type: string, error: unknown): void {
     const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);
     const text = `cluster: a listener for '${type}' threw: ${reason}`;
@@ -117,7 +123,8 @@ export class Listeners {
 
 function refuseUnknown(name: string | symbol): void {
   if (typeof name === 'symbol' || eventNames.includes(name) || name === 'removeListener') return;
-  const meant = nearestWord(name, eventNames);
-  const hint = meant === undefined ? `known: ${eventNames.join(', ')}` : `did you mean '${meant}'?`;
+  const suggestion = nearestWord(name, eventNames);
+  const hint =
+    suggestion === undefined ? `known: ${eventNames.join(', ')}` : `did you mean '${suggestion}'?`;
   throw badArgument(`unknown event '${name}', ${hint}`);
 }

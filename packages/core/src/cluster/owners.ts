@@ -3,13 +3,16 @@ import { byCodePoint } from '../wire/tags.js';
 import { integerOf, textOf } from './arguments.js';
 
 /**
- * Assigns keys to a fixed set of members by rendezvous hashing (Thaler and Ravishankar, 1998): each pair of a key and a member's name has
- * a score, and the highest score wins. So everybody with the same names gets the same result, and a key moves only to a member that is
- * added, or from one that is removed.
+ * Assigns keys to a fixed set of members by rendezvous hashing (Thaler and Ravishankar, 1998). Each
+ * pair of key and member name gets a score, and the highest score wins. The result depends only on
+ * the names, and a key only ever moves to a member that was added or away from one that was
+ * removed.
  *
  * @example
- * const owners = new Owners(cluster.members.filter(({ status, tags }) => status === 'alive' && !tags.drain));
- * owners.ownerOf('user:42')?.name;
+ * ```ts
+ * const candidates = cluster.members.filter(({ status, tags }) => status === 'alive' && !tags.drain);
+ * const owner = new Owners(candidates).ownerOf('user:42');
+ * ```
  */
 export class Owners<Member extends { readonly name: string } = SerfMember> {
   /** Sorted by name. */
@@ -21,7 +24,7 @@ export class Owners<Member extends { readonly name: string } = SerfMember> {
     this.#hashed = this.members.map((member) => ({ member, hash: hashOf(member.name) }));
   }
 
-  /** The owner of a key; undefined if there are no members. */
+  /** Returns the owner of a key, or `undefined` if there are no members. */
   ownerOf(key: string): Member | undefined {
     const keyHash = hashOf(textOf(key, 'key'));
     let owner: Member | undefined;
@@ -35,7 +38,10 @@ export class Owners<Member extends { readonly name: string } = SerfMember> {
     return owner;
   }
 
-  /** The owner of a key, followed by those that would take over from it in turn: `replicas` members at most, by default all. */
+  /**
+   * Returns the owner of a key, followed by the other members in failover order, up to `replicas`
+   * in total (default: all).
+   */
   ownersOf(key: string, replicas: number = Number.MAX_SAFE_INTEGER): Member[] {
     const keyHash = hashOf(textOf(key, 'key'));
     return this.#hashed
@@ -55,13 +61,16 @@ interface Hash {
 }
 
 function hashOf(text: string): Hash {
-  // Not imported, because every CLI command loads this module, and most of them need no cryptography.
+  // Loaded lazily, because every CLI command imports this module and most don't need `node:crypto`.
   const { createHash } = process.getBuiltinModule('node:crypto');
   const digest = createHash('sha256').update(text).digest();
   return { high: digest.readUInt32BE(0), low: digest.readUInt32BE(4) };
 }
 
-/** 53 bits. Mixing two digests instead of hashing each pair keeps a lookup among a thousand members at microseconds. */
+/**
+ * Returns a 53-bit score. Mixing two digests instead of hashing each pair keeps a lookup among a
+ * thousand members in the microsecond range.
+ */
 function scoreOf(key: Hash, member: Hash): number {
   return mix(key.high ^ member.high) * 2 ** 21 + (mix(key.low ^ member.low) >>> 11);
 }

@@ -2,18 +2,22 @@ import type { SerfMember, Tags } from '../serf/member.js';
 import { badArgument, refuseUnknown, tagsOf } from './arguments.js';
 import { Owners } from './owners.js';
 
-/** Selects the members that share the keys. */
+/** Selects the members that keys are distributed among. */
 export interface OwnerOptions {
-  /** Only live members that have exactly these values, such as `{ role: 'cache' }`. Default: all live members. */
+  /**
+   * Restricts the candidates to live members with exactly these tag values, such as `{ role:
+   * 'cache' }`. Default: all live members.
+   */
   readonly tags?: Tags;
 }
 
+/** Options for `Cluster.ownersOf`. */
 export interface ReplicaOptions extends OwnerOptions {
   /** The maximum number of members to return, including the owner. Default: all. */
   readonly replicas?: number;
 }
 
-/** Gets the assignment of keys after and before a change. */
+/** Receives the new and the previous assignment of keys to members. */
 export type OwnersListener = (current: Owners, previous: Owners) => unknown;
 
 interface Watcher {
@@ -25,7 +29,10 @@ interface Watcher {
 /** Maximum number of tag selections whose members are cached. */
 const cacheLimit = 64;
 
-/** `ownerOf`, `ownersOf` and `watchOwners` on top of a member list that changes. `Cluster` documents them. */
+/**
+ * Implements `ownerOf`, `ownersOf` and `watchOwners` on top of a changing member list. See
+ * `Cluster` for their documentation.
+ */
 export class Ownership {
   readonly #members: () => readonly SerfMember[];
   readonly #listenerFailed: (error: unknown) => void;

@@ -12,78 +12,106 @@ import {
 import { type Json, type Payload, QueryResponse, withJson } from './cluster-events.js';
 import type { ClusterNotice } from './engine-link.js';
 
-/** The options of a query. */
+/** Options for `Cluster.query`. */
 export interface QueryOptions {
-  /** The exact names of the members to ask. Default: all members. */
+  /** The exact names of the members to query. Default: all members. */
   readonly filterNodes?: readonly string[];
-  /** Asks only members whose tags match: for each tag, a regular expression in Go's syntax. Default: all members. */
+  /**
+   * Queries only members whose tags match. Maps a tag to a regular expression in Go syntax.
+   * Default: all members.
+   */
   readonly filterTags?: Tags;
   /** Whether members acknowledge the query as soon as they receive it. Default: false. */
   readonly requestAck?: boolean;
-  /** How many other members also relay each answer, for networks that lose packets: 0 to 255. Default: 0. */
+  /**
+   * Number of other members (0 to 255) that also relay each response, which helps on lossy
+   * networks. Default: 0.
+   */
   readonly relayFactor?: number;
-  /** How long to wait for answers, in milliseconds. Default: Serf's value for the size of the cluster, at least 3.2 s. */
+  /**
+   * How long to wait for responses, in milliseconds. As in Serf, the default grows with the cluster
+   * size and is at least 3.2 s.
+   */
   readonly timeoutMs?: number;
   /**
-   * Sends the query to each of `filterNodes` over TCP instead of by gossip. It costs the other members nothing, and the payload may have
-   * almost 60 kB. To call a single member, use `request`, which also reports why there is no answer. Default: false.
+   * Sends the query directly to each of `filterNodes` over TCP instead of gossiping it. This puts
+   * no load on other members and allows payloads of almost 60 kB. To call a single member, prefer
+   * `request`, which also reports why a call failed. Default: false.
    */
   readonly isDirect?: boolean;
-  /** Ends the query. Its readers and `finished` get the reason. */
+  /** Aborts the query. Its iterators and `finished` reject with the signal's reason. */
   readonly signal?: AbortSignal;
-  /** Whether the query ends as soon as every alive member has answered (and acknowledged, with `requestAck`). Default: true. */
+  /**
+   * Whether the query finishes as soon as every live member has responded (and acknowledged, with
+   * `requestAck`). Default: true.
+   */
   readonly early?: boolean;
 }
 
-/** An ack or an answer. Each member sends at most one of each. */
+/** An ack or a response. Each member sends at most one of each. */
 export type QueryUpdate = { readonly type: 'ack'; readonly from: string } | QueryResponse;
 
-/** All acks and answers of a query. */
+/** All acks and responses of a finished query. */
 export interface QueryResult {
-  /** The names of the members that acknowledged the query, in the order of their acks. */
+  /** The names of the members that acknowledged the query, in order of arrival. */
   readonly acks: readonly string[];
   readonly responses: readonly QueryResponse[];
-  /** Whether the query ended before its deadline because all members had answered. */
+  /** Whether the query finished before its deadline because all members had responded. */
   readonly early: boolean;
-  /** Answers that were lost because too many had arrived. */
+  /**
+   * Number of acks and responses dropped because the query's buffer (131,072 entries or 64 MiB) was
+   * full.
+   */
   readonly dropped: number;
 }
 
 /**
- * A running query. It keeps all acks and answers, so a reader that starts late still sees the first ones. Readers end when the
- * query ends.
+ * A running query. All acks and responses are buffered, so an iterator that starts late misses
+ * nothing. Iteration ends when the query finishes.
  *
+ * @example
  * ```ts
+ * const query = await cluster.query('load');
  * for await (const { from, text } of query.responses()) console.log(from, text);
  * ```
  */
 export interface Query extends AsyncIterable<QueryUpdate> {
   readonly name: string;
-  /** When the query ends, in milliseconds since the epoch. */
+  /** The deadline for responses, in milliseconds since the epoch. */
   readonly deadline: number;
-  /** The names of the members that acknowledge the query; none without `requestAck`. */
+  /** Yields the names of the members that acknowledge the query. Requires `requestAck`. */
   acks(): AsyncIterableIterator<string>;
-  /** The answers, as they arrive. */
+  /** Yields the responses as they arrive. */
   responses(): AsyncIterableIterator<QueryResponse>;
   /**
-   * Resolves when the query has ended. Rejects with a ClusterError when the node ends before; this rejection need not be
-   * handled.
+   * Resolves when the query finishes. Rejects with a ClusterError if the node stops first. It is
+   * safe to leave the rejection unhandled.
    */
   readonly finished: Promise<QueryResult>;
-  /** Ends the query: readers end, and `finished` resolves to the answers so far. */
+  /**
+   * Finishes the query early. Iteration ends, and `finished` resolves with the responses received
+   * so far.
+   */
   close(): void;
 }
 
-/** Limits of the answers that one query keeps. Beyond them, answers are dropped and counted. */
+/**
+ * Limits on the responses that one query buffers. Beyond them, responses are dropped and counted.
+ */
 export interface AnswerLimits {
   readonly answers: number;
   readonly bytes: number;
 }
 
-/** An ack and an answer from each member of the largest cluster, or 100 kB from each of several hundred members. */
+/**
+ * Enough for an ack and a response from every member of the largest cluster, or for 100 kB each
+ * from several hundred members.
+ */
 const answerLimits: AnswerLimits = { answers: 131_072, bytes: 64 * 1_024 * 1_024 };
 
-/** A running query, from the side that feeds it. Programs that pass queries on to another thread or process need it. */
+/**
+ * The producer side of a running query. Also used to forward queries to another thread or process.
+ */
 export class RunningQuery implements Query {
   readonly name: string;
   readonly finished: Promise<QueryResult>;
@@ -135,10 +163,10 @@ export class RunningQuery implements Query {
     this.#wake();
   }
 
-  /** The node has ended. Readers end, too, or throw when the engine failed. */
-  fail(error: Error, isDeath: boolean): void {
+  /** Called when the node stops. Iterators end, or throw if the engine crashed. */
+  fail(error: Error, hasCrashed: boolean): void {
     if (this.#end !== undefined) return;
-    this.#end = { error: isDeath ? error : undefined };
+    this.#end = { error: hasCrashed ? error : undefined };
     this.#settle.reject(error);
     this.#wake();
   }
@@ -149,7 +177,7 @@ export class RunningQuery implements Query {
     this.#closed();
   }
 
-  /** Ends the query with the reason of `signal` when that is aborted. */
+  /** Fails the query with the signal's reason when `signal` is aborted. */
   endOnAbort(signal: AbortSignal | undefined): void {
     const abort = (): void => {
       this.fail(signal?.reason, true);
@@ -200,7 +228,7 @@ type QueryNotice = Extract<
 /** Called when a direct query could not be sent to one of its targets. */
 export type UndeliveredListener = (node: string, reason: string) => void;
 
-/** The running queries of this node, by request. */
+/** This node's running queries, by request ID. */
 export class RunningQueries {
   readonly #byRequest = new Map<
     number,
@@ -208,7 +236,7 @@ export class RunningQueries {
   >();
   #dropped = 0;
 
-  /** Answers that were dropped because a query had too many. */
+  /** Number of responses dropped because a query's buffer was full. */
   get dropped(): number {
     return this.#dropped;
   }
@@ -246,9 +274,9 @@ export class RunningQueries {
     }
   }
 
-  /** The node has ended. */
-  fail(error: Error, isDeath: boolean): void {
-    for (const { query } of this.#byRequest.values()) query.fail(error, isDeath);
+  /** Fails all queries when the node stops. */
+  fail(error: Error, hasCrashed: boolean): void {
+    for (const { query } of this.#byRequest.values()) query.fail(error, hasCrashed);
     this.#byRequest.clear();
   }
 }
@@ -264,8 +292,8 @@ const known: Readonly<Record<keyof QueryOptions, true>> = {
   early: true,
 };
 
-/** 104 days: the protocol counts nanoseconds, and larger numbers are not exact. */
-const longestTimeoutMs = Math.floor(Number.MAX_SAFE_INTEGER / 1e6);
+/** 104 days. The protocol counts in nanoseconds, and larger values would lose precision. */
+const maxTimeoutMs = Math.floor(Number.MAX_SAFE_INTEGER / 1e6);
 
 /** Fills in the defaults. Throws a ClusterError for invalid options. */
 export function queryRequest(
@@ -288,10 +316,10 @@ export function queryRequest(
   };
 }
 
-/** Shortens a longer timeout to the longest possible one. */
+/** Clamps the timeout to the representable range. */
 function timeoutOf(timeoutMs: unknown): number {
   if (typeof timeoutMs !== 'number' || Number.isNaN(timeoutMs)) {
     throw badArgument(`timeoutMs must be a number, got ${String(timeoutMs)}`);
   }
-  return Math.max(-longestTimeoutMs, Math.min(timeoutMs, longestTimeoutMs));
+  return Math.max(-maxTimeoutMs, Math.min(timeoutMs, maxTimeoutMs));
 }

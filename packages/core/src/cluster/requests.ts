@@ -1,9 +1,9 @@
 /*
- * A request is a direct query to one member, with a reply in every case:
+ * A request is a direct query to one member that always gets a reply:
  *
- *   name of the query   _serf_tserf_request/NAME
- *   its payload         the payload of the request
- *   the answer          one byte of `replyKinds`, then the response or the reason why there is none
+ *   query name      _serf_tserf_request/NAME
+ *   query payload   the request payload
+ *   response        one byte (an index into `replyKinds`), then the response or an error message
  */
 
 import { setMaxListeners } from 'node:events';
@@ -28,6 +28,7 @@ import type { Query, QueryOptions, UndeliveredListener } from './query.js';
 
 export const requestPrefix = `${programPrefix}request/`;
 
+/** Options for `Cluster.request`. */
 export interface RequestOptions {
   /** How long to wait for the response, in milliseconds. Default: 5,000. */
   readonly timeoutMs?: number;
@@ -35,12 +36,15 @@ export interface RequestOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Returns the response: text, bytes, a value that is sent as JSON, or nothing. The sender gets the message of an error that it throws. */
+/**
+ * Handles a request and returns the response: a string, bytes, a value that is sent as JSON, or
+ * nothing. If it throws, the sender receives the error message.
+ */
 export type RequestResponder = (request: IncomingRequest) => unknown;
 
 /**
- * Thrown by a responder that only routes requests, when it has not run anything. A `RequestError` can't say that, because a responder
- * may be passing on the failure of a request of its own.
+ * Thrown by a routing responder to signal that nothing was run. A `RequestError` would be
+ * ambiguous, because a responder may be propagating the failure of its own nested request.
  */
 export class RequestRefusal extends Error {
   readonly code: 'NO_RESPONDER' | 'REFUSED';
@@ -62,12 +66,12 @@ export interface RequestsHost {
   log(level: LogLevel, text: string): void;
 }
 
-/** The position in this list is the first byte of a reply. */
+/** The first byte of a reply is an index into this list. */
 const replyKinds = ['empty', 'payload', 'NO_RESPONDER', 'REFUSED', 'REMOTE_ERROR'] as const;
 
 const defaultTimeoutMs = 5_000;
 
-/** Maximum number of concurrent calls of one responder. Further requests are refused. */
+/** Maximum number of concurrent calls to one responder. Additional requests are refused. */
 const runningLimit = 1_024;
 
 /** Maximum length of the reason in a reply. */
@@ -78,16 +82,16 @@ interface Responder {
   running: number;
 }
 
-/** Sends this node's requests, and answers those of other members. */
+/** Sends outgoing requests and handles incoming ones. */
 export class Requests {
   readonly #host: RequestsHost;
   readonly #responders = new Map<string, Responder>();
-  readonly #ending = new AbortController();
+  readonly #stopping = new AbortController();
 
   constructor(host: RequestsHost) {
     this.#host = host;
-    // Every call listens. By default Node.js warns of a leak when there are more than ten.
-    setMaxListeners(0, this.#ending.signal);
+    // Every running call adds a listener, and by default Node.js warns about a leak above ten.
+    setMaxListeners(0, this.#stopping.signal);
   }
 
   /** See `Cluster.request`. */
@@ -136,7 +140,7 @@ export class Requests {
     const { responses, early } = await query.finished;
     const reply = responses.find(({ from }) => from === member);
     if (reply !== undefined) return responseOf(reply, failed);
-    // A connection attempt that hangs is given up at the deadline, too.
+    // A hanging connection attempt is also abandoned at the deadline. That counts as a timeout.
     if (undelivered !== undefined && Date.now() < query.deadline - 1)
       throw failed('UNREACHABLE', undelivered);
     if (early) throw failed('UNREACHABLE', 'the member failed or left before it responded');
@@ -146,7 +150,7 @@ export class Requests {
   add(name: string, respond: RequestResponder): void {
     if (typeof respond !== 'function') throw badArgument('responder must be a function');
     if (this.#responders.has(textOf(name, 'name')))
-      throw badArgument(`the request '${name}' has a responder already`);
+      throw badArgument(`the request '${name}' already has a responder`);
     this.#responders.set(name, { respond, running: 0 });
   }
 
@@ -154,27 +158,32 @@ export class Requests {
     this.#responders.delete(name);
   }
 
-  /** The node has ended. Aborts the signals of the calls in progress, whose deadlines must not keep the process alive. */
+  /**
+   * Called when the node stops. Aborts the running calls so that their deadline timers don't keep
+   * the process alive.
+   */
   end(): void {
-    this.#ending.abort();
+    this.#stopping.abort();
   }
 
   /** Replies to a query whose name starts with `requestPrefix`. Never rejects. */
   async answer(query: QueryEvent): Promise<void> {
-    // It expired while this thread was busy. The sender may have acted on its timeout.
+    // The request expired while this thread was busy, and the sender may already have acted on the
+    // timeout.
     if (Date.now() >= query.deadline) return;
     const { payload, from, deadline } = query;
     const name = query.name.slice(requestPrefix.length);
-    const reply = await withSignal([this.#ending.signal], deadline - Date.now(), (signal) =>
+    const reply = await withSignal([this.#stopping.signal], deadline - Date.now(), (signal) =>
       this.#replyTo(new IncomingRequest({ name, payload, from, deadline, signal })),
     );
     try {
       await query.respond(reply);
     } catch (error) {
-      // Serf calls every query a key query here.
+      // Serf's error message says "key query" for every kind of query.
       const reason = errorText(error).replace('failed to respond to key query: ', '');
       const notice = encodeReason('REMOTE_ERROR', `its response was not sent: ${reason}`);
-      // This reaches the sender if the response was too large. If it was too late, nobody is listening.
+      // This reaches the sender if the response was too large. After the deadline, nobody is
+      // listening.
       await query.respond(notice).catch(() => undefined);
     }
   }
@@ -187,12 +196,12 @@ export class Requests {
       return encodeReason('REFUSED', `${runningLimit} calls of its responder are still running`);
     responder.running += 1;
     try {
-      const result = await abortable(this.#ending.signal, async () => responder.respond(request));
+      const result = await abortable(this.#stopping.signal, async () => responder.respond(request));
       const response = payloadOf(withJson(result as Payload | Json));
       return response === undefined ? encodeReply('empty') : encodeReply('payload', response);
     } catch (error) {
       if (error instanceof RequestRefusal) return encodeReason(error.code, error.message);
-      // The sender reports the error. Only the stack trace would be lost.
+      // The sender reports the error, so only the stack trace is worth logging here.
       const trace = (error instanceof Error && error.stack) || errorText(error);
       this.#host.log('DEBUG', printable(`cluster: the responder for ${request} threw: ${trace}`));
       return encodeReason('REMOTE_ERROR', errorText(error));
@@ -221,6 +230,6 @@ function responseOf({ from, payload = new Uint8Array() }: QueryResponse, failed:
   const body = payload.subarray(1);
   if (kind === 'empty') return new QueryResponse({ from });
   if (kind === 'payload') return new QueryResponse({ from, payload: body });
-  if (kind === undefined) throw failed('REMOTE_ERROR', 'its reply cannot be read');
+  if (kind === undefined) throw failed('REMOTE_ERROR', 'its reply is malformed');
   throw failed(kind, new TextDecoder().decode(body).slice(0, reasonLimit));
 }

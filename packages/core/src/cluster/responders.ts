@@ -4,19 +4,27 @@ import { programPrefix } from '../serf/queries/query-names.js';
 import { ClusterError } from './cluster-error.js';
 import type { Json, Payload, QueryEvent } from './cluster-events.js';
 
-/** Returns the answer to a query, or `undefined` to give no answer. */
+/** Handles a query and returns the response, or `undefined` to send none. */
 export type QueryResponder = (query: QueryEvent) => Payload | Json | Promise<Payload | Json>;
 
-/** Concurrent calls of one responder. A responder that never returns must not fill the memory. */
+/**
+ * Maximum number of concurrent calls to one responder, so that one that hangs can't exhaust memory.
+ */
 const runningLimit = 1_024;
 
-/** Reserved queries can form a family: a responder for `_serf_tserf_NAME/` gets all queries whose names begin with that. */
+/**
+ * A responder for a reserved name of the form `_serf_tserf_NAME/` receives all queries with that
+ * prefix.
+ */
 function responderName(name: string): string {
   const slash = name.startsWith(programPrefix) ? name.indexOf('/') : -1;
   return slash === -1 ? name : name.slice(0, slash + 1);
 }
 
-/** The responders by query name. A member answers a query once, so each name has one responder. */
+/**
+ * Responders by query name. A member can only respond to a query once, so each name has a single
+ * responder.
+ */
 export class Responders {
   readonly #byName = new Map<string, QueryResponder>();
   readonly #log: (level: LogLevel, text: string) => void;
@@ -28,14 +36,14 @@ export class Responders {
     this.#log = log;
   }
 
-  /** Queries that arrived while too many calls were running. */
+  /** Number of queries skipped because too many calls were running. */
   get unanswered(): number {
     return this.#unanswered;
   }
 
   add(name: string, responder: QueryResponder): void {
     if (this.#byName.has(name)) {
-      const text = `'${name}' has a responder already: remove it with offQuery first`;
+      const text = `'${name}' already has a responder; remove it with offQuery first`;
       throw new ClusterError('BAD_OPTION', text);
     }
     this.#byName.set(name, responder);
@@ -45,7 +53,7 @@ export class Responders {
     this.#byName.delete(name);
   }
 
-  /** Never rejects: when a responder fails, the error is logged and the query stays without an answer. */
+  /** Never rejects. If the responder fails, the error is logged and no response is sent. */
   async answer(query: QueryEvent): Promise<void> {
     const name = responderName(query.name);
     const responder = this.#byName.get(name);
@@ -56,7 +64,7 @@ export class Responders {
     }
     this.#running.set(name, this.#runningOf(name) + 1);
     if (this.#runningOf(name) === runningLimit) {
-      const text = `cluster: ${runningLimit} calls of the responder for '${printable(name)}' are running: further queries get no answer until one returns`;
+      const text = `cluster: ${runningLimit} calls of the responder for '${printable(name)}' are running; ignoring further queries until one returns`;
       this.#log('WARN', text);
     }
     try {

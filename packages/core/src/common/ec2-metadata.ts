@@ -1,21 +1,21 @@
 import { OperationError } from './operation.js';
 
-/** The service answers within milliseconds, or is not there at all. */
-const answerWithinMs = 1_000;
+/** The service either responds within milliseconds or doesn't exist. */
+const timeoutMs = 1_000;
 
-/** No value is longer, apart from the user data. */
+/** Only the user data can be larger than this. */
 const sizeLimit = 16_384;
 
 /**
- * Reads a value about the instance that this program runs on, such as `instance-id` or `placement/region`, from the metadata
- * service of EC2 (IMDSv2). As in the AWS SDK, `AWS_EC2_METADATA_SERVICE_ENDPOINT` is the address of another service, and
- * `AWS_EC2_METADATA_DISABLED=true` switches it off. Rejects with `OperationError`.
+ * Reads a value such as `instance-id` or `placement/region` from the EC2 instance metadata service
+ * (IMDSv2). As in the AWS SDK, `AWS_EC2_METADATA_SERVICE_ENDPOINT` overrides the endpoint and
+ * `AWS_EC2_METADATA_DISABLED=true` disables it. Rejects with an `OperationError`.
  */
 export async function readMetadata(path: string, attempts = 3): Promise<string> {
-  // The answer would be a list of all paths.
-  if (path === '') throw new OperationError('INVALID', 'the path of the metadata is empty');
+  // An empty path would return a listing of all paths.
+  if (path === '') throw new OperationError('INVALID', 'the metadata path is empty');
   if (/^true$/i.test(process.env['AWS_EC2_METADATA_DISABLED'] ?? '')) {
-    throw new OperationError('UNREACHABLE', 'the metadata of the instance is switched off', {
+    throw new OperationError('UNREACHABLE', 'instance metadata is disabled', {
       remedy: 'unset AWS_EC2_METADATA_DISABLED',
     });
   }
@@ -30,7 +30,7 @@ export async function readMetadata(path: string, attempts = 3): Promise<string> 
   if (value !== undefined) return value;
   throw new OperationError('NOT_FOUND', `the instance has no metadata "${path}"`, {
     remedy: path.startsWith('tags/')
-      ? 'add the tag, and allow tags in the metadata of the instance'
+      ? 'add the tag, and enable tags in the instance metadata options'
       : undefined,
   });
 }
@@ -39,7 +39,7 @@ export async function readMetadata(path: string, attempts = 3): Promise<string> 
 async function request(attempts: number, url: URL, init: RequestInit): Promise<string | undefined> {
   for (let attempt = 1; ; attempt += 1) {
     try {
-      const signal = AbortSignal.timeout(answerWithinMs);
+      const signal = AbortSignal.timeout(timeoutMs);
       const response = await fetch(url, { ...init, redirect: 'error', signal });
       if (response.status === 404) return undefined;
       const text = await response.text();
@@ -47,9 +47,9 @@ async function request(attempts: number, url: URL, init: RequestInit): Promise<s
       throw new Error(`HTTP status ${response.status}`);
     } catch (cause) {
       if (attempt < attempts) continue;
-      throw new OperationError('UNREACHABLE', 'the metadata of the instance cannot be read', {
+      throw new OperationError('UNREACHABLE', 'cannot read the instance metadata', {
         cause,
-        remedy: 'it exists on Amazon EC2 only, and in containers with a hop limit of 2',
+        remedy: 'it is only available on Amazon EC2, and containers need a hop limit of 2',
       });
     }
   }

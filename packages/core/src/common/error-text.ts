@@ -1,5 +1,5 @@
-/** What the operating system says, in the words that operators of Serf know and search for. */
-const wordsByCode: ReadonlyMap<string, string> = new Map([
+/** Go's wording for system errors, which Serf operators know and search for. */
+const messageByCode: ReadonlyMap<string, string> = new Map([
   ['E2BIG', 'argument list too long'],
   ['EACCES', 'permission denied'],
   ['EADDRINUSE', 'address already in use'],
@@ -41,13 +41,15 @@ export function errorCode(error: unknown): string | undefined {
   return typeof error.code === 'string' ? error.code : undefined;
 }
 
-/** A system error in words, without address or system call; any other error's own message. */
+/**
+ * Describes a system error without its address or system call. Other errors keep their own message.
+ */
 export function systemErrorText(error: unknown): string {
-  const words = wordsByCode.get(errorCode(error) ?? '');
-  return words ?? errorText(error);
+  const message = messageByCode.get(errorCode(error) ?? '');
+  return message ?? errorText(error);
 }
 
-/** The message of anything that was thrown. */
+/** Returns the message of any thrown value. */
 export function errorText(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -1,11 +1,11 @@
-/** From harmless to urgent. */
+/** In ascending order. */
 export const severities = ['info', 'low', 'medium', 'high', 'critical'] as const;
 export type Severity = (typeof severities)[number];
 
-/** Something that an audit has found: it lets strangers in, or keeps a cluster from working. */
+/** An audit finding: a security hole, or a problem that keeps the cluster from working. */
 export interface Finding {
   readonly severity: Severity;
-  /** One sentence, with the rule that decided. */
+  /** One sentence that includes the rule that triggered the finding. */
   readonly text: string;
 }
 
@@ -13,7 +13,7 @@ export function isAtLeast(severity: Severity, limit: Severity): boolean {
   return severities.indexOf(severity) >= severities.indexOf(limit);
 }
 
-/** One thing that must be right, or a feature does not work. */
+/** The result of checking one prerequisite of a feature. */
 export interface Check {
   readonly isOk: boolean;
   readonly text: string;

@@ -1,7 +1,7 @@
 import { isIPv4, isIPv6 } from 'node:net';
 import { withRemedy } from './remedy.js';
 
-/** An invalid address. The message is Serf's and names the part that is wrong. */
+/** An invalid address. The message matches Serf's and names the invalid part. */
 export class AddressError extends Error {
   override readonly name = 'AddressError';
 }
@@ -13,15 +13,15 @@ export interface HostPort {
 }
 
 /**
- * Splits `host:port` and `[host]:port`. Throws an AddressError, which suggests what to write if `usualPort` is given.
- * `isMissingPort` recognizes the one for a missing port.
+ * Splits `host:port` or `[host]:port`. Throws an AddressError, with a suggested correction if
+ * `usualPort` is given. Use `isMissingPort` to detect a missing port.
  */
 export function splitHostPort(text: string, usualPort?: number): HostPort {
   try {
     return split(text);
   } catch (error) {
-    const meant = usualPort === undefined ? undefined : suggestHostPort(text, usualPort);
-    throw withRemedy(error as AddressError, meant && `write ${meant}`);
+    const suggestion = usualPort === undefined ? undefined : suggestHostPort(text, usualPort);
+    throw withRemedy(error as AddressError, suggestion && `write ${suggestion}`);
   }
 }
 
@@ -65,17 +65,18 @@ export function isMissingPort(error: unknown): boolean {
 }
 
 /**
- * The `host:port` that was probably meant by an invalid text: `::1` becomes `[::1]:7373`. Undefined when there is no good guess.
+ * Guesses which `host:port` an invalid address was meant to be, such as `[::1]:7373` for `::1`.
+ * Returns undefined if there is no good guess.
  */
 export function suggestHostPort(text: string, defaultPort: number): string | undefined {
-  const written = text
+  const input = text
     .trim()
     .replace(/^\w+:\/\//, '')
     .replace(/\/.*$/, '');
-  if (/^\d+$/.test(written)) return `127.0.0.1:${written}`;
-  const [, bracketed] = /^\[([^[\]]*)\]$/.exec(written) ?? [];
-  const host = bracketed ?? written;
-  // `::1:7373` is an IPv6 address as a whole, but not the one that was meant.
+  if (/^\d+$/.test(input)) return `127.0.0.1:${input}`;
+  const [, bracketed] = /^\[([^[\]]*)\]$/.exec(input) ?? [];
+  const host = bracketed ?? input;
+  // `::1:7373` is a valid IPv6 address, but the last group was probably meant as the port.
   const [, before = '', port = ''] = /^(.*:.*):(\d{4,5})$/.exec(host) ?? [];
   if (isIPv6(before) && (port.length === 5 || Number(port) === defaultPort)) {
     return joinHostPort(before, port);
@@ -101,7 +102,7 @@ export function parsePort(text: string): number {
   throw withRemedy(new AddressError(problem), 'a port is a number from 0 to 65535');
 }
 
-/** Whether only this machine reaches the host, given as an IP address or a name. */
+/** Whether an IP address or host name is only reachable from this machine. */
 export function isLoopback(host: string): boolean {
   return host === 'localhost' || /^(::ffff:)?127\.\d+\.\d+\.\d+$|^\[?::1\]?$/.test(host);
 }

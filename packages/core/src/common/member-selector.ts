@@ -7,26 +7,30 @@ type Candidate = Pick<SerfMember, 'name' | 'tags'>;
 /** Whether a member is selected. */
 export type MemberSelector = (member: Candidate) => boolean;
 
-/** Why a member is not selected, such as `role=db does not match web`; undefined when it is. */
+/**
+ * Returns why a member is not selected, such as `role=db does not match web`, or undefined if it
+ * is.
+ */
 export type MemberMismatch = (member: Candidate) => string | undefined;
 
 /**
- * Selects members by a table from tag to pattern, such as `{ role: 'web', zone: 'a|b' }`. This is the one way to select
- * members: `-to` of the command line and `where` and `from` of handlers have the same rules.
+ * Builds a selector from a map of tags to patterns, such as `{ role: 'web', zone: 'a|b' }`. All
+ * member selection goes through this function, so the CLI's `-to` and a handler's `where` and
+ * `from` follow the same rules:
  *
- * - A pattern is a regular expression in Go's dialect and must match the whole value.
- * - All patterns must match, so an empty table selects every member.
- * - A missing tag counts as empty.
- * - The key `name` stands for the name of the member.
+ * - A pattern is a regular expression in Go syntax and must match the whole value.
+ * - All patterns must match, so an empty map selects every member.
+ * - A missing tag counts as an empty string.
+ * - The key `name` refers to the member's name.
  *
- * @throws {GoRegexError} for an invalid pattern, with its tag in the message
+ * @throws {GoRegexError} If a pattern is invalid. The message names the tag.
  */
 export async function memberSelector(to: Tags): Promise<MemberSelector> {
   const mismatch = await memberMismatch(to);
   return (member) => mismatch(member) === undefined;
 }
 
-/** The same as `memberSelector`, for those who need the reason. */
+/** Like `memberSelector`, but the returned function explains why a member doesn't match. */
 export async function memberMismatch(to: Tags): Promise<MemberMismatch> {
   await refuseCostly(Object.values(to).filter((pattern) => !isWord(pattern)));
   const tests = await Promise.all(
@@ -43,9 +47,9 @@ export async function memberMismatch(to: Tags): Promise<MemberMismatch> {
 }
 
 /**
- * The names of the living members that `to` selects, and the filters of a query to them.
+ * Returns the names of the live members that `to` selects, and the query filters that target them.
  *
- * @throws {Error} when there are none, or a pattern is invalid
+ * @throws {Error} If no member matches or a pattern is invalid.
  */
 export async function selectTargets(
   members: readonly (Candidate & { readonly status: string })[],
@@ -66,10 +70,13 @@ export async function selectTargets(
   return { names, filters: { filterNodes: name === undefined ? [] : names, filterTags } };
 }
 
-/** Most patterns are plain words. To load the library takes longer than all the rest. */
+/** Most patterns are literals, for which we skip loading the regex library. It is slow to load. */
 const isWord = (pattern: string) => !/[\\.+*?()|[\]{}^$]/.test(pattern);
 
-/** Each pattern has a limit of its own, but clients and members also choose how many there are. */
+/**
+ * Limits the total cost. Each pattern is limited individually, but the sender also controls how
+ * many there are.
+ */
 async function refuseCostly(patterns: readonly string[]): Promise<void> {
   if (patterns.length < 2) return;
   const { compileCostLimit } = await import('../go/go-regex.js');

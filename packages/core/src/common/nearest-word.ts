@@ -1,10 +1,10 @@
-/** With more typing errors, the other word was not meant. */
-const maxErrors = 3;
+/** Maximum edit distance that still counts as a typo. */
+const maxDistance = 3;
 
 /** Returns the word that was probably meant by `typed`, ignoring case, or undefined if none is similar. */
 export function nearestWord(typed: string, words: readonly string[]): string | undefined {
-  // A short word with two typing errors is usually another word.
-  let allowed = Math.min(maxErrors, Math.floor(typed.length / 3));
+  // A short word with two typos is usually a different word.
+  let allowed = Math.min(maxDistance, Math.floor(typed.length / 3));
   let nearest: string | undefined;
   for (const word of words) {
     const distance = editDistance(typed.toLowerCase(), word.toLowerCase());
@@ -15,10 +15,10 @@ export function nearestWord(typed: string, words: readonly string[]): string | u
   return nearest;
 }
 
-/** Counts letters that were added, removed, changed or swapped with their neighbour. */
+/** Counts insertions, deletions, substitutions and transpositions of adjacent letters. */
 function editDistance(from: string, to: string): number {
   // This also limits the work for a very long input.
-  if (Math.abs(from.length - to.length) > maxErrors) return Number.POSITIVE_INFINITY;
+  if (Math.abs(from.length - to.length) > maxDistance) return Number.POSITIVE_INFINITY;
   let beforeLast: number[] = [];
   let last = Array.from({ length: to.length + 1 }, (_, column) => column);
   for (let row = 1; row <= from.length; row++) {

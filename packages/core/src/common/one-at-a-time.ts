@@ -1,7 +1,7 @@
-/** Starts `work` when all earlier work has ended, whether it has failed or not. Settles as `work` does. */
+/** Runs `work` after all previously queued work has settled, and returns its result. */
 export type InTurn = <T>(work: () => Promise<T>) => Promise<T>;
 
-/** A new queue of asynchronous work. */
+/** Creates a queue that runs async functions serially. */
 export function oneAtATime(): InTurn {
   let last: Promise<unknown> = Promise.resolve();
   return (work) => {

@@ -1,4 +1,4 @@
-/** What kind of problem ended an operation. The command line has an exit code for each. */
+/** Why an operation failed. The CLI maps each code to an exit code. */
 export type OperationErrorCode =
   /** Docker or AWS does not respond, or does not accept this user. */
   | 'UNREACHABLE'
@@ -22,17 +22,23 @@ export interface OperationErrorOptions extends ErrorOptions {
   readonly left?: readonly string[];
 }
 
-/** An operation on another system, such as Docker or AWS, that has failed. The message is complete without the cause. */
+/**
+ * A failed operation on an external system, such as Docker or AWS. The message is self-contained,
+ * so there is no need to print the cause.
+ */
 export class OperationError extends Error {
   override readonly name = 'OperationError';
   readonly code: OperationErrorCode;
-  /** What a person can do about it. */
+  /** How the user can fix the problem. */
   readonly remedy: string | undefined;
-  /** The service's own code, such as `InvalidInstanceID.NotFound`; `undefined` if no service has answered. */
+  /**
+   * The service's own error code, such as `InvalidInstanceID.NotFound`, or `undefined` if the
+   * service didn't respond.
+   */
   readonly serviceCode: string | undefined;
-  /** The names or IDs of what the operation had created and has removed again. */
+  /** Names or IDs of the resources that the operation created and then rolled back. */
   readonly rolledBack: readonly string[];
-  /** The names or IDs of what it had created and has not removed. */
+  /** Names or IDs of the resources that the operation created and left behind. */
   readonly left: readonly string[];
 
   constructor(code: OperationErrorCode, message: string, options: OperationErrorOptions = {}) {
@@ -45,54 +51,60 @@ export class OperationError extends Error {
   }
 }
 
-/** Unlike `instanceof`, this also recognizes errors of packages with another copy of the class: bundles have their own. */
+/** Unlike `instanceof`, this works across bundles, each of which has its own copy of the class. */
 export function isOperationError(error: unknown): error is OperationError {
   return error instanceof Error && error.name === 'OperationError';
 }
 
-/** Ends an operation whose signal is aborted. */
+/** Throws an `ABORTED` error if the signal is aborted. */
 export function refuseAborted(signal: AbortSignal | undefined): void {
   if (signal?.aborted) throw new OperationError('ABORTED', 'interrupted');
 }
 
-/** One step of a longer operation. It is reported when it begins, and again when it is done. */
+/**
+ * One step of a long-running operation. It is reported once when it starts and again when it
+ * finishes.
+ */
 export interface Step {
   /** A verb, such as `create`. */
   readonly name: string;
-  /** What the step is about, such as a container or a cluster. */
+  /** What the step acts on, such as a container or a cluster. */
   readonly subject: string;
-  /** What the step has resulted in, such as an ID or an address. */
+  /** The result of the step, such as an ID or an address. */
   readonly detail?: string | undefined;
-  /** `undefined` when the step begins. */
+  /** The duration in milliseconds, or `undefined` if the step has just started. */
   readonly tookMs: number | undefined;
-  /** From 1, in the order in which steps end; absent if their `total` is not known beforehand. */
+  /** 1-based, in order of completion. Absent if the `total` isn't known in advance. */
   readonly index?: number;
   readonly total?: number;
 }
 
 export interface OperationOptions {
-  /** Ends the operation early. What it has created by then is removed again. */
+  /** Aborts the operation and rolls back what it has created so far. */
   readonly signal?: AbortSignal | undefined;
   readonly onStep?: ((step: Step) => void) | undefined;
 }
 
 /**
- * Numbers the steps of an operation, of which `done` have ended already. If it is part of another one with numbers, those of the
- * other one count.
+ * Numbers the steps of an operation, `done` of which have already finished. If operations are
+ * nested, the outer numbering wins.
  */
 export function numberSteps<T extends OperationOptions>(options: T, total: number, done = 0): T {
   const { onStep } = options;
   // A single step needs no number.
   if (onStep === undefined || total < 2) return options;
-  let ended = done;
+  let finished = done;
   const report = (step: Step) => {
-    onStep({ ...step, index: ended + 1, total });
-    if (step.tookMs !== undefined) ended += 1;
+    onStep({ ...step, index: finished + 1, total });
+    if (step.tookMs !== undefined) finished += 1;
   };
   return { ...options, onStep: report };
 }
 
-/** Does one step and reports it. A text that `task` resolves to is the detail. */
+/**
+ * Runs one step and reports its progress. If `task` resolves to a string, that becomes the step's
+ * `detail`.
+ */
 export async function doStep<T>(
   { onStep, signal }: OperationOptions,
   name: string,

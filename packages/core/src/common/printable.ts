@@ -5,11 +5,11 @@ const shortForms: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Escapes control characters, line separators and characters that change the text direction. A name from the network can then
- * neither add lines to a log nor look like another name.
+ * Escapes control characters, line separators and bidirectional controls, so that a name from the
+ * network can't inject log lines or impersonate another name.
  */
 export function printable(text: string): string {
-  if (/^[ -~]*$/.test(text)) return text; // fast, and true for nearly all texts
+  if (/^[ -~]*$/.test(text)) return text; // fast path for printable ASCII
   return text.replace(
     /[\p{Cc}\p{Zl}\p{Zp}\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/gu,
     (character) => shortForms.get(character) ?? hexEscape(character.codePointAt(0) ?? 0),

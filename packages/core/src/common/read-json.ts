@@ -1,4 +1,7 @@
-/** Reads JSON that may contain anything, such as that of another member. Undefined if it is not what `schema` of zod expects. */
+/**
+ * Parses untrusted JSON, such as a message from another member. Returns undefined if it doesn't
+ * match the zod `schema`.
+ */
 export function readJson<Value>(
   schema: { validate(value: unknown): boolean; parse(value: unknown): Value },
   json: string | Uint8Array,
@@ -6,7 +9,8 @@ export function readJson<Value>(
   try {
     const text = typeof json === 'string' ? json : new TextDecoder().decode(json);
     const value: unknown = JSON.parse(text);
-    // `validate` stops at the first mistake. To describe all mistakes in a megabyte takes hundreds of megabytes.
+    // `validate` stops at the first error. Collecting all errors in a megabyte of input can take
+    // hundreds of megabytes.
     return schema.validate(value) ? schema.parse(value) : undefined;
   } catch {
     return undefined;

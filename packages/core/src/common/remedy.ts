@@ -1,6 +1,6 @@
 import { errorText } from './error-text.js';
 
-/** Adds what a person can do about an error, where it is thrown. `remedyOf` finds it again. */
+/** Attaches a hint on how to fix an error. Use `remedyOf` to read it. */
 export function withRemedy<E extends Error>(error: E, remedy: string | undefined): E {
   return remedy === undefined ? error : Object.assign(error, { remedy });
 }

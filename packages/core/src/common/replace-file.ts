@@ -18,24 +18,30 @@ interface Owner {
 }
 
 /**
- * Replaces the content of a file, so that a reader sees the old or the new content and never a part, also after a power
- * failure. A symbolic link stays a link, and the file keeps its owner, group and mode. A new file gets `mode` and, when root
- * creates it, the owner of its directory. The file is written in place where it cannot be replaced, such as a file that is
- * mounted into a container.
+ * Replaces the contents of a file atomically and durably, so that readers never see a partial file,
+ * even after a power failure. Symbolic links are preserved, as are the file's owner, group and
+ * mode. A new file gets `mode` and, if root creates it, the owner of its directory. A file that
+ * can't be replaced, such as one that is bind-mounted into a container, is written in place.
  *
- * Rejects with the system's error. The old content is still there then, unless writing in place failed midway.
+ * Rejects with the system error. The old contents are then intact, unless an in-place write failed
+ * midway.
  */
 export async function replaceFile(path: string, content: string, mode: number): Promise<void> {
   const target = await realpath(path).catch(() => path);
   const existing = await stat(target).catch(() => undefined);
   if (existing?.isDirectory()) throw Object.assign(new Error('is a directory'), { code: 'EISDIR' });
-  const draft = `${target}.new`;
+  const tempPath = `${target}.new`;
   try {
-    await writeDraft(draft, content, existing?.mode ?? mode, existing ?? (await dirOwner(target)));
-    await rename(draft, target);
+    await writeTempFile(
+      tempPath,
+      content,
+      existing?.mode ?? mode,
+      existing ?? (await dirOwner(target)),
+    );
+    await rename(tempPath, target);
     await syncDir(dirname(target));
   } catch (error) {
-    await rm(draft, { force: true }).catch(() => undefined);
+    await rm(tempPath, { force: true }).catch(() => undefined);
     if (existing === undefined || !isDirRefusal(error)) throw error;
     await writeFile(target, content, { flush: true });
   }
@@ -46,7 +52,10 @@ export function checkReplaceable(path: string): Promise<void> {
   return access(path, constants.W_OK).catch(() => access(dirname(path), constants.W_OK));
 }
 
-/** Opens a file to append to it. A new file gets `mode` and, when root creates it, the owner of its directory. */
+/**
+ * Opens a file for appending. A new file gets `mode` and, if root creates it, the owner of its
+ * directory.
+ */
 export async function openToAppend(path: string, mode: number): Promise<FileHandle> {
   try {
     const file = await open(path, 'ax+', mode);
@@ -58,15 +67,15 @@ export async function openToAppend(path: string, mode: number): Promise<FileHand
   }
 }
 
-async function writeDraft(
-  draft: string,
+async function writeTempFile(
+  tempPath: string,
   content: string,
   mode: number,
   owner: Owner | undefined,
 ): Promise<void> {
-  // A draft that a crash left behind has its own mode, or may be a link.
-  await rm(draft, { force: true });
-  const file = await open(draft, 'wx', 0o600);
+  // A temporary file left over from a crash may have the wrong mode or be a symlink.
+  await rm(tempPath, { force: true });
+  const file = await open(tempPath, 'wx', 0o600);
   try {
     await setOwner(file, owner);
     await file.chmod(mode & 0o7777);
@@ -77,7 +86,10 @@ async function writeDraft(
   }
 }
 
-/** The owner of a new file: a service must be able to use what root creates in the service's directory. */
+/**
+ * Returns the owner for a new file. A service must be able to use the files that root creates in
+ * its directory.
+ */
 async function dirOwner(path: string): Promise<Owner | undefined> {
   return isRoot() ? stat(dirname(path)) : undefined;
 }
@@ -88,7 +100,8 @@ async function setOwner(file: FileHandle, owner: Owner | undefined): Promise<voi
   try {
     await file.chown(isRoot() ? owner.uid : own.uid, owner.gid);
   } catch (error) {
-    // Only root may give a file away. A file that already belongs to this user is written in place, and keeps its group.
+    // Only root can change a file's owner. If the file already belongs to this user, fall back to
+    // writing in place, which preserves its group.
     if (own.uid === owner.uid) throw error;
   }
 }
@@ -97,7 +110,9 @@ function isRoot(): boolean {
   return process.geteuid?.() === 0;
 }
 
-/** Some systems cannot open a directory. The new name then reaches the disk a little later. */
+/**
+ * Best effort: some systems can't open a directory, so the rename reaches the disk a little later.
+ */
 async function syncDir(path: string): Promise<void> {
   try {
     const dir = await open(path, 'r');
@@ -107,7 +122,10 @@ async function syncDir(path: string): Promise<void> {
   }
 }
 
-/** Systems answer like this where a file is mounted into a container, or where only the file itself may be written. */
+/**
+ * Whether the error is typical of a bind-mounted file, or of a writable file in a read-only
+ * directory.
+ */
 export function isDirRefusal(error: unknown): boolean {
   return ['EACCES', 'EPERM', 'EBUSY', 'EXDEV', 'EROFS'].includes(errorCode(error) ?? '');
 }

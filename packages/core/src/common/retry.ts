@@ -1,14 +1,16 @@
 import { pause } from './timer.js';
 
 export interface RetryOptions {
-  /** The pause before each further attempt. The last error is thrown after the last one. */
+  /** The delay before each retry. The number of entries is the number of retries. */
   readonly pausesMs: Iterable<number>;
-  /** Whether another attempt makes sense after this error. Default: always. */
+  /** Whether an error is retryable. Default: all errors are. */
   readonly canRetry?: (error: unknown) => boolean;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Repeats `work` until it succeeds. Rejects with its last error, or with the reason of `signal`. */
+/**
+ * Retries `work` until it succeeds. Rejects with the last error, or with the reason of `signal`.
+ */
 export async function retry<T>(
   work: () => Promise<T>,
   { pausesMs, canRetry = () => true, signal }: RetryOptions,

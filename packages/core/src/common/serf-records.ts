@@ -2,8 +2,8 @@ import type { MemberEventType, SerfMember } from '../serf/member.js';
 import { addressBytes } from '../wire/endpoint.js';
 
 /*
- * Members and events with Serf's names, as clients of RPC receive them (protocol/rpc §8.4, §9.1) and "tserf monitor" prints them. The
- * fields are in alphabetical order.
+ * Members and events with Serf's field names, as RPC clients receive them (protocol/rpc §8.4, §9.1)
+ * and as `tserf monitor` prints them. Fields are in alphabetical order.
  */
 
 type Member = Omit<SerfMember, 'status'> & { readonly status: string };
@@ -35,7 +35,7 @@ export function wireMember({ name, address, port, tags, status, versions }: Memb
   };
 }
 
-/** `id` is the number under which the client can answer a query. */
+/** `id` is the ID that the client uses to respond to a query. */
 export function wireEvent(event: Event, id?: number) {
   if (event.type !== 'user' && event.type !== 'query') {
     return { Event: event.type, Members: event.members.map(wireMember) };

@@ -1,11 +1,14 @@
-/** Quotes a word for a shell, unless it is plain. */
+/** Quotes a word for a POSIX shell if necessary. */
 export function shellWord(word: string): string {
   return /^[\w./@%+=:,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
-/** Quotes a path for the shell of this machine, unless it is plain. On Windows, the result suits both cmd.exe and PowerShell. */
+/**
+ * Quotes a path for this platform's shell if necessary. On Windows, the result works in both
+ * cmd.exe and PowerShell.
+ */
 export function shellPath(path: string): string {
   if (process.platform !== 'win32') return shellWord(path);
-  // Programs read a backslash before a quote as an escape.
+  // A backslash before the closing quote would be parsed as an escape.
   return /^[\w./\\:-]+$/.test(path) ? path : `"${path.replace(/\\+$/, '$&$&')}"`;
 }

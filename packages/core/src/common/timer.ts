@@ -1,28 +1,27 @@
-/** The longest delay of Node's timers. A longer one would fire at once. */
-export const longestDelayMs = 2 ** 31 - 1;
+/** The longest delay that Node.js timers support. Longer delays fire immediately. */
+export const maxDelayMs = 2 ** 31 - 1;
 
 export interface Timer {
-  /** Cancels the timer. Harmless after it has fired. */
+  /** Cancels the timer. Does nothing if it has already fired. */
   cancel(): void;
 }
 
 /**
- * Calls `run` once after `delayMs`, by the monotonic clock. All code uses this timer, because Node's own fires at once for delays
- * above 24.8 days, and up to a millisecond early. `Infinity` never fires. Throws a RangeError for NaN.
+ * Calls `run` once after `delayMs` on the monotonic clock. Use this instead of `setTimeout`, which
+ * fires immediately for delays above 24.8 days and can fire up to a millisecond early. `Infinity`
+ * never fires. Throws a RangeError for NaN.
  */
 export function after(delayMs: number, run: () => void): Timer {
-  if (Number.isNaN(delayMs)) throw new RangeError('a timer needs a number of milliseconds');
+  if (Number.isNaN(delayMs))
+    throw new RangeError('the timer delay must be a number of milliseconds');
   const dueMs = performance.now() + Math.max(0, delayMs);
   let handle: NodeJS.Timeout | undefined;
 
   const arm = (): void => {
     const leftMs = dueMs - performance.now();
-    const isLast = leftMs <= longestDelayMs;
+    const isLast = leftMs <= maxDelayMs;
     // Rounded up, because Node ignores fractions and would fire early.
-    handle = setTimeout(
-      isLast ? run : arm,
-      isLast ? Math.ceil(Math.max(0, leftMs)) : longestDelayMs,
-    );
+    handle = setTimeout(isLast ? run : arm, isLast ? Math.ceil(Math.max(0, leftMs)) : maxDelayMs);
   };
   arm();
 
@@ -61,36 +60,42 @@ export async function within<T, E>(
 }
 
 /**
- * Calls `work` with a signal that is aborted after `timeoutMs`, or together with one of `others`. AbortSignal.any would keep its signal
- * in memory for as long as the others.
+ * Calls `work` with a signal that is aborted after `timeoutMs` or when any of `others` is aborted.
+ * AbortSignal.any is avoided because it keeps the combined signal in memory for as long as its
+ * sources live.
  */
 export async function withSignal<T>(
   others: readonly AbortSignal[],
   timeoutMs: number,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const aborter = new AbortController();
-  const abort = (): void => aborter.abort();
-  const timer = after(timeoutMs, () => aborter.abort(new DOMException('timed out', timeoutName)));
+  const controller = new AbortController();
+  const abort = (): void => controller.abort();
+  const timer = after(timeoutMs, () =>
+    controller.abort(new DOMException('timed out', timeoutName)),
+  );
   for (const other of others) other.addEventListener('abort', abort);
   if (others.some(({ aborted }) => aborted)) abort();
   try {
-    return await work(aborter.signal);
+    return await work(controller.signal);
   } finally {
     timer.cancel();
     for (const other of others) other.removeEventListener('abort', abort);
   }
 }
 
-/** The name of the reason of `AbortSignal.timeout`, too. */
+/** The same error name that `AbortSignal.timeout` uses. */
 const timeoutName = 'TimeoutError';
 
-/** Whether a signal was aborted because its time is over. */
+/** Whether a signal was aborted by a timeout. */
 export function isTimeout({ reason }: AbortSignal): boolean {
   return reason instanceof DOMException && reason.name === timeoutName;
 }
 
-/** The result of `start()`. Rejects with the reason of `signal` when that is aborted before; the work itself continues. */
+/**
+ * Returns the result of `start()`, or rejects with the signal's reason if `signal` is aborted
+ * first. The work itself is not canceled.
+ */
 export async function abortable<T>(
   signal: AbortSignal | undefined,
   start: () => Promise<T>,

@@ -1,30 +1,37 @@
 /**
- * A node's estimated position in an abstract space. The distance between two positions predicts the round trip between
- * the nodes (protocol/coordinates §1). Lengths are in seconds. The object never changes.
+ * A node's estimated position in an abstract space (protocol/coordinates §1). The distance between
+ * two coordinates predicts the round-trip time between the nodes. Lengths are in seconds.
+ * Coordinates are immutable.
  */
 export interface Coordinate {
-  /** The Euclidean part. */
+  /** The Euclidean component. */
   readonly vec: readonly number[];
-  /** The uncertainty of the position, without a unit, at most 1.5. */
+  /** The uncertainty of the position. Dimensionless, at most 1.5. */
   readonly error: number;
-  /** Corrects every distance by the average error of the latest measurements; may be negative. */
+  /**
+   * An offset added to every distance, based on the average error of recent measurements. May be
+   * negative.
+   */
   readonly adjustment: number;
-  /** The part of every path between the node and the network. */
+  /** The latency of the node's access link, which is part of every path. */
   readonly height: number;
 }
 
 export const dimensions = 8;
 
-export const highestError = 1.5;
+export const maxError = 1.5;
 
-/** No access link is shorter than this. */
-export const lowestHeight = 1e-5;
+/** The minimum latency of an access link, in seconds. */
+export const minHeight = 1e-5;
 
-/** Two positions that are closer than this, in seconds, are the same. A round trip counts as at least this long. */
+/**
+ * Positions closer than this, in seconds, count as identical. It is also the minimum round-trip
+ * time.
+ */
 export const zeroThreshold = 1e-6;
 
 /** Larger lengths, in seconds, are implausible (protocol/coordinates §10, 1). */
-const longestPlausibleSeconds = 60;
+const maxPlausibleSeconds = 60;
 
 /** The initial position of every node. */
 export const origin: Coordinate = originOf(dimensions);
@@ -32,9 +39,9 @@ export const origin: Coordinate = originOf(dimensions);
 export function originOf(count: number): Coordinate {
   return {
     vec: new Array<number>(count).fill(0),
-    error: highestError,
+    error: maxError,
     adjustment: 0,
-    height: lowestHeight,
+    height: minHeight,
   };
 }
 
@@ -44,16 +51,17 @@ export function allFinite({ vec, error, adjustment, height }: Coordinate): boole
 }
 
 /**
- * Why a received coordinate is invalid, or `undefined`. In addition to Serf's checks, implausible positions are
- * refused, because one of them would make this node's own position useless (protocol/coordinates §10, 1 and 2).
+ * Returns why a received coordinate is invalid, or `undefined`. Unlike Serf, this also rejects
+ * implausible positions, because a single one would ruin this node's own position
+ * (protocol/coordinates §10, 1 and 2).
  */
 export function coordinateProblem(coordinate: Coordinate, count: number): string | undefined {
   const { vec, error, adjustment, height } = coordinate;
   if (vec.length !== count) return "dimensions aren't compatible";
   if (!allFinite(coordinate)) return 'coordinate is invalid';
   if (error < 0 || height < 0) return 'coordinate is invalid: a negative error or height';
-  if ([...vec, adjustment, height].some((length) => Math.abs(length) > longestPlausibleSeconds)) {
-    return `coordinate is invalid: farther than ${longestPlausibleSeconds} s`;
+  if ([...vec, adjustment, height].some((length) => Math.abs(length) > maxPlausibleSeconds)) {
+    return `coordinate is invalid: farther than ${maxPlausibleSeconds} s`;
   }
   return undefined;
 }

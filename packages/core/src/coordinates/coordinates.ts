@@ -5,11 +5,11 @@ import { distanceMs, nanosecondsOf } from './distance.js';
 import { decodePingPayload, encodePingPayload } from './ping-payload.js';
 import { Vivaldi } from './vivaldi.js';
 
-/** The result of an ack's payload. */
+/** The outcome of processing an ack's payload. */
 export type LearnResult =
   /** `movedMs`: how far this node's coordinate moved. */
-  | { readonly type: 'learnt'; readonly movedMs: number }
-  /** The coordinate or the round trip is invalid; nothing changed. */
+  | { readonly type: 'learned'; readonly movedMs: number }
+  /** The coordinate or the round-trip time is invalid, so nothing changed. */
   | { readonly type: 'rejected'; readonly reason: string }
   /** The payload is not a coordinate. */
   | { readonly type: 'unreadable'; readonly reason: string };
@@ -23,8 +23,8 @@ export class Coordinates {
   #rejected = 0;
 
   /**
-   * `start` is the coordinate from before a restart. With it, the node does not disturb the others by finding its
-   * position again.
+   * `start` is the coordinate saved before a restart. Reusing it avoids disturbing the other nodes
+   * while this one converges again.
    */
   constructor(self: string, random: Random, start: Coordinate = origin) {
     this.#self = self;
@@ -46,7 +46,7 @@ export class Coordinates {
     return this.#vivaldi.zeroRtts;
   }
 
-  /** Coordinates and round trips that were refused. */
+  /** Number of rejected coordinates and round-trip times. */
   get rejected(): number {
     return this.#rejected;
   }
@@ -56,7 +56,7 @@ export class Coordinates {
     return this.#cache.get(name);
   }
 
-  /** Updates the coordinates with the round trip and the payload of a direct ack. */
+  /** Updates the coordinates from the round-trip time and the payload of a direct ack. */
   learn(peer: string, rttMs: number, payload: Uint8Array): LearnResult {
     let coordinate: Coordinate;
     try {
@@ -79,10 +79,10 @@ export class Coordinates {
     this.#cache.set(peer, coordinate);
     this.#cache.set(this.#self, after);
     this.#payload = encodePingPayload(after);
-    return { type: 'learnt', movedMs: distanceMs(before, after) };
+    return { type: 'learned', movedMs: distanceMs(before, after) };
   }
 
-  /** The member was erased. */
+  /** Drops everything known about a member that was removed. */
   forget(peer: string): void {
     if (peer === this.#self) return;
     this.#vivaldi.forget(peer);

@@ -20,8 +20,8 @@ export function rawDistanceSeconds(one: Coordinate, other: Coordinate): number {
 }
 
 /**
- * The estimated round trip between two nodes in whole nanoseconds. It is truncated and not rounded, which affects the
- * last digits of everything that is computed from it.
+ * The estimated round-trip time between two nodes in whole nanoseconds. It is truncated rather than
+ * rounded, which affects the last digits of all derived values.
  */
 export function distanceNanoseconds(one: Coordinate, other: Coordinate): number {
   const raw = rawDistanceSeconds(one, other);
@@ -29,27 +29,32 @@ export function distanceNanoseconds(one: Coordinate, other: Coordinate): number 
   return Math.trunc((adjusted > 0 ? adjusted : raw) * nanosecondsPerSecond);
 }
 
-/** The same in seconds, which is the distance in the rules of protocol/coordinates §5. */
+/**
+ * The estimated round-trip time in seconds, as used by the update rules of protocol/coordinates §5.
+ */
 export function distanceSeconds(one: Coordinate, other: Coordinate): number {
   return secondsOf(distanceNanoseconds(one, other));
 }
 
-/** The estimated round trip between two nodes in milliseconds; NaN if they have different numbers of dimensions. */
+/**
+ * Estimates the round-trip time between two nodes in milliseconds. Returns NaN if the coordinates
+ * have different dimensionality.
+ */
 export function distanceMs(one: Coordinate, other: Coordinate): number {
   if (one.vec.length !== other.vec.length) return Number.NaN;
   return secondsOf(distanceNanoseconds(one, other)) * 1_000;
 }
 
 /**
- * Whole nanoseconds as seconds. Like Go, it converts whole seconds and the rest separately, which rounds differently
- * from one division.
+ * Converts whole nanoseconds to seconds. Like Go, it converts the whole seconds and the remainder
+ * separately, which rounds differently from a single division.
  */
 export function secondsOf(nanoseconds: number): number {
   const rest = nanoseconds % nanosecondsPerSecond;
   return (nanoseconds - rest) / nanosecondsPerSecond + rest / nanosecondsPerSecond;
 }
 
-/** Milliseconds as whole nanoseconds. */
+/** Converts milliseconds to whole nanoseconds. */
 export function nanosecondsOf(milliseconds: number): number {
   return Math.round(milliseconds * nanosecondsPerMillisecond);
 }

@@ -28,13 +28,13 @@ const coordinate: Codec<Coordinate> = struct({
   height: ['Height', float64],
 });
 
-/** The payload of an ack: 130 bytes with eight dimensions. */
-export function encodePingPayload(place: Coordinate): Uint8Array {
-  coordinate.write(writer.byte(payloadVersion), place);
+/** Encodes the payload of an ack, which is 130 bytes for eight dimensions. */
+export function encodePingPayload(value: Coordinate): Uint8Array {
+  coordinate.write(writer.byte(payloadVersion), value);
   return writer.finish();
 }
 
-/** Raises DecodeError. A missing number is 0, as in Go. */
+/** Throws a DecodeError. Missing numbers default to 0, as in Go. */
 export function decodePingPayload(payload: Uint8Array): Coordinate {
   if (payload[0] !== payloadVersion) {
     throw new DecodeError('BAD_BODY', `unsupported ping payload version ${payload[0]}`);

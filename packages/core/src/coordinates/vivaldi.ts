@@ -3,7 +3,7 @@ import {
   allFinite,
   type Coordinate,
   coordinateProblem,
-  highestError,
+  maxError,
   origin,
   originOf,
   zeroThreshold,
@@ -18,13 +18,14 @@ const movementGain = 0.25;
 /** The number of measurements that determine the adjustment. */
 const adjustmentWindow = 20;
 /**
- * The scale of the pull to the origin, in seconds. It keeps the positions of the cluster from drifting away together.
+ * The scale of the gravity toward the origin, in seconds. Gravity keeps the cluster as a whole from
+ * drifting.
  */
 const gravityScaleSeconds = 150;
-/** A longer round trip is the result of a stalled process and not of the network. */
-const longestRttNanoseconds = 10e9;
+/** A longer round-trip time indicates a stalled process rather than network latency. */
+const maxRttNanoseconds = 10e9;
 
-/** A measured round trip to a peer, and the coordinate of the peer. */
+/** A measured round-trip time to a peer, with the peer's coordinate. */
 export interface Observation {
   readonly peer: string;
   readonly coordinate: Coordinate;
@@ -33,8 +34,9 @@ export interface Observation {
 }
 
 /**
- * Computes a node's coordinate from round trips: Vivaldi with heights, adjustments and gravity. Every step gives the
- * same bits as Serf's arithmetic (protocol/coordinates §5), so that mixed clusters agree on distances.
+ * Computes a node's coordinate from round-trip times, using Vivaldi with heights, adjustments and
+ * gravity. The arithmetic matches Serf's bit for bit (protocol/coordinates §5), so that mixed
+ * clusters agree on distances.
  */
 export class Vivaldi {
   readonly #random: Random;
@@ -46,7 +48,10 @@ export class Vivaldi {
   #resets = 0;
   #zeroRtts = 0;
 
-  /** `start` is the coordinate from before a restart. Its number of dimensions applies to all coordinates. */
+  /**
+   * `start` is the coordinate saved before a restart. It sets the dimensionality for all
+   * coordinates.
+   */
   constructor(random: Random, start: Coordinate = origin) {
     this.#random = random;
     this.#origin = originOf(start.vec.length);
@@ -63,22 +68,26 @@ export class Vivaldi {
     return this.#resets;
   }
 
-  /** Measurements of 0, which happen between two nodes on a machine with a coarse clock. */
+  /**
+   * Number of zero round-trip times, which occur between two nodes on a machine with a coarse
+   * clock.
+   */
   get zeroRtts(): number {
     return this.#zeroRtts;
   }
 
   /**
-   * Moves the coordinate according to one round trip. Returns why the measurement was refused, or `undefined`.
+   * Updates the coordinate from one measurement. Returns why the measurement was rejected, or
+   * `undefined`.
    *
-   * A peer can claim a barely plausible coordinate, such as a great height close to this node. One step from it would
-   * lead to an implausible position, which other members would refuse or, if they run Serf, follow
-   * (protocol/coordinates §10, 1). Such a step is not taken.
+   * A peer can claim a barely plausible coordinate, such as a huge height close to this node. A
+   * single update would then move this node to an implausible position, which other members would
+   * reject or, if they run Serf, follow (protocol/coordinates §10, 1). Such updates are discarded.
    */
   observe({ peer, coordinate, rttNanoseconds }: Observation): string | undefined {
     const problem = coordinateProblem(coordinate, this.#origin.vec.length);
     if (problem !== undefined) return problem;
-    if (!(rttNanoseconds >= 0 && rttNanoseconds <= longestRttNanoseconds)) {
+    if (!(rttNanoseconds >= 0 && rttNanoseconds <= maxRttNanoseconds)) {
       return `round trip time not in valid range, duration ${rttNanoseconds} ns is not a positive value less than 10s`;
     }
     if (rttNanoseconds === 0) this.#zeroRtts += 1;
@@ -87,21 +96,22 @@ export class Vivaldi {
     const before = { coordinate: this.#coordinate, residual: this.#residuals[this.#nextResidual] };
     this.#attract(coordinate, rttSeconds);
     this.#adjust(coordinate, rttSeconds);
-    this.#fall();
+    this.#applyGravity();
     if (!allFinite(this.#coordinate)) {
       this.#reset();
       return undefined;
     }
-    const absurd = coordinateProblem(this.#coordinate, this.#origin.vec.length);
-    if (absurd === undefined) this.#nextResidual = (this.#nextResidual + 1) % adjustmentWindow;
+    const resultProblem = coordinateProblem(this.#coordinate, this.#origin.vec.length);
+    if (resultProblem === undefined)
+      this.#nextResidual = (this.#nextResidual + 1) % adjustmentWindow;
     else {
       this.#coordinate = before.coordinate;
       this.#residuals[this.#nextResidual] = before.residual as number;
     }
-    return absurd && `the result would be implausible: ${absurd}`;
+    return resultProblem && `the result would be implausible: ${resultProblem}`;
   }
 
-  /** Drops the round trips of a peer that was erased. */
+  /** Drops the latency samples of a peer that was removed. */
   forget(peer: string): void {
     this.#latencies.forget(peer);
   }
@@ -110,30 +120,33 @@ export class Vivaldi {
     const own = this.#coordinate;
     const distance = distanceSeconds(own, other);
     const rtt = Math.max(rttSeconds, zeroThreshold);
-    const wrongness = Math.abs(distance - rtt) / rtt;
+    const relativeError = Math.abs(distance - rtt) / rtt;
     const total = Math.max(own.error + other.error, zeroThreshold);
     const weight = own.error / total;
     const error = Math.min(
-      errorGain * weight * wrongness + own.error * (1 - errorGain * weight),
-      highestError,
+      errorGain * weight * relativeError + own.error * (1 - errorGain * weight),
+      maxError,
     );
     const force = movementGain * weight * (rtt - distance);
     this.#coordinate = pushed({ ...own, error: Math.max(error, 0) }, force, other, this.#random);
   }
 
-  /** Empty slots count too, so the first measurements have little effect. */
+  /** Empty slots are included in the average, so the first measurements have little effect. */
   #adjust(other: Coordinate, rttSeconds: number): void {
     this.#residuals[this.#nextResidual] = rttSeconds - rawDistanceSeconds(this.#coordinate, other);
     const sum = this.#residuals.reduce((total, residual) => total + residual, 0);
     this.#coordinate = { ...this.#coordinate, adjustment: sum / (2 * adjustmentWindow) };
   }
 
-  #fall(): void {
+  #applyGravity(): void {
     const share = distanceSeconds(this.#origin, this.#coordinate) / gravityScaleSeconds;
     this.#coordinate = pushed(this.#coordinate, -(share * share), this.#origin, this.#random);
   }
 
-  /** The history is dropped too: it would make the next coordinates invalid again (protocol/coordinates §10, 1). */
+  /**
+   * Also clears the history, which would otherwise make the next coordinates invalid again
+   * (protocol/coordinates §10, 1).
+   */
   #reset(): void {
     this.#resets += 1;
     this.#coordinate = this.#origin;
@@ -147,16 +160,16 @@ export class Vivaldi {
   }
 }
 
-/** Round trips that are kept for each peer, to ignore single slow ones (protocol/coordinates §5, 4). */
-const kept = 3;
+/** Number of samples kept per peer, to filter out latency spikes (protocol/coordinates §5, 4). */
+const samplesPerPeer = 3;
 
-/** The median of the latest round trips of each peer. */
+/** A moving median of each peer's round-trip times. */
 export class LatencyFilter {
   readonly #latest = new Map<string, number[]>();
 
-  /** Adds a round trip in seconds and returns the median; the larger one of two. */
+  /** Adds a sample in seconds and returns the median. With two samples, that is the larger one. */
   add(peer: string, rttSeconds: number): number {
-    const latest = [...(this.#latest.get(peer) ?? []), rttSeconds].slice(-kept);
+    const latest = [...(this.#latest.get(peer) ?? []), rttSeconds].slice(-samplesPerPeer);
     this.#latest.set(peer, latest);
     const sorted = latest.toSorted((one, other) => one - other);
     return sorted[Math.floor(sorted.length / 2)] as number;

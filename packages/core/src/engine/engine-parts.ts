@@ -14,7 +14,7 @@ import { Snapshot } from './files/snapshot.js';
 import { SnapshotError } from './files/snapshot-file.js';
 import type { EngineOptions } from './protocol.js';
 
-/** The engine could not start. All ports are free then. The message is Serf's. */
+/** The engine failed to start and has released its ports. The message matches Serf's. */
 export class EngineStartError extends Error {
   override readonly name = 'EngineStartError';
   readonly code: EngineStartErrorCode;
@@ -39,16 +39,21 @@ export type EngineStartErrorCode =
   /** The snapshot cannot be opened. Check its directory and owner. */
   | 'BAD_SNAPSHOT';
 
-/** The largest packet: it fits into any network, including tunnels (protocol/wire §4.3). */
+/**
+ * The maximum packet size. It fits the MTU of any network, including tunnels (protocol/wire §4.3).
+ */
 const packetBudgetBytes = 1_400;
 
-/** Holds the alive messages of a large cluster. Beyond it, the messages with the most transmissions are dropped and counted. */
+/**
+ * Large enough for the alive messages of a big cluster. On overflow, the most-transmitted messages
+ * are dropped and counted.
+ */
 const broadcastQueueLimit = 16_384;
 
 /** Limits how many members a malicious peer can add. */
 const memberLimit = 65_536;
 
-/** The parts of an engine. */
+/** Everything that an engine is constructed from. */
 export interface EngineParts {
   readonly options: EngineOptions;
   readonly serf: SerfOptions;
@@ -59,14 +64,18 @@ export interface EngineParts {
   readonly snapshot: Snapshot | undefined;
 }
 
-/** Binds, chooses the address to advertise and fills in all options. Rejects with an EngineStartError; then all ports are free. */
+/**
+ * Binds the sockets, chooses the advertise address and resolves all options. On failure, it
+ * releases the ports and rejects with an EngineStartError.
+ */
 export async function prepare(options: EngineOptions): Promise<EngineParts> {
   const seal = sealFor(options);
   const transport = await bind(options);
   try {
     const choice = await chooseAddress(options, transport.port);
     const serf = serfOptions(options, seal, choice);
-    // Last, so that an agent that was started twice does not change the file of the first one.
+    // This comes last, so that an agent started twice by accident doesn't modify the first
+    // instance's file.
     const snapshot = await openSnapshot(options);
     return { options, serf, seal, transport, choice, snapshot };
   } catch (error) {

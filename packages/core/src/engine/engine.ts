@@ -3,8 +3,8 @@ import type { Socket } from 'node:net';
 import { systemErrorText } from '../common/error-text.js';
 import { isLoopback, joinHostPort } from '../common/host-port.js';
 import { after } from '../common/timer.js';
-import { type AdvertiseChoice, addressNearer } from '../net/advertise.js';
-import { accepted, type Connection, ConnectionError, Dialler } from '../net/connection.js';
+import { type AdvertiseChoice, addressInPeerSubnet } from '../net/advertise.js';
+import { accepted, type Connection, ConnectionError, Dialer } from '../net/connection.js';
 import { networkAddresses } from '../net/interfaces.js';
 import { parseJoinAddress } from '../net/join-address.js';
 import { Resolver } from '../net/resolver.js';
@@ -28,7 +28,10 @@ import { type Core, Shell } from './shell.js';
 import { ExchangeError } from './streams/exchanges.js';
 import { TimerQueue } from './timer-queue.js';
 
-/** One node with its sockets and its clock. It runs in a worker thread or in the application's own thread. */
+/**
+ * Runs one node with real sockets and a real clock, either in a worker thread or in the
+ * application's thread.
+ */
 export class Engine {
   readonly #parts: EngineParts;
   readonly #transport: Transport;
@@ -37,32 +40,35 @@ export class Engine {
   readonly #timers: TimerQueue;
   readonly #random = secureRandom();
   readonly #resolver = new Resolver();
-  readonly #dialler = new Dialler();
-  readonly #tell: (notice: EngineNotice) => void;
+  readonly #dialer = new Dialer();
+  readonly #notify: (notice: EngineNotice) => void;
   readonly #gate = new OfflineGate();
   /** Joins run one at a time (protocol/serf §10.1). */
   #joins: Promise<void> = this.#gate.opened;
   #isClosed = false;
   #closing: Promise<void> | undefined;
 
-  /** Binds the sockets and starts the node. Rejects with an EngineStartError; then all ports are free. */
+  /**
+   * Binds the sockets and starts the node. On failure, it releases the ports and rejects with an
+   * EngineStartError.
+   */
   static async start(
     options: EngineOptions,
-    tell: (notice: EngineNotice) => void,
+    notify: (notice: EngineNotice) => void,
   ): Promise<Engine> {
     const parts = await prepare(options);
     try {
-      return new Engine(parts, tell);
+      return new Engine(parts, notify);
     } catch (error) {
       await Promise.all([parts.transport.close(), parts.snapshot?.close()]);
       throw error;
     }
   }
 
-  private constructor(parts: EngineParts, tell: (notice: EngineNotice) => void) {
+  private constructor(parts: EngineParts, notify: (notice: EngineNotice) => void) {
     const { options, serf, seal, transport, choice, snapshot } = parts;
     this.#parts = parts;
-    this.#tell = tell;
+    this.#notify = notify;
     this.#transport = transport;
     this.#timers = new TimerQueue({
       nowMs: () => performance.now(),
@@ -74,8 +80,8 @@ export class Engine {
       packetsSeen: () => transport.udp.received,
     });
     const { keys, keyringFile } = options;
-    const keepsKeys = keyringFile !== undefined;
-    this.#node = new SerfNode(serf, this.#random, snapshot?.restored, keys, keepsKeys);
+    const persistsKeys = keyringFile !== undefined;
+    this.#node = new SerfNode(serf, this.#random, snapshot?.restored, keys, persistsKeys);
     this.#shell = new Shell(
       {
         node: options.node,
@@ -96,7 +102,7 @@ export class Engine {
           transport.udp.send(packet, to, failed && ((error) => this.#guard(() => failed(error)))),
         dial: (to, timeoutMs) => this.#dial(to, timeoutMs),
         lookUp: (address) => this.#lookUp(address),
-        tell,
+        notify,
       },
       (error) => this.#die(error),
     );
@@ -104,10 +110,10 @@ export class Engine {
     this.metrics.observe('timers', () => this.#timers.size);
     this.#logStart(choice);
     snapshot?.follow(this.#node, (line) => this.#shell.log.write(line));
-    // Before any message arrives, so that this node announces itself first.
+    // Start before listening, so that this node announces itself before it handles any message.
     this.#shell.feed({ type: 'start' });
     this.#listen();
-    tell({
+    notify({
       type: 'started',
       local: this.#node.local,
       bind: { host: options.bind.host, port: transport.port },
@@ -122,9 +128,12 @@ export class Engine {
     if (previous.length > 0) this.#rejoin(previous).catch((error) => this.#die(error));
   }
 
-  /** A node that is offline has no members, but its timers may look for peers from before a restart. */
+  /**
+   * An offline node has no members, but its timers may still try to reach peers from before a
+   * restart.
+   */
   #dial(to: Endpoint, timeoutMs: number): Promise<Connection> {
-    if (this.#gate.isOpen) return this.#dialler.dial(to, timeoutMs);
+    if (this.#gate.isOpen) return this.#dialer.dial(to, timeoutMs);
     return Promise.reject(new ConnectionError('this node is not online yet'));
   }
 
@@ -155,7 +164,7 @@ export class Engine {
     this.#transport.listen(listener);
   }
 
-  /** Carries out a command. A `done` notice brings its result. */
+  /** Executes a command. The result is delivered in a `done` notice. */
   execute(command: Exclude<EngineCommand, { type: 'start' | 'received' }>): void {
     if (this.#isClosed && command.type !== 'shutdown') {
       this.#done(command.request, { type: 'error', message: 'the node is shut down' });
@@ -222,7 +231,7 @@ export class Engine {
       defaultPort: this.#transport.port,
       addressesOf: (host) => this.#resolver.addressesOf(host),
       pushPull: async (to) => {
-        this.#refuseFromLoopback(to);
+        this.#refuseRemoteFromLoopback(to);
         await this.#shell.join(to, replay);
         this.#warnOfOtherNetwork(to);
       },
@@ -234,23 +243,27 @@ export class Engine {
     this.#done(request, { type: 'joined', ...result });
   }
 
-  /** Other machines would answer, but could not reach this node, and report it as failed. */
-  #refuseFromLoopback({ host }: Endpoint): void {
+  /**
+   * A remote machine would accept the join, but couldn't reach a loopback address and would mark
+   * this node as failed.
+   */
+  #refuseRemoteFromLoopback({ host }: Endpoint): void {
     const own = this.#parts.choice.host;
     if (!isLoopback(own) || isLoopback(host)) return;
     if (networkAddresses().some(({ address }) => address === host)) return;
     throw new ExchangeError(
-      `other machines cannot reach this node at ${own}: set "bind" to an address of its network`,
+      `other machines cannot reach this node at ${own}: set "bind" to a non-loopback address`,
     );
   }
 
   /** A join succeeds over any network, but probes go to the advertised address. */
   #warnOfOtherNetwork({ host }: Endpoint): void {
     const { options, choice } = this.#parts;
-    const nearer = picksAddress(options) && addressNearer(host, choice.host, networkAddresses());
+    const nearer =
+      picksAddress(options) && addressInPeerSubnet(host, choice.host, networkAddresses());
     if (!nearer) return;
     const text =
-      `memberlist: Joined ${host} over ${nearer.interface}, but this node advertises ${choice.host} of another ` +
+      `memberlist: Joined ${host} over ${nearer.interface}, but this node advertises ${choice.host} on another ` +
       `interface. If members report it as failed, set -advertise=${nearer.address}`;
     this.#shell.log.write({ level: 'WARN', text, limit: 'other network', lasting: true });
   }
@@ -259,34 +272,36 @@ export class Engine {
     await this.#gate.opened;
     const { host, port } = parseJoinAddress(text, this.#transport.port);
     const hosts = await this.#resolver.addressesOf(host);
-    return hosts.map((each) => ({ host: each, port }));
+    return hosts.map((address) => ({ host: address, port }));
   }
 
-  /** Joins the members from before the restart again (protocol/serf §10.8). */
+  /** Rejoins the members known before the restart (protocol/serf §10.8). */
   async #rejoin(previous: readonly KnownPeer[]): Promise<void> {
     const { options, choice } = this.#parts;
-    // This node may have had another name.
+    // Compare addresses as well, because this node may have been renamed.
     const isSelf = ({ name, endpoint }: KnownPeer) =>
       name === options.node || (endpoint.host === choice.host && endpoint.port === choice.port);
     const others = previous.filter((peer) => !isSelf(peer));
     const isWanted = () => !this.#isClosed && this.#node.state === 'alive';
     const hasJoined = await rejoin(others, {
       random: this.#random,
-      // Requests missed events. Those that were delivered before are recognized by their Lamport times.
+      // Request a replay of missed events. Events that were already delivered are deduplicated by
+      // Lamport time.
       pushPull: (to) => this.#shell.join(to, true),
       log: (line) => this.#shell.log.write(line),
       isWanted,
     });
-    // Unlike Serf, this node then announces itself, which updates what others know about it (protocol/serf §24, 5).
+    // Unlike Serf, announce the join so that the others refresh their view of this node
+    // (protocol/serf §24, 5).
     if (hasJoined && isWanted()) this.#shell.feed({ type: 'joinCompleted', contacted: 1 });
   }
 
-  /** The registry of this node. */
+  /** This node's metrics registry. */
   get metrics(): NodeMetrics {
     return this.#node.metrics;
   }
 
-  /** Serf's statistics (protocol/serf §20.1), and the metrics that are not Serf's. */
+  /** Serf's statistics (protocol/serf §20.1), plus tserf's own metrics. */
   #stats(): Record<string, string> {
     return {
       ...this.#node.stats(),
@@ -296,7 +311,10 @@ export class Engine {
     };
   }
 
-  /** Closes sockets and timers. Resolves when the port is free. Without a `leave`, other members report a failure. */
+  /**
+   * Closes the sockets and cancels the timers. Resolves once the port is released. Without a prior
+   * `leave`, other members will report this node as failed.
+   */
   close(): Promise<void> {
     this.#closing ??= this.#shutDown();
     return this.#closing;
@@ -312,17 +330,20 @@ export class Engine {
   #release(): Promise<void> {
     this.#isClosed = true;
     this.#timers.stop();
-    this.#dialler.close();
+    this.#dialer.close();
     const { snapshot } = this.#parts;
     const closing = [this.#transport.close(), this.#shell.close(), snapshot?.close()];
     return Promise.all(closing).then(() => undefined);
   }
 
   #done(request: number, result: EngineResult): void {
-    this.#tell({ type: 'done', request, result });
+    this.#notify({ type: 'done', request, result });
   }
 
-  /** An error in `run` is a bug. The state of the engine is then unknown, so it ends. */
+  /**
+   * An exception in `run` is a bug that leaves the engine in an unknown state, so it stops the
+   * engine.
+   */
   #guard(run: () => void): void {
     if (this.#isClosed) return;
     try {
@@ -337,11 +358,11 @@ export class Engine {
     const error = cause instanceof Error ? cause : new Error(String(cause));
     this.#shell.log.write({ level: 'ERR', text: `serf: the engine stopped: ${error.message}` });
     this.#closing = this.#release();
-    this.#tell({ type: 'died', message: error.message, stack: error.stack });
+    this.#notify({ type: 'died', message: error.message, stack: error.stack });
   }
 }
 
-/** The node, with its outputs recorded in the snapshot. */
+/** Wraps the node so that its outputs are recorded in the snapshot. */
 function recorded(node: SerfNode, snapshot: Snapshot): Core {
   return {
     metrics: node.metrics,
@@ -354,8 +375,9 @@ function recorded(node: SerfNode, snapshot: Snapshot): Core {
 }
 
 /**
- * Cryptographically secure random numbers. Sequence numbers and the choice of targets depend on them, and an attacker who could
- * predict these could forge acks. Reads random bytes from the system in bulk, which is faster.
+ * Returns a cryptographically secure random source. Sequence numbers and target selection depend on
+ * it, and an attacker who could predict those could forge acks. Random bytes are fetched in bulk
+ * for speed.
  */
 function secureRandom(): Random {
   const pool = new Uint32Array(2_048);

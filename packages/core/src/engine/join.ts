@@ -13,29 +13,32 @@ export interface JoinParts {
   readonly defaultPort: number;
   /** All addresses of a host. Rejects with an AddressError. */
   addressesOf(host: string): Promise<readonly string[]>;
-  /** Exchanges states, as a join. Rejects with a ConnectionError or an ExchangeError. */
+  /** Performs a join push/pull. Rejects with a ConnectionError or an ExchangeError. */
   pushPull(to: Endpoint): Promise<void>;
   log(line: LogLine): void;
 }
 
 export interface JoinResult {
-  /** The number of addresses that answered, which may be more than the members. */
+  /** Number of addresses that responded. Several of them may belong to the same member. */
   readonly contacted: number;
-  /** In the order of the list. */
+  /** In the order of the join list. */
   readonly errors: readonly string[];
-  /** What a person can do about the first error with a remedy. */
+  /** The remedy of the first error that has one. */
   readonly remedy?: string | undefined;
 }
 
-/** Addresses that one join contacts in parallel, so that timeouts of dead addresses do not add up. */
+/**
+ * Number of addresses that a join contacts concurrently, so that the timeouts of dead addresses
+ * don't add up.
+ */
 const parallelContacts = 8;
 
 /**
- * Contacts every address of a join list, also after one has answered (protocol/membership §18). A name that cannot be
- * resolved delays no other address.
+ * Contacts every address in a join list, even after one has responded (protocol/membership §18). An
+ * unresolvable name doesn't delay the other addresses.
  */
 export async function joinAll(addresses: readonly string[], parts: JoinParts): Promise<JoinResult> {
-  const slots = new Slots(parallelContacts);
+  const slots = new Semaphore(parallelContacts);
   const outcomes = await Promise.all(addresses.map((text) => joinOne(text, parts, slots)));
   const failures = outcomes.flat().filter((failure) => failure !== undefined);
   return {
@@ -50,11 +53,13 @@ interface JoinFailure {
   readonly remedy?: string | undefined;
 }
 
-/** Returns one result for each address of an entry: a failure, or `undefined` for success. */
+/**
+ * Returns one result per address that the entry resolves to: a failure, or `undefined` for success.
+ */
 async function joinOne(
   text: string,
   parts: JoinParts,
-  slots: Slots,
+  slots: Semaphore,
 ): Promise<(JoinFailure | undefined)[]> {
   let address: JoinAddress;
   let hosts: readonly string[];
@@ -85,33 +90,33 @@ async function contact(to: Endpoint, parts: JoinParts): Promise<JoinFailure | un
 
 export interface RejoinParts {
   readonly random: Random;
-  /** Exchanges states, as a join. Rejects with a ConnectionError or an ExchangeError. */
+  /** Performs a join push/pull. Rejects with a ConnectionError or an ExchangeError. */
   pushPull(to: Endpoint): Promise<void>;
   log(line: LogLine): void;
-  /** False when the node is leaving or has ended. */
+  /** Returns false once the node is leaving or has stopped. */
   isWanted(): boolean;
 }
 
 /**
- * Contacts the members from before a restart one after another, in random order, until one answers
- * (protocol/serf §10.8). Resolves to whether one did.
+ * Tries the members known before a restart one at a time, in random order, until one responds
+ * (protocol/serf §10.8). Resolves to whether any did.
  */
 export async function rejoin(peers: readonly KnownPeer[], parts: RejoinParts): Promise<boolean> {
   const shuffled = [...peers];
   shuffle(shuffled, parts.random);
   for (const { name, endpoint } of shuffled) {
     if (!parts.isWanted()) return false;
-    const who = `${printable(name)}: ${formatEndpoint(endpoint)}`;
-    const text = `serf: Attempting re-join to previously known node: ${who}`;
+    const peer = `${printable(name)}: ${formatEndpoint(endpoint)}`;
+    const text = `serf: Attempting re-join to previously known node: ${peer}`;
     parts.log({ level: 'INFO', text });
     try {
       await parts.pushPull(endpoint);
     } catch (error) {
       if (!isStreamFailure(error)) throw error;
-      parts.log({ level: 'DEBUG', text: `memberlist: failed to join ${who}: ${error.message}` });
+      parts.log({ level: 'DEBUG', text: `memberlist: failed to join ${peer}: ${error.message}` });
       continue;
     }
-    parts.log({ level: 'INFO', text: `serf: Re-joined to previously known node: ${who}` });
+    parts.log({ level: 'INFO', text: `serf: Re-joined to previously known node: ${peer}` });
     return true;
   }
   if (parts.isWanted()) {
@@ -120,8 +125,8 @@ export async function rejoin(peers: readonly KnownPeer[], parts: RejoinParts): P
   return false;
 }
 
-/** Limits how many tasks run at the same time. The others wait in order. */
-class Slots {
+/** Limits how many tasks run concurrently. Waiting tasks run in FIFO order. */
+class Semaphore {
   #free: number;
   readonly #waiting: (() => void)[] = [];
 

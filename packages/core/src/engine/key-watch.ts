@@ -7,31 +7,32 @@ import type { LogLine } from './log.js';
 
 export interface KeyWatchParts {
   readonly keyring: Keyring;
-  /** This node's own address: messages to itself are ignored. */
+  /** This node's own address. Messages from it are ignored. */
   readonly own: Endpoint;
   /** The member at an address, if one is known. */
   readonly nameAt: (from: Endpoint) => string | undefined;
   readonly log: (line: LogLine) => void;
 }
 
-/** The shortest time between two log lines. */
+/** Minimum interval between log lines. */
 const lineIntervalMs = 60_000;
 
 /**
- * During a key rotation, some messages still use the old key. Failures that last longer than this are a problem, and a node that
- * can decrypt nothing for so long is isolated.
+ * Grace period for decryption failures, because some messages still use the old key during a
+ * rotation. A node that can't decrypt anything for this long is considered isolated.
  */
-const settledMs = 20_000;
+const gracePeriodMs = 20_000;
 
 /** How long a failure counts as recent. */
-const memoryMs = 600_000;
+const recentMs = 600_000;
 
-/** Senders that are counted separately within one interval. */
+/** Maximum number of distinct senders tracked per log interval. */
 const senderLimit = 256;
 
 /**
- * Watches messages that cannot be decrypted. A node that missed a key rotation understands no other member and seems to be the
- * only one left. The log then says so, and how to repair it.
+ * Tracks messages that can't be decrypted. A node that missed a key rotation can't read any other
+ * member's messages and appears to be the only one left. This class detects that and logs how to
+ * fix it.
  */
 export class KeyWatch {
   readonly #parts: KeyWatchParts;
@@ -54,52 +55,52 @@ export class KeyWatch {
 
   /** Whether this node receives messages but can decrypt none of them. */
   isIsolated(nowMs: number): boolean {
-    const isRecent = nowMs - this.#lastFailureMs < memoryMs;
-    return isRecent && this.#lastOpenedMs < this.#lastFailureMs && this.#isDeaf(nowMs);
+    const isRecent = nowMs - this.#lastFailureMs < recentMs;
+    return isRecent && this.#lastOpenedMs < this.#lastFailureMs && this.#isPastGracePeriod(nowMs);
   }
 
-  #isDeaf(nowMs: number): boolean {
-    return nowMs - Math.max(this.#lastOpenedMs, this.#firstFailureMs) >= settledMs;
+  #isPastGracePeriod(nowMs: number): boolean {
+    return nowMs - Math.max(this.#lastOpenedMs, this.#firstFailureMs) >= gracePeriodMs;
   }
 
-  /** A message of `from` was decrypted. */
+  /** Records that a message from `from` was decrypted. */
   opened(from: Endpoint, nowMs: number): void {
     if (!this.#isOwn(from)) this.#lastOpenedMs = nowMs;
   }
 
-  /** A message of `from` could not be decrypted. */
+  /** Records that a message from `from` could not be decrypted. */
   failed(from: Endpoint, nowMs: number): void {
-    if (nowMs - this.#lastFailureMs >= memoryMs) this.#firstFailureMs = nowMs;
+    if (nowMs - this.#lastFailureMs >= recentMs) this.#firstFailureMs = nowMs;
     this.#lastFailureMs = nowMs;
     this.#failures += 1;
     this.#failuresSinceLine += 1;
     if (this.#senders.size < senderLimit) this.#senders.add(joinHostPort(from.host, from.port));
-    const isSettled = nowMs - this.#firstFailureMs >= settledMs;
+    const isSettled = nowMs - this.#firstFailureMs >= gracePeriodMs;
     if (!isSettled || nowMs - this.#lastLineMs < lineIntervalMs) return;
     this.#lastLineMs = nowMs;
-    this.#say(from, this.isIsolated(nowMs));
+    this.#report(from, this.isIsolated(nowMs));
     this.#failuresSinceLine = 0;
     this.#senders.clear();
   }
 
-  #say(from: Endpoint, isIsolated: boolean): void {
+  #report(from: Endpoint, isIsolated: boolean): void {
     const others = this.#senders.size - 1;
     const more = others > 0 ? ` and ${others} more` : '';
-    const who = `${this.#sender(from)}${more}`;
+    const senders = `${this.#sender(from)}${more}`;
     const [primary, ...rest] = this.#parts.keyring.keys.map(fingerprint);
     const keys =
       rest.length === 0 ? `its only key ${primary}` : `primary ${primary}, also ${rest.join(', ')}`;
     const count =
       this.#failuresSinceLine === 1 ? 'a message' : `${this.#failuresSinceLine} messages`;
-    const repair = isIsolated
-      ? 'This node can decrypt no messages: it seems to have missed a key rotation. On this node, install and use the ' +
+    const advice = isIsolated
+      ? 'This node cannot decrypt any messages and seems to have missed a key rotation. On this node, install and use the ' +
         'primary key of the other members'
       : 'If the sender belongs to this cluster, it seems to have missed a key rotation. On the sender, install and use ' +
         `this cluster's primary key`;
     this.#parts.log({
       level: 'ERR',
       text:
-        `serf: cannot decrypt ${count} from ${who}: no matching key (${keys}). ${repair} ` +
+        `serf: cannot decrypt ${count} from ${senders}: no matching key (${keys}). ${advice} ` +
         "('tserf keys -install=KEY', then 'tserf keys -use=KEY'), and join again",
     });
   }

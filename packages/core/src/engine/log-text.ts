@@ -30,7 +30,7 @@ const stateNumbers: Readonly<Record<string, string>> = {
 
 type Code = SerfReport['code'];
 
-/** Reports that are rare by nature. Each of them is logged. */
+/** Reports that are inherently rare and therefore not rate-limited. */
 const unlimited: ReadonlySet<Code> = new Set<Code>([
   'memberEvent',
   'reconnecting',
@@ -46,7 +46,7 @@ const unlimited: ReadonlySet<Code> = new Set<Code>([
   'publicWithoutEncryption',
 ]);
 
-/** Reports of conditions that last. */
+/** Reports of persistent conditions. */
 const lasting: ReadonlySet<Code> = new Set<Code>([
   'nameConflict',
   'conflict',
@@ -68,8 +68,8 @@ export function reportLine(report: SerfReport): LogLine {
 }
 
 /**
- * Where Serf logs the same, the text is Serf's, because people and programs search for it (protocol/agent §12.6). Names and
- * reasons come from other members, so they must be printable.
+ * Where Serf logs the same thing, the text matches Serf's, because people and tools search for it
+ * (protocol/agent §12.6). Names and reasons come from other members, so they must be escaped.
  */
 const lines: {
   readonly [Each in Code]: (
@@ -96,8 +96,8 @@ const lines: {
   },
   manyKeys: ({ count }) => [
     'WARN',
-    `serf: the keyring has ${count} keys: the list of keys is truncated, and agents of Serf 0.9.4 ` +
-      'crash when they list keys; remove keys that are not in use',
+    `serf: the keyring has ${count} keys, so key listings are truncated and crash Serf 0.9.4 ` +
+      'agents; remove unused keys',
   ],
   keyListTruncated: ({ shown, total }) => [
     'WARN',
@@ -111,8 +111,8 @@ const lines: {
   },
   rivalSilent: ({ rival }) => [
     'WARN',
-    `serf: other members expect this node's name at ${rival}, but no node answers there: this node ` +
-      'keeps its name, and they accept its address when the old one has failed',
+    `serf: other members expect this node's name at ${rival}, but no node answers there; this node ` +
+      'keeps its name, and they will accept its address once the old one is marked as failed',
   ],
   relayTooLarge: ({ limit }) => ['WARN', `serf: relayed response exceeds limit of ${limit} bytes`],
   nameConflict: ({ node, own, resolved, existing, other }) =>
@@ -132,7 +132,7 @@ const lines: {
   ],
   contactingSeed: ({ seed, address }) => [
     'DEBUG',
-    `serf: no member is at ${address} (seed ${printable(seed)}): contacting it`,
+    `serf: no known member at ${address} (seed ${printable(seed)}), contacting it`,
   ],
   peerFound: ({ node, address }) => ['INFO', `serf: found ${printable(node)} again at ${address}`],
   reconnecting: ({ node, address }) => [
@@ -146,10 +146,13 @@ const lines: {
   tooLongToSpread({ kind, name, bytes }) {
     const [what, result] =
       kind === 'query'
-        ? ['query', 'no other member receives it']
-        : ['user event', 'other members receive it with the next state exchange, within minutes'];
-    const size = `${bytes} bytes, more than a gossip packet holds`;
-    return ['WARN', `serf: ${what} '${printable(name)}' has ${size}: ${result}`];
+        ? ['query', 'no other member will receive it']
+        : [
+            'user event',
+            'other members will only receive it with the next push/pull, within minutes',
+          ];
+    const size = `${bytes} bytes, too large for a gossip packet`;
+    return ['WARN', `serf: ${what} '${printable(name)}' is ${size}: ${result}`];
   },
   leaveIncomplete: ({ step }) => [
     'WARN',
@@ -157,12 +160,15 @@ const lines: {
       ? 'serf: timeout while waiting for graceful leave'
       : 'serf: timeout waiting for leave broadcast',
   ],
-  /** Suspicions of this node are logged as in Serf; those of other members only at the level DEBUG. */
+  /**
+   * Suspicions raised by this node are logged as in Serf. Those raised by other members are only
+   * logged at DEBUG level.
+   */
   suspecting({ node, reason }) {
     const text = `memberlist: Suspect ${printable(node)} has failed`;
     return reason === 'no answer to a probe'
       ? ['INFO', `${text}, no acks received`]
-      : ['DEBUG', `${text}, says ${printable(reason)}`];
+      : ['DEBUG', `${text}, reported by ${printable(reason)}`];
   },
   markedDead: ({ node, confirmations }) => [
     'INFO',
@@ -201,6 +207,6 @@ const lines: {
   sharedAddress: ({ first, second, address }) => [
     'WARN',
     `memberlist: ${printable(first)} and ${printable(second)} both advertise ${address}: ` +
-      'other members reach only one of them',
+      'other members can only reach one of them',
   ],
 };

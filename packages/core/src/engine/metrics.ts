@@ -24,7 +24,7 @@ export function countEvent(metrics: NodeMetrics, event: SerfEvent): void {
   metrics.add(name, 1, event.name);
 }
 
-/** Counters that the node keeps itself, under the names of their metrics. */
+/** The node's internal counters, by metric name. */
 const nodeCounters = {
   'serf.query_acks': ({ queryAcks }) => queryAcks,
   'serf.query_duplicate_acks': ({ queryDuplicateAcks }) => queryDuplicateAcks,
@@ -45,7 +45,7 @@ const nodeCounters = {
   lost_peers: ({ lostPeers }) => lostPeers,
 } satisfies Readonly<Record<string, (counters: SerfCounters) => number>>;
 
-/** Lets the registry read what the node and its UDP socket count themselves. */
+/** Exposes the counters of the node and its UDP socket through the metrics registry. */
 export function observeNode(
   node: Pick<SerfNode, 'metrics' | 'membership' | 'counters'>,
   udp: { readonly received: number; readonly sendsDropped: number; readonly sendErrors: number },
@@ -65,11 +65,11 @@ export function observeNode(
   }
 }
 
-/** The same connection, with the bytes of each write counted. */
+/** Wraps a connection to count the bytes written. */
 export function countedConnection(connection: Connection, metrics: NodeMetrics): Connection {
   return {
     remote: connection.remote,
-    read: (lacking) => connection.read(lacking),
+    read: (missingBytes) => connection.read(missingBytes),
     write: (bytes) => {
       metrics.add('memberlist.tcp.sent', bytes.length);
       return connection.write(bytes);

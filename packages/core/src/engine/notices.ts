@@ -1,10 +1,11 @@
 import type { SerfEvent } from '../serf/event.js';
-import { withoutSurroundings } from '../wire/msgpack-reader.js';
+import { ownedBytes } from '../wire/msgpack-reader.js';
 import type { EngineNotice } from './protocol.js';
 
 /**
- * Prepares data for the other thread. Bytes may be a view of a whole datagram, which would be cloned with them. Times become times
- * of the wall clock, because each thread has its own monotonic clock.
+ * The clocks needed to prepare data for the other thread. Timestamps are converted to wall-clock
+ * time, because each thread has its own monotonic clock. Payloads are copied, because cloning a
+ * view would clone the whole datagram.
  */
 
 export interface Clocks {
@@ -18,12 +19,12 @@ export function eventNotice(
 ): Extract<EngineNotice, { type: 'event' }>['event'] {
   switch (event.type) {
     case 'user':
-      return { ...event, payload: event.payload && withoutSurroundings(event.payload) };
+      return { ...event, payload: event.payload && ownedBytes(event.payload) };
     case 'query': {
       const { deadlineMs, ...rest } = event;
       return {
         ...rest,
-        payload: event.payload && withoutSurroundings(event.payload),
+        payload: event.payload && ownedBytes(event.payload),
         deadline: toWallClock(deadlineMs, clocks),
       };
     }
@@ -32,7 +33,7 @@ export function eventNotice(
   }
 }
 
-/** Converts a time of the engine's clock to milliseconds since the epoch. */
+/** Converts a timestamp on the engine's clock to milliseconds since the epoch. */
 export function toWallClock(atMs: number, clocks: Clocks): number {
   return Math.round(clocks.wallClockMs() + (atMs - clocks.nowMs()));
 }

@@ -1,10 +1,13 @@
 import type { Socket } from 'node:net';
 import type { TransportListener } from '../net/transport.js';
 
-/** Further connections are closed. */
+/** Maximum number of held connections. Any more are closed. */
 const waitingLimit = 128;
 
-/** Keeps a node apart from all others until it opens: packets are dropped, and connections wait. */
+/**
+ * Isolates a node until the gate opens. Until then, packets are dropped and incoming connections
+ * are held.
+ */
 export class OfflineGate {
   /** Resolves when the gate is open. */
   readonly opened: Promise<void>;
@@ -29,7 +32,7 @@ export class OfflineGate {
     this.#waiting.clear();
   }
 
-  /** A listener that passes traffic on to `listener` once the gate is open. */
+  /** Wraps `listener` so that it only receives traffic once the gate is open. */
   guard(listener: TransportListener): TransportListener {
     return {
       packet: (bytes, from) => {

@@ -10,41 +10,42 @@ import type { Tagged } from '../swim/tagged.js';
 import type { Endpoint } from '../wire/endpoint.js';
 
 /**
- * The messages between application and engine: commands in, notices out, in batches. All of it is plain data that can be
- * cloned.
+ * The messages between the application and the engine. Commands go in and notices come out, both in
+ * batches. All of them are plain data that survives structured cloning.
  */
 
-/** The options of an engine, checked and with all defaults. */
+/** Engine options, validated and with defaults applied. */
 export interface EngineOptions {
   readonly node: string;
-  /** `host` is an IP address, or empty for every address. With port 0 the system chooses a port. */
+  /** `host` is an IP address, or empty for all interfaces. Port 0 picks a free port. */
   readonly bind: { readonly host: string; readonly port: number };
   readonly advertise: { readonly host: string; readonly port: number } | undefined;
   readonly tags: Tags;
   readonly protocol: number;
   readonly profile: ProfileName;
-  /** Values that replace those of the profile. */
+  /** Overrides for the profile. */
   readonly swim: Partial<SwimProfile>;
   readonly serf: Partial<Omit<SerfOptions, 'swim' | 'tags' | 'protocol' | 'seeds'>>;
   /** Raw keys, primary first; empty means no encryption. */
   readonly keys: readonly Uint8Array[];
   readonly keyringFile: string | undefined;
   readonly compression: boolean;
-  /** Messages with another label are refused; empty as in Serf. */
+  /** Messages with a different label are rejected. Serf uses an empty label. */
   readonly label: string;
   readonly allowedNetworks: readonly string[];
-  /** Addresses to contact again whenever no member is there (`SerfOptions.seeds`). */
+  /** See `SerfOptions.seeds`. */
   readonly seeds: readonly string[];
   readonly snapshotFile: string | undefined;
   readonly rejoinAfterLeave: boolean;
-  /** Whether the node talks to no other until the command `goOnline`. */
+  /** Whether the node stays isolated until the `goOnline` command. */
   readonly startOffline: boolean;
 }
 
+/** Serf's log levels, from most to least verbose. */
 export type LogLevel = 'TRACE' | 'DEBUG' | 'INFO' | 'WARN' | 'ERR';
 
 export type EngineCommand =
-  /** Commands that are inputs of the core. */
+  /** Commands that are passed straight to the core. */
   | Extract<
       SerfInput,
       { type: 'updateTags' | 'userEvent' | 'query' | 'endQuery' | 'respond' | 'keys' }
@@ -60,14 +61,14 @@ export type EngineCommand =
       /** The network coordinate of a node. */
       coordinate: { request: number; node: string };
       shutdown: { request: number };
-      /** The application has handled so many batches of notices. */
+      /** Acknowledges that the application has processed this many batches of notices. */
       received: { batches: number };
     }>;
 
-/** The request number that every shutdown carries; requests of other commands count from 1. */
+/** The request ID reserved for shutdown. Other requests are numbered from 1. */
 export const shutdownRequest = 0;
 
-/** The result of a command. A join has the errors of all addresses. */
+/** The result of a command. A join result includes the error for each failed address. */
 export type EngineResult = Tagged<{
   ok: object;
   joined: { contacted: number; errors: readonly string[]; remedy?: string | undefined };
@@ -87,18 +88,18 @@ export type EngineNotice =
       /** The node has started. */
       started: { local: SerfMember; bind: Endpoint };
       startFailed: { code: string; message: string; remedy?: string | undefined };
-      /** The engine ended because of a bug. This is the last notice. */
+      /** The engine crashed because of a bug. This is always the last notice. */
       died: { message: string; stack: string | undefined };
       event: { event: MemberEvent | IncomingEvent | QueryNotice };
-      /** A query of this node was sent; `deadline` is in milliseconds since the epoch. */
+      /** An outgoing query was sent. `deadline` is in milliseconds since the epoch. */
       queryStarted: { request: number; deadline: number };
       /** A direct query could not be sent to one of its targets. */
       queryUndelivered: { request: number; node: string; reason: string };
-      /** This node lost its name to another member and must end. */
+      /** This node lost a name conflict and must shut down. */
       conflictLost: object;
       memberChanged: { member: SerfMember };
       memberForgotten: { name: string };
-      /** A log line, without time and level. */
+      /** A log line. The text doesn't include a timestamp or the level. */
       log: { level: LogLevel; text: string };
       done: { request: number; result: EngineResult };
     }>;

@@ -9,7 +9,7 @@ import { DecodeError } from '../wire/decode-error.js';
 import type { Endpoint } from '../wire/endpoint.js';
 import { decodeMessage } from '../wire/message-codec.js';
 import type { GossipMessage } from '../wire/messages.js';
-import { withoutSurroundings } from '../wire/msgpack-reader.js';
+import { ownedBytes } from '../wire/msgpack-reader.js';
 import type { Networks } from '../wire/networks.js';
 import { openPacket, type PacketSeal, sealPacket } from '../wire/packet.js';
 import { KeyringWriter } from './files/keyring-writer.js';
@@ -19,7 +19,7 @@ import { reportLine } from './log-text.js';
 import { countEvent, countedConnection } from './metrics.js';
 import { eventNotice, toWallClock } from './notices.js';
 import { AcceptedStreams } from './streams/accepted-streams.js';
-import { DialledStreams } from './streams/dialled-streams.js';
+import { DialedStreams } from './streams/dialed-streams.js';
 import { Exchanges, isStreamFailure, type StreamParts } from './streams/exchanges.js';
 import type { World } from './world.js';
 
@@ -37,16 +37,22 @@ export interface ShellOptions {
   readonly seal: PacketSeal;
   /** Packets and streams from other networks are dropped and counted; `undefined` allows all. */
   readonly allowedSources: Networks | undefined;
-  /** The file that keeps the keyring. Without it, changes of keys are lost when the node ends. */
+  /** The file that persists the keyring. Without it, key changes are lost when the node stops. */
   readonly keyringFile: string | undefined;
   /** The name of the member at an address, if there is one. */
   readonly nameAt: (at: Endpoint) => string | undefined;
 }
 
-/** Smaller packets, such as pings and acks, are not compressed: it takes time and saves a few bytes at best. */
+/**
+ * Packets below this size, such as pings and acks, aren't compressed. It would cost time and save a
+ * few bytes at best.
+ */
 const smallPacketBytes = 256;
 
-/** Feeds inputs to the core and carries out its outputs. Core and sockets meet only here. */
+/**
+ * Feeds inputs to the pure core and executes its outputs. This is the only place where the core
+ * meets the sockets.
+ */
 export class Shell {
   readonly log: Log;
   readonly #options: ShellOptions;
@@ -54,14 +60,14 @@ export class Shell {
   readonly #metrics: NodeMetrics;
   readonly #world: World;
   readonly #exchanges: Exchanges;
-  readonly #dialled: DialledStreams;
+  readonly #dialed: DialedStreams;
   readonly #accepted: AcceptedStreams;
   readonly #smallSeal: PacketSeal;
-  /** Only with encryption. */
+  /** Undefined without encryption. */
   readonly #keyWatch: KeyWatch | undefined;
   readonly #keyringWriter: KeyringWriter | undefined;
   readonly #failed: (error: unknown) => void;
-  /** The latest packet, with what it was made of. */
+  /** The most recently sealed packet and its inputs, cached for reuse. */
   #latest:
     | {
         readonly parts: readonly Uint8Array[];
@@ -70,7 +76,7 @@ export class Shell {
       }
     | undefined;
 
-  /** Calls `failed` for an error in background work that can only be a bug. */
+  /** `failed` is called when background work throws an unexpected error, which indicates a bug. */
   constructor(options: ShellOptions, core: Core, world: World, failed: (error: unknown) => void) {
     this.#options = options;
     this.#smallSeal = { ...options.seal, compression: false };
@@ -104,7 +110,7 @@ export class Shell {
       feed: (input) => this.feed(input),
     };
     this.#exchanges = new Exchanges(parts.feed);
-    this.#dialled = new DialledStreams(options, parts, this.#exchanges);
+    this.#dialed = new DialedStreams(options, parts, this.#exchanges);
     this.#accepted = new AcceptedStreams(options, parts, this.#exchanges);
   }
 
@@ -112,7 +118,7 @@ export class Shell {
     for (const output of this.#core.handle(input, nowMs)) this.#perform(output);
   }
 
-  /** Handles a datagram. An invalid one is counted and logged, and never answered. */
+  /** Handles a datagram. Invalid ones are counted and logged, and never get a reply. */
   receivePacket(packet: Uint8Array, from: Endpoint): void {
     const nowMs = this.#world.nowMs();
     this.#metrics.add('memberlist.udp.received', packet.length);
@@ -138,23 +144,23 @@ export class Shell {
       return;
     }
     this.#metrics.add('memberlist.tcp.accept');
-    this.#own(this.#accepted.accept(countedConnection(connection, this.#metrics)));
+    this.#runInBackground(this.#accepted.accept(countedConnection(connection, this.#metrics)));
   }
 
   /**
-   * Joins by exchanging states with `to`. `replay` also requests earlier user events. Rejects with a ConnectionError or an
-   * ExchangeError.
+   * Joins through a push/pull with `to`. With `replay`, past user events are delivered as well.
+   * Rejects with a ConnectionError or an ExchangeError.
    */
   join(to: Endpoint, replay: boolean): Promise<void> {
-    return this.#dialled.pushPull(to, true, !replay);
+    return this.#dialed.pushPull(to, true, !replay);
   }
 
-  /** Resolves when the keyring is written, or when writing it has failed. */
+  /** Resolves once the keyring has been written or the write has failed. */
   async close(): Promise<void> {
     await this.#keyringWriter?.close();
   }
 
-  /** Statistics of the encryption; none without it. */
+  /** Encryption statistics. Empty without encryption. */
   keyStats(): Record<string, string> {
     if (this.#keyWatch === undefined) return {};
     return { isolated: String(this.#keyWatch.isIsolated(this.#world.nowMs())) };
@@ -171,19 +177,19 @@ export class Shell {
         break;
       }
       case 'streamProbe':
-        this.#own(this.#dialled.probe(output.to, output.ping, output.deadlineMs));
+        this.#runInBackground(this.#dialed.probe(output.to, output.ping, output.deadlineMs));
         break;
       case 'pushPull':
-        this.#own(this.#pushPullInBackground(output));
+        this.#runInBackground(this.#pushPullInBackground(output));
         break;
       case 'lookUp':
-        this.#own(this.#lookUp(output.address));
+        this.#runInBackground(this.#lookUp(output.address));
         break;
       case 'contact':
-        this.#own(this.#contact(output));
+        this.#runInBackground(this.#contact(output));
         break;
       case 'peerForgotten':
-        // Only the snapshot uses it, and reads the outputs of the core itself.
+        // Only the snapshot needs this, and it reads the core's outputs directly.
         break;
       case 'pushPullSend':
         this.#exchanges.stateFor(output.exchange, output.state);
@@ -192,62 +198,62 @@ export class Shell {
         this.#exchanges.merged(output.exchange, output.refusal);
         break;
       case 'streamUser':
-        this.#own(this.#sendByStream(output));
+        this.#runInBackground(this.#sendByStream(output));
         break;
       case 'keyringChanged':
         this.#changeKeys(output);
         break;
       case 'event':
         countEvent(this.#metrics, output.event);
-        this.#world.tell({ type: 'event', event: eventNotice(output.event, this.#world) });
+        this.#world.notify({ type: 'event', event: eventNotice(output.event, this.#world) });
         break;
       case 'memberChanged':
-        this.#world.tell(output);
+        this.#world.notify(output);
         break;
       case 'queryStarted': {
         const { request, deadlineMs } = output;
         const deadline = toWallClock(deadlineMs, this.#world);
-        this.#world.tell({ type: 'queryStarted', request, deadline });
+        this.#world.notify({ type: 'queryStarted', request, deadline });
         break;
       }
       case 'queryResponse':
-        this.#world.tell({
+        this.#world.notify({
           ...output,
-          payload: output.payload && withoutSurroundings(output.payload),
+          payload: output.payload && ownedBytes(output.payload),
         });
         break;
       case 'keysDone': {
         const { request, report } = output;
-        this.#world.tell({ type: 'done', request, result: { type: 'keys', report } });
+        this.#world.notify({ type: 'done', request, result: { type: 'keys', report } });
         break;
       }
       case 'queryAck':
       case 'queryDone':
       case 'conflictLost':
       case 'memberForgotten':
-        this.#world.tell(output);
+        this.#world.notify(output);
         break;
       case 'done': {
         const { request, error } = output;
         const result = error === undefined ? okay : ({ type: 'error', message: error } as const);
-        this.#world.tell({ type: 'done', request, result });
+        this.#world.notify({ type: 'done', request, result });
         break;
       }
       case 'report':
-        // The streams log refused merges, because they know the address.
+        // Rejected merges are logged by the stream code, which knows the peer's address.
         if (output.code === 'mergeRefused' || this.log.drops(output.code)) break;
         this.log.write(reportLine(output));
         break;
       default:
-        output satisfies never; // a new output does not compile until it is carried out
+        output satisfies never; // fails to compile if an output is unhandled
     }
   }
 
   async #sendByStream(output: Extract<SerfEffect, { type: 'streamUser' }>): Promise<void> {
     const { request, node } = output;
-    const reason = await this.#dialled.sendUser(output);
+    const reason = await this.#dialed.sendUser(output);
     if (reason !== undefined && request !== undefined)
-      this.#world.tell({ type: 'queryUndelivered', request, node, reason });
+      this.#world.notify({ type: 'queryUndelivered', request, node, reason });
   }
 
   #timerDue(timer: SerfTimer): void {
@@ -262,13 +268,13 @@ export class Shell {
     return countedConnection(await this.#world.dial(to, timeoutMs), this.#metrics);
   }
 
-  /** The new keys are used from now on. The file is written in the background. */
+  /** The new keys take effect immediately. The file is written in the background. */
   #changeKeys({ keys, change }: Extract<SerfEffect, { type: 'keyringChanged' }>): void {
     const { keyring } = this.#options.seal;
     if (keyring === undefined) throw new Error('keys changed on a node without a keyring');
     keyring.replace(keys);
     this.#latest = undefined;
-    this.#keyringWriter?.save(keys, (error) => this.feed({ type: 'keyringKept', change, error }));
+    this.#keyringWriter?.save(keys, (error) => this.feed({ type: 'keyringSaved', change, error }));
   }
 
   #sendPacket({ parts, checksum, to, probe }: Extract<SerfEffect, { type: 'packet' }>): void {
@@ -285,7 +291,7 @@ export class Shell {
     });
   }
 
-  /** The core sends the same parts to several members. They are sealed once. */
+  /** The core sends the same parts to several members, so they are only sealed once. */
   #sealed(parts: readonly Uint8Array[], checksum: boolean): Uint8Array {
     if (this.#latest?.parts !== parts || this.#latest.checksum !== checksum) {
       this.#latest = { parts, checksum, packet: sealPacket(parts, checksum, this.#sealFor(parts)) };
@@ -299,7 +305,7 @@ export class Shell {
     return bytes < smallPacketBytes ? this.#smallSeal : this.#options.seal;
   }
 
-  /** A state exchange that no request waits for. A failure is logged. */
+  /** Runs a push/pull that no request is waiting for. Failures are logged. */
   async #pushPullInBackground(output: Extract<SerfEffect, { type: 'pushPull' }>): Promise<void> {
     const { to, node, join, isSuspect = false } = output;
     const where = joinHostPort(to.host, to.port);
@@ -308,7 +314,7 @@ export class Shell {
       this.log.write({ level: 'DEBUG', text, limit: 'push/pull' });
     }
     try {
-      await this.#dialled.pushPull(to, join, false);
+      await this.#dialed.pushPull(to, join, false);
     } catch (error) {
       if (!isStreamFailure(error)) throw error;
       const text = join
@@ -367,7 +373,7 @@ export class Shell {
     this.log.write({ level: 'ERR', text, limit: `packet ${error.code}` });
   }
 
-  #own(work: Promise<void>): void {
+  #runInBackground(work: Promise<void>): void {
     work.catch(this.#failed);
   }
 }

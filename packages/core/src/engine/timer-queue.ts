@@ -15,23 +15,30 @@ interface Entry {
   readonly run: () => void;
 }
 
-/** Timers are always a millisecond or two late. A longer delay means that the event loop was blocked. */
+/**
+ * Timers always fire a millisecond or two late. A delay above this means that the event loop was
+ * blocked.
+ */
 const lateMs = 10;
 
-/** Turns of the event loop that timers wait for packets, so that a flood of packets cannot stop them. */
+/**
+ * Maximum number of event loop iterations that timers wait for packets, so that a packet flood
+ * can't starve them.
+ */
 const turnLimit = 64;
 
 /**
- * The engine's timers, ordered by due time. After a blocked event loop, packets that wait in the sockets are handled before the
- * due timers, because the ack of a probe may be among them (protocol/membership §10, Stalls).
+ * The engine's timers, ordered by due time. After the event loop was blocked, pending packets are
+ * handled before overdue timers, because one of them may be the ack for a probe
+ * (protocol/membership §10, Stalls).
  */
 export class TimerQueue {
   readonly #host: TimerHost;
-  /** A binary heap: each entry is due no earlier than its parent. */
+  /** A binary min-heap by due time. */
   readonly #heap: Entry[] = [];
   #order = 0;
   #armedMs = Number.POSITIVE_INFINITY;
-  #forget: () => void = () => undefined;
+  #disarm: () => void = () => undefined;
   #isWaitingForPackets = false;
   #isStopped = false;
 
@@ -39,7 +46,7 @@ export class TimerQueue {
     this.#host = host;
   }
 
-  /** Calls `run` once, at `atMs` or later, never within this call. */
+  /** Calls `run` once, at `atMs` or later. It is never called synchronously. */
   at(atMs: number, run: () => void): void {
     if (this.#isStopped) return;
     this.#push({ atMs, order: this.#order, run });
@@ -51,19 +58,19 @@ export class TimerQueue {
     return this.#heap.length;
   }
 
-  /** Cancels all timers. Later ones are ignored. */
+  /** Cancels all timers and ignores any that are added later. */
   stop(): void {
     this.#isStopped = true;
     this.#heap.length = 0;
-    this.#forget();
+    this.#disarm();
   }
 
   #arm(): void {
     const first = this.#heap[0];
     if (first === undefined || this.#isWaitingForPackets || first.atMs >= this.#armedMs) return;
-    this.#forget();
+    this.#disarm();
     this.#armedMs = first.atMs;
-    this.#forget = this.#host.after(first.atMs - this.#host.nowMs(), () => {
+    this.#disarm = this.#host.after(first.atMs - this.#host.nowMs(), () => {
       this.#armedMs = Number.POSITIVE_INFINITY;
       this.#due();
     });
@@ -76,7 +83,7 @@ export class TimerQueue {
     else this.#runDue();
   }
 
-  /** Waits for turns of the event loop until one brings no packet. */
+  /** Waits until an event loop iteration passes without a packet. */
   #afterPackets(turnsLeft: number): void {
     this.#isWaitingForPackets = true;
     const seen = this.#host.packetsSeen();
@@ -91,7 +98,10 @@ export class TimerQueue {
     });
   }
 
-  /** Timers that are added meanwhile wait for the next run, even if they are due, so that they cannot block the event loop. */
+  /**
+   * Timers added during the run wait for the next one even if they are already due, so that they
+   * can't starve the event loop.
+   */
   #runDue(): void {
     const nowMs = this.#host.nowMs();
     const due: Entry[] = [];
@@ -106,7 +116,7 @@ export class TimerQueue {
     }
     this.#isWaitingForPackets = false;
     const next = this.#heap[0];
-    // Node.js would run a timer that is due by now before it reads the sockets.
+    // Node.js would run an already due timer before it polls the sockets.
     if (next !== undefined && next.atMs <= this.#host.nowMs()) this.#afterPackets(1);
     else this.#arm();
   }

@@ -2,20 +2,23 @@ import type { Connection } from '../net/connection.js';
 import type { Endpoint } from '../wire/endpoint.js';
 import type { EngineNotice } from './protocol.js';
 
-/** Clock, timers and sockets. The engine passes real ones, tests pass recorders. */
+/** Clock, timers and sockets. The engine passes real ones, and tests pass recording fakes. */
 export interface World {
-  /** Monotonic milliseconds with fractions. */
+  /** Monotonic time in fractional milliseconds. */
   nowMs(): number;
-  /** Milliseconds since the epoch, for times that another thread reads. Never for durations. */
+  /**
+   * Milliseconds since the epoch, for timestamps that another thread reads. Don't use it to measure
+   * durations.
+   */
   wallClockMs(): number;
   /** Calls `run` once, at `atMs` or later. */
   at(atMs: number, run: () => void): void;
-  /** Sends one datagram, best effort. Calls `failed` for an error of the operating system. */
+  /** Sends one datagram, best effort. Calls `failed` if the operating system reports an error. */
   send(packet: Uint8Array, to: Endpoint, failed?: (error: Error) => void): void;
-  /** Opens a stream, which ends after `timeoutMs` at the latest. Rejects with a ConnectionError. */
+  /** Opens a stream that is closed after at most `timeoutMs`. Rejects with a ConnectionError. */
   dial(to: Endpoint, timeoutMs: number): Promise<Connection>;
-  /** Resolves an address of a join list. Rejects with an AddressError. */
+  /** Resolves an entry of a join list. Rejects with an AddressError. */
   lookUp(address: string): Promise<readonly Endpoint[]>;
   /** Passes a notice to the application. */
-  tell(notice: EngineNotice): void;
+  notify(notice: EngineNotice): void;
 }

@@ -1,4 +1,4 @@
-/** An invalid duration. The message is Go's, which users of Serf know. */
+/** An invalid duration. The message matches Go's, which Serf users will recognize. */
 export class DurationError extends Error {
   override readonly name = 'DurationError';
 }
@@ -18,10 +18,10 @@ const nanosecondsOf: ReadonlyMap<string, bigint> = new Map([
 const limit = 2n ** 63n;
 
 /**
- * Reads a Go duration, such as `1m30s`, `1.5h` or `-10ms` (protocol/agent §1.5), as milliseconds. A number without a
- * unit is an error.
+ * Parses a Go duration, such as `1m30s`, `1.5h` or `-10ms` (protocol/agent §1.5), into
+ * milliseconds. A number without a unit is an error.
  *
- * @throws {DurationError} with Go's words
+ * @throws {DurationError} If the duration is invalid.
  */
 export function parseGoDuration(text: string): number {
   const invalid = (): DurationError =>
@@ -48,28 +48,28 @@ export function parseGoDuration(text: string): number {
     if (total > limit || (total === limit && !negative)) throw invalid();
     rest = rest.slice(number.length + unit.length);
   }
-  // In two parts, because a number cannot hold the nanoseconds of a hundred days exactly.
+  // Converted in two parts, because a double can't represent a hundred days in nanoseconds exactly.
   const milliseconds = Number(total / 1_000_000n) + Number(total % 1_000_000n) / 1e6;
   return negative ? -milliseconds : milliseconds;
 }
 
-/** The nanoseconds of a fraction such as `.5`. Digits below a nanosecond are ignored. */
+/** Converts a fraction such as `.5` to nanoseconds. Digits below a nanosecond are ignored. */
 function fractionOf(digits: string, scale: bigint): bigint {
   const kept = digits.slice(0, 18);
   return kept === '' ? 0n : (BigInt(kept) * scale) / 10n ** BigInt(kept.length);
 }
 
-/** Days are the unit that users try most often. */
+/** Days are the most common unsupported unit. */
 function remedyFor(unit: string): string {
-  return /^d(ays?)?$/.test(unit) ? ' (there are no days: write 24h)' : '';
+  return /^d(ays?)?$/.test(unit) ? ' (days are not supported; use 24h)' : '';
 }
 
-/** Writes milliseconds as Go prints a duration: `500ms`, `1.5s`, `1m30s`, `1h0m0s`. */
+/** Formats milliseconds like a Go duration: `500ms`, `1.5s`, `1m30s`, `1h0m0s`. */
 export function formatGoDuration(milliseconds: number): string {
   const sign = milliseconds < 0 ? '-' : '';
   const size = Math.abs(milliseconds);
   const whole = Math.trunc(size);
-  if (whole < 1_000) return sign + belowASecond(Math.round(size * 1e6));
+  if (whole < 1_000) return sign + formatSubsecond(Math.round(size * 1e6));
 
   const minutes = Math.floor(whole / 60_000);
   const seconds = ((whole % 60_000) * 1e6 + Math.round((size - whole) * 1e6)) / 1e9;
@@ -79,7 +79,7 @@ export function formatGoDuration(milliseconds: number): string {
   return `${sign}${hoursPart}${minutesPart}${seconds}s`;
 }
 
-function belowASecond(nanoseconds: number): string {
+function formatSubsecond(nanoseconds: number): string {
   if (nanoseconds === 0) return '0s';
   if (nanoseconds < 1e3) return `${nanoseconds}ns`;
   return nanoseconds < 1e6 ? `${nanoseconds / 1e3}µs` : `${nanoseconds / 1e6}ms`;

@@ -12,16 +12,14 @@ const shortForms: ReadonlyMap<string, string> = new Map([
 
 const strict = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/**
- * The escaped forms of the first 128 characters. Most payloads have no others, and each payload is quoted for the log.
- */
+/** Precomputed escapes for ASCII. Every payload is quoted for the log, and most are pure ASCII. */
 const ascii: readonly string[] = Array.from({ length: 0x80 }, (_, code) =>
   goEscape(String.fromCharCode(code)),
 );
 
 /**
- * Text or bytes in double quotes, as Go's `%q` writes them, safe for a line of a log or a terminal: `"no\"such"`,
- * `"\x1b[31m"`. Bytes that are not UTF-8 are shown as `\xff`.
+ * Quotes a string or bytes like Go's `%q`, which makes them safe for logs and terminals:
+ * `"no\"such"`, `"\x1b[31m"`. Invalid UTF-8 bytes are shown as `\xff`.
  */
 export function goQuote(given: Uint8Array | string): string {
   const bytes = typeof given === 'string' ? Buffer.from(given) : given;
@@ -43,7 +41,7 @@ export function goQuote(given: Uint8Array | string): string {
 /** The character at a position, or `undefined` if the bytes are not UTF-8. */
 function characterAt(bytes: Uint8Array, at: number, lead: number): string | undefined {
   const length = lead < 0xc2 || lead > 0xf4 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
-  // Detects most binary data, which is faster than an exception for each byte.
+  // These checks catch most binary data, and are faster than an exception per byte.
   if (length === 1) return undefined;
   for (let next = at + 1; next < at + length; next += 1) {
     if (((bytes[next] ?? 0) & 0xc0) !== 0x80) return undefined;
@@ -51,12 +49,12 @@ function characterAt(bytes: Uint8Array, at: number, lead: number): string | unde
   try {
     return strict.decode(bytes.subarray(at, at + length));
   } catch {
-    // An overlong form, a surrogate, or a value above the last character.
+    // An overlong encoding, a surrogate, or a code point above U+10FFFF.
     return undefined;
   }
 }
 
-/** One character as Go writes it in a quoted string. */
+/** Escapes one character as Go does in a quoted string. */
 export function goEscape(character: string): string {
   const short = shortForms.get(character);
   if (short !== undefined) return short;

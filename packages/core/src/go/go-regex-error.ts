@@ -1,4 +1,7 @@
-/** A pattern that Go would refuse. The message has Go's words: `error parsing regexp: missing closing ]: …`. */
+/**
+ * A pattern that Go would reject. The message uses Go's wording: `error parsing regexp: missing
+ * closing ]: …`.
+ */
 export class GoRegexError extends Error {
   override readonly name = 'GoRegexError';
 }

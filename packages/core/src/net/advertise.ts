@@ -8,7 +8,7 @@ export class AdvertiseError extends Error {
   override readonly name = 'AdvertiseError';
 }
 
-/** The address that a node advertises, and the reason for the log. */
+/** The address that a node advertises, and why it was chosen (for the log). */
 export interface AdvertiseChoice {
   readonly host: string;
   readonly port: number;
@@ -17,8 +17,11 @@ export interface AdvertiseChoice {
   readonly reason: string;
 }
 
-export interface AdvertiseQuestion {
-  /** The configured address. With port 0, the system has chosen `boundPort`. */
+export interface AdvertiseInput {
+  /**
+   * The configured bind address. If its port is 0, `boundPort` is the port that the system
+   * assigned.
+   */
   readonly bind: { readonly host: string; readonly port: number };
   readonly boundPort: number;
   readonly advertise: { readonly host: string; readonly port: number } | undefined;
@@ -31,12 +34,12 @@ export interface AdvertiseQuestion {
 }
 
 /**
- * Chooses the address to advertise (protocol/membership §20, protocol/agent §6.2): the configured one, the bound one,
- * or, when bound to every IPv4 address, the best private one. A loopback address must be configured. Throws an
- * AdvertiseError.
+ * Chooses the address to advertise (protocol/membership §20, protocol/agent §6.2). In order of
+ * preference, that is the configured address, the bind address, or the best private address when
+ * bound to 0.0.0.0. Loopback is only used if configured explicitly. Throws an AdvertiseError.
  */
-export function chooseAdvertise(question: AdvertiseQuestion): AdvertiseChoice {
-  const { bind, boundPort, advertise } = question;
+export function chooseAdvertise(input: AdvertiseInput): AdvertiseChoice {
+  const { bind, boundPort, advertise } = input;
   if (advertise !== undefined) {
     refuseUnspecified(advertise, 'advertise address');
     const port = bind.port === 0 || advertise.port === 0 ? boundPort : advertise.port;
@@ -46,17 +49,17 @@ export function chooseAdvertise(question: AdvertiseQuestion): AdvertiseChoice {
     refuseUnspecified(bind, 'bind address');
     return choice(bind.host, boundPort, 'short', 'the bind address');
   }
-  const [best, ...others] = privateAddresses(question);
-  if (best === undefined) throw new AdvertiseError(noneFitting);
-  const reason = reasonFor(best, others, question);
+  const [best, ...others] = privateAddresses(input);
+  if (best === undefined) throw new AdvertiseError(noPrivateAddress);
+  const reason = reasonFor(best, others, input);
   return choice(best.address, boundPort, 'mapped', reason);
 }
 
 /**
- * The local address in the subnet of `peer`, if that subnet is on another interface than the `advertised` address. The peer may
- * then have no route to the advertised one.
+ * Returns the local address in the subnet of `peer` if that subnet is on a different interface than
+ * the `advertised` address. In that case, the peer may have no route to the advertised address.
  */
-export function addressNearer(
+export function addressInPeerSubnet(
   peer: string,
   advertised: string,
   addresses: readonly NetworkAddress[],
@@ -89,17 +92,18 @@ function refuseUnspecified(address: { host: string; port: number }, what: string
   );
 }
 
-const noneFitting =
+const noPrivateAddress =
   'failed to get final advertise address: no private IP address found, and explicit IP not provided: ' +
   'set one with -advertise (or -bind)';
 
 /**
- * The private addresses that other members can reach, the best one first (protocol/agent §6.4). Unlike in Serf, the address of a
- * container's host name beats the default route: on an overlay network, that route leads through a bridge that carries no traffic
- * between containers.
+ * Returns the private addresses that other members can reach, best first (protocol/agent §6.4).
+ * Unlike in Serf, the address of a container's host name takes precedence over the default route,
+ * because on an overlay network that route goes through a bridge that carries no traffic between
+ * containers.
  */
-function privateAddresses(question: AdvertiseQuestion): NetworkAddress[] {
-  const { addresses, defaultInterface, containerAddresses = [] } = question;
+function privateAddresses(input: AdvertiseInput): NetworkAddress[] {
+  const { addresses, defaultInterface, containerAddresses = [] } = input;
   const rank = (a: NetworkAddress): number[] => [
     containerAddresses.includes(a.address) ? 0 : 1,
     a.interface === defaultInterface ? 0 : 1,
@@ -118,13 +122,13 @@ function compareRanks(a: readonly number[], b: readonly number[]): number {
   return at < 0 ? 0 : (a[at] ?? 0) - (b[at] ?? 0);
 }
 
-/** Alternatives in the log line. A machine with containers has dozens. */
+/** Maximum number of alternatives listed in the log line. A container host can have dozens. */
 const namedAlternatives = 3;
 
 function reasonFor(
   best: NetworkAddress,
   others: readonly NetworkAddress[],
-  { defaultInterface, containerAddresses = [] }: AdvertiseQuestion,
+  { defaultInterface, containerAddresses = [] }: AdvertiseInput,
 ): string {
   let role = '';
   if (best.interface === defaultInterface) role = ', which has the default route';
@@ -134,7 +138,7 @@ function reasonFor(
   if (others.length === 0) return reason;
   const named = others
     .slice(0, namedAlternatives)
-    .map((other) => `${other.address} of ${other.interface}`)
+    .map((other) => `${other.address} on ${other.interface}`)
     .join(', ');
   const more = others.length - namedAlternatives;
   return `${reason}; choose another with -advertise: ${named}${more > 0 ? ` and ${more} more` : ''}`;

@@ -10,10 +10,10 @@ import {
 } from './interfaces.js';
 import { canonicalIp } from './ip.js';
 
-/** The default port of gossip, TCP and UDP. */
+/** The default gossip port, for both TCP and UDP. */
 const defaultGossipPort = 7_946;
 
-/** An address to bind or to advertise: an IP address, or empty for every address, and a port. */
+/** A bind or advertise address. `host` is an IP address, or empty for all interfaces. */
 export interface BindAddress {
   readonly host: string;
   readonly port: number;
@@ -32,7 +32,10 @@ export function parseBindAddress(text: string, what: 'bind' | 'advertise' = 'bin
   }
 }
 
-/** The same, with the IP address of a host name; IPv4 is preferred. Rejects with an AddressError. */
+/**
+ * Like `parseBindAddress`, but also resolves a host name, preferring IPv4. Rejects with an
+ * AddressError.
+ */
 export async function resolveBindAddress(
   text: string,
   what: 'bind' | 'advertise' = 'bind',
@@ -76,7 +79,10 @@ async function resolveHost(host: string): Promise<string> {
 }
 
 export interface InterfaceBindAddress extends BindAddress {
-  /** Whether the address was chosen from the interface, which is logged, or was configured. */
+  /**
+   * True if the address was picked from the interface (which is logged), false if it was
+   * configured.
+   */
   readonly picked: boolean;
 }
 
@@ -91,21 +97,21 @@ export function interfaceBindAddress(
   all: readonly NetworkAddress[] = networkAddresses(),
 ): InterfaceBindAddress {
   const own = all.filter((address) => address.interface === name).map(({ address }) => address);
-  if (own.length === 0) throw wrongInterface(withoutAddresses(name));
+  if (own.length === 0) throw interfaceError(withoutAddresses(name));
 
   if (bind.host === '0.0.0.0') {
     const first = own.find((address) => !isLinkLocal(address));
     if (first !== undefined) return { host: first, port: bind.port, picked: true };
-    throw wrongInterface(`Failed to find usable address for interface '${name}'`);
+    throw interfaceError(`Failed to find usable address for interface '${name}'`);
   }
   if (own.includes(bind.host)) return { ...bind, picked: false };
   throw withRemedy(
     new AddressError(`Interface '${name}' has no '${bind.host || '<nil>'}' address`),
-    'leave out the address to bind the one of the interface',
+    "omit the address to bind to the interface's own address",
   );
 }
 
-function wrongInterface(message: string): AddressError {
+function interfaceError(message: string): AddressError {
   const remedy = `this host has ${Object.keys(networkInterfaces()).join(', ')}`;
   return withRemedy(new AddressError(message), remedy);
 }

@@ -6,7 +6,9 @@ import type { Endpoint } from '../wire/endpoint.js';
 import { sourceHost } from './ip.js';
 import { plainBytes } from './udp.js';
 
-/** A stream could not be opened, or broke. The message is Serf's and names the step. */
+/**
+ * A stream could not be opened or broke. The message matches Serf's and names the failed operation.
+ */
 export class ConnectionError extends Error {
   override readonly name = 'ConnectionError';
 }
@@ -15,33 +17,51 @@ export class ConnectionError extends Error {
 export interface Connection {
   readonly remote: Endpoint;
   /**
-   * Resolves to the next bytes, or `undefined` at the end. They are few, unless `lacking` more bytes are needed before there is anything to
-   * decode. Rejects with a ConnectionError.
+   * Resolves to the next chunk, or `undefined` at EOF. Chunks are small unless the decoder needs
+   * `missingBytes` more bytes before it can make progress. Rejects with a ConnectionError.
    */
-  read(lacking?: number): Promise<Uint8Array | undefined>;
-  /** Resolves when the system has taken the bytes. Rejects with a ConnectionError. */
+  read(missingBytes?: number): Promise<Uint8Array | undefined>;
+  /**
+   * Resolves once the bytes have been handed to the operating system. Rejects with a
+   * ConnectionError.
+   */
   write(bytes: Uint8Array): Promise<void>;
-  /** Ends this side after the written bytes, and waits a moment for the other side, so that no bytes are lost. */
+  /**
+   * Closes the stream gracefully. It flushes pending writes and then lingers briefly for the peer,
+   * so that no data is lost.
+   */
   finish(): void;
-  /** Closes the stream at once. Closing it twice is harmless. */
+  /** Closes the stream immediately. Idempotent. */
   destroy(): void;
 }
 
-/** How long an ended stream waits for the other side. Closing it with unread bytes would discard the written ones. */
+/**
+ * How long a half-closed stream waits for the peer. Closing a socket with unread data resets it,
+ * which discards unsent data.
+ */
 const lingerMs = 1_000;
 
-/** The largest chunk that is decoded at once. Decoding it takes a few milliseconds at most, even when the code runs for the first time. */
+/**
+ * The largest chunk to decode in one go. That takes a few milliseconds at most, even before the JIT
+ * has warmed up.
+ */
 const chunkBytes = 8 * 1_024;
 
-/** A Connection over a half-open Node.js socket: the other side may end first and still receive an answer. */
+/**
+ * A Connection over a half-open Node.js socket, so that the peer can close its side and still
+ * receive a response.
+ */
 export class SocketConnection implements Connection {
   readonly remote: Endpoint;
   readonly #socket: Socket;
   readonly #name: string;
   readonly #deadline: Timer;
-  /** The socket is paused until these bytes are read. `socket.read` would copy chunks to join them. */
+  /**
+   * The socket stays paused until these bytes are consumed. `socket.read` is avoided because it
+   * copies chunks to concatenate them.
+   */
   #unread: Uint8Array | undefined;
-  #isLate = false;
+  #hasTimedOut = false;
   #failure: unknown;
   #wake: () => void = () => undefined;
 
@@ -50,7 +70,7 @@ export class SocketConnection implements Connection {
     this.remote = remote;
     this.#name = joinHostPort(remote.host, remote.port);
     this.#deadline = after(timeoutMs, () => {
-      this.#isLate = true;
+      this.#hasTimedOut = true;
       socket.destroy();
     });
     const wake = (): void => this.#wake();
@@ -69,18 +89,20 @@ export class SocketConnection implements Connection {
     });
   }
 
-  async read(lacking = 0): Promise<Uint8Array | undefined> {
-    const most = Math.max(chunkBytes, lacking);
+  async read(missingBytes = 0): Promise<Uint8Array | undefined> {
+    const maxBytes = Math.max(chunkBytes, missingBytes);
     for (;;) {
       const chunk = this.#unread;
       if (chunk !== undefined) {
-        this.#unread = chunk.length > most ? chunk.subarray(most) : undefined;
+        this.#unread = chunk.length > maxBytes ? chunk.subarray(maxBytes) : undefined;
         if (this.#unread === undefined) this.#socket.resume();
-        // More may follow at once, and packets and timers must not wait until all of it is decoded.
-        if (chunk.length >= most) await new Promise((resolve) => setImmediate(resolve));
-        return chunk.subarray(0, most);
+        // More data may be waiting. Yield so that packets and timers don't have to wait until all
+        // of it is decoded.
+        if (chunk.length >= maxBytes) await new Promise((resolve) => setImmediate(resolve));
+        return chunk.subarray(0, maxBytes);
       }
-      if (this.#isLate || this.#failure !== undefined) throw this.#errorAt('read', this.#failure);
+      if (this.#hasTimedOut || this.#failure !== undefined)
+        throw this.#errorAt('read', this.#failure);
       if (this.#socket.readableEnded || this.#socket.destroyed) return undefined;
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
@@ -91,7 +113,8 @@ export class SocketConnection implements Connection {
   write(bytes: Uint8Array): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#socket.write(bytes, (cause) => {
-        // Node reports no error when the socket was destroyed meanwhile, although the bytes are lost.
+        // Node.js reports no error if the socket was destroyed in the meantime, although the bytes
+        // are lost.
         if (cause == null && !this.#socket.destroyed) resolve();
         else reject(this.#errorAt('write', cause));
       });
@@ -99,8 +122,10 @@ export class SocketConnection implements Connection {
   }
 
   #errorAt(step: 'read' | 'write', cause: unknown): ConnectionError {
-    const words = this.#isLate ? 'i/o timeout' : systemErrorText(cause ?? 'operation was canceled');
-    return new ConnectionError(`${step} tcp ${this.#name}: ${words}`, { cause });
+    const reason = this.#hasTimedOut
+      ? 'i/o timeout'
+      : systemErrorText(cause ?? 'operation was canceled');
+    return new ConnectionError(`${step} tcp ${this.#name}: ${reason}`, { cause });
   }
 
   finish(): void {
@@ -123,11 +148,11 @@ export class SocketConnection implements Connection {
   }
 }
 
-/** Opens streams, and can close all of them. */
-export class Dialler {
+/** Opens outbound streams and tracks them so that they can all be closed. */
+export class Dialer {
   readonly #sockets = new Set<Socket>();
 
-  /** Opens a stream, which ends after `timeoutMs` at the latest. Rejects with a ConnectionError. */
+  /** Opens a stream that is closed after at most `timeoutMs`. Rejects with a ConnectionError. */
   dial(to: Endpoint, timeoutMs: number): Promise<SocketConnection> {
     const name = joinHostPort(to.host, to.port);
     const dueMs = performance.now() + timeoutMs;
@@ -136,10 +161,10 @@ export class Dialler {
     socket.once('close', () => this.#sockets.delete(socket));
 
     return new Promise((resolve, reject) => {
-      const fail = (words: string, cause?: unknown): void => {
+      const fail = (reason: string, cause?: unknown): void => {
         deadline.cancel();
         socket.destroy();
-        reject(new ConnectionError(`dial tcp ${name}: ${words}`, { cause }));
+        reject(new ConnectionError(`dial tcp ${name}: ${reason}`, { cause }));
       };
       const deadline = after(timeoutMs, () => fail('i/o timeout'));
       socket.on('error', (cause) => fail(`connect: ${systemErrorText(cause)}`, cause));
@@ -158,13 +183,13 @@ export class Dialler {
     });
   }
 
-  /** Closes all streams, including those that are being opened. */
+  /** Closes all streams, including those that are still connecting. */
   close(): void {
     for (const socket of this.#sockets) socket.destroy();
   }
 }
 
-/** The connection of an accepted socket, or `undefined` when the other side has already closed it. */
+/** Wraps an accepted socket. Returns `undefined` if the peer has already closed it. */
 export function accepted(socket: Socket, timeoutMs: number): SocketConnection | undefined {
   const { remoteAddress, remotePort } = socket;
   if (remoteAddress === undefined || remotePort === undefined) {

@@ -6,7 +6,10 @@ import { Resolver } from './resolver.js';
 /** Docker and Podman create these files in each container. */
 const containerMarkers = ['/.dockerenv', '/run/.containerenv'];
 
-/** The name is in the container's hosts file. A lookup that takes longer has gone to a name server, and must not delay the start. */
+/**
+ * The name should be in the container's hosts file. A slower lookup has gone to DNS and must not
+ * delay startup.
+ */
 const deadlineMs = 2_000;
 
 /** The addresses that the container engine has assigned to this container's host name. Empty outside a container. */

@@ -2,8 +2,9 @@ import { AddressError } from '../common/host-port.js';
 import { withRemedy } from '../common/remedy.js';
 
 /**
- * Whether a text can be a host name, so that ` 10.0.0.1` or `a/b` are not sent to a name server. A last label of digits is
- * refused, too, because some resolvers read `127.1` as an IPv4 address.
+ * Whether a string is a valid host name, so that ` 10.0.0.1` or `a/b` is never sent to a DNS
+ * server. A numeric last label is also rejected, because some resolvers parse `127.1` as an IPv4
+ * address.
  */
 export function isHostName(text: string): boolean {
   const name = text.endsWith('.') ? text.slice(0, -1) : text;

@@ -8,14 +8,15 @@ import { sourceHost } from './ip.js';
 export interface NetworkAddress {
   readonly interface: string;
   readonly address: string;
-  /** The network mask's length. */
+  /** The prefix length of the subnet. */
   readonly prefixBits: number;
 }
 
 /**
- * `os.networkInterfaces`, which reports a sandbox only as "Unknown system error 97".
+ * Wraps `os.networkInterfaces`, which fails in a sandbox with an unhelpful "Unknown system error
+ * 97".
  *
- * @throws {AddressError} If the system refuses to list the interfaces.
+ * @throws {AddressError} If the system doesn't allow listing the interfaces.
  */
 export function networkInterfaces(): ReturnType<typeof listInterfaces> {
   try {
@@ -39,15 +40,19 @@ export function networkAddresses(): NetworkAddress[] {
   );
 }
 
-/** Whether an interface exists. Only on Linux, this includes interfaces that are down or have no address. */
+/**
+ * Whether an interface exists. Interfaces that are down or have no address are only detected on
+ * Linux.
+ */
 export function interfaceExists(name: string): boolean {
   if (name === '' || name.includes('/') || name === '.' || name === '..') return false;
   return existsSync(`/sys/class/net/${name}`) || networkInterfaces()[name] !== undefined;
 }
 
 /**
- * The interface with the default route, or `undefined`. Connecting a datagram socket reads the routing table and sends nothing; the
- * destinations are addresses that are reserved for documentation.
+ * Returns the interface with the default route, or `undefined`. Connecting a UDP socket consults
+ * the routing table without sending anything. The destinations are addresses reserved for
+ * documentation.
  */
 export async function defaultInterface(
   addresses: readonly NetworkAddress[],

@@ -4,7 +4,7 @@ import { AddressError, splitHostPort } from '../common/host-port.js';
 export interface JoinAddress {
   /** The expected name of the member; may be empty. */
   readonly node: string;
-  /** An IP address or a host name. It may be empty; the lookup then fails. */
+  /** An IP address or a host name. If it is empty, the lookup fails. */
   readonly host: string;
   readonly port: number;
 }

@@ -5,33 +5,42 @@ import { after } from '../common/timer.js';
 import { isHostName, unknownHost } from './host-name.js';
 import { canonicalIp } from './ip.js';
 
-/** Two ways to resolve a name: the system's resolver with hosts file and search list, and name servers only. */
+/**
+ * The two ways to resolve a name: the system resolver (with hosts file and search list), and direct
+ * DNS queries.
+ */
 export interface NameSources {
   readonly system: (name: string) => Promise<readonly string[]>;
   readonly nameServer: (name: string) => Promise<readonly string[]>;
 }
 
 export interface ResolverOptions {
-  /** A lookup fails after this time. */
+  /** The timeout for a lookup. */
   readonly deadlineMs: number;
-  /** The system runs few lookups at once, and slow names can occupy all of them. After this time, name servers are asked, too. */
-  readonly patienceMs: number;
+  /**
+   * How long to wait for the system resolver before also querying DNS directly. It only runs a few
+   * lookups at a time, and slow names can block all of them.
+   */
+  readonly fallbackAfterMs: number;
 }
 
-const defaults: ResolverOptions = { deadlineMs: 5_000, patienceMs: 500 };
+const defaults: ResolverOptions = { deadlineMs: 5_000, fallbackAfterMs: 500 };
 
 /**
- * Resolves host names. Concurrent requests for a name share one lookup. Each lookup has a deadline, and a name server that does not
- * answer delays other names only briefly.
+ * Resolves host names. Concurrent requests for a name share one lookup. Every lookup has a
+ * deadline, and an unresponsive DNS server only briefly delays other names.
  */
 export class Resolver {
   readonly #sources: NameSources;
   readonly #options: ResolverOptions;
   readonly #inFlight = new Map<string, Promise<readonly string[]>>();
-  /** System lookups cannot be stopped and may run longer than their deadline. A second one for the same name would not help. */
+  /**
+   * System lookups can't be canceled and may outlive their deadline. Starting a second one for the
+   * same name wouldn't help.
+   */
   readonly #system = new Map<string, Promise<readonly string[]>>();
 
-  constructor(sources: NameSources = machine, options: Partial<ResolverOptions> = {}) {
+  constructor(sources: NameSources = defaultSources, options: Partial<ResolverOptions> = {}) {
     this.#sources = sources;
     this.#options = { ...defaults, ...options };
   }
@@ -52,7 +61,7 @@ export class Resolver {
   #resolve(host: string): Promise<readonly string[]> {
     return new Promise((resolve, reject) => {
       const settle = (found: readonly string[] | undefined, error?: AddressError): void => {
-        patience.cancel();
+        fallback.cancel();
         deadline.cancel();
         if (found !== undefined) resolve(found);
         else reject(error ?? unknownHost(host));
@@ -60,10 +69,11 @@ export class Resolver {
       const deadline = after(this.#options.deadlineMs, () =>
         settle(undefined, new AddressError(`lookup ${host}: i/o timeout`)),
       );
-      const patience = after(this.#options.patienceMs, () => {
+      const fallback = after(this.#options.fallbackAfterMs, () => {
         this.#sources.nameServer(host).then(
           (found) => found.length > 0 && settle(canonical(found)),
-          // The name may still be in the hosts file or need the search list, so the system's answer decides.
+          // The name may still be in the hosts file or need the search list, so wait for the system
+          // resolver.
           () => undefined,
         );
       });
@@ -83,7 +93,7 @@ export class Resolver {
   }
 }
 
-const machine: NameSources = {
+const defaultSources: NameSources = {
   system: async (name) => (await lookup(name, { all: true, verbatim: true })).map(addressOf),
   nameServer: async (name) => {
     const resolver = new DnsResolver({ timeout: 1_000, tries: 2 });

@@ -5,7 +5,10 @@ import { withRemedy } from '../common/remedy.js';
 import type { Endpoint } from '../wire/endpoint.js';
 import { type UdpListener, UdpSocket } from './udp.js';
 
-/** The address cannot be bound. The message is Serf's, and `code` the system's, such as `EADDRINUSE`. */
+/**
+ * The address cannot be bound. The message matches Serf's, and `code` is the system error code,
+ * such as `EADDRINUSE`.
+ */
 export class BindError extends Error {
   override readonly name = 'BindError';
   readonly code: string;
@@ -16,18 +19,24 @@ export class BindError extends Error {
   }
 }
 
-/** With port 0, the port that the system chose for TCP may be in use on UDP. Both are then bound again. */
+/**
+ * With port 0, the port assigned for TCP may already be in use for UDP, in which case both binds
+ * are retried.
+ */
 const dynamicPortTries = 10;
 
-/** The connections that the system holds until this process takes them. */
+/** The TCP listen backlog. */
 const backlog = 511;
 
 export interface TransportListener extends UdpListener {
-  /** One accepted stream, half-open. The listener owns it. */
+  /**
+   * Called for each accepted socket, which allows half-open connections. The listener takes
+   * ownership.
+   */
   stream(socket: Socket): void;
 }
 
-/** A TCP listener and a UDP socket on one address and one port. */
+/** A TCP listener and a UDP socket on the same address and port. */
 export class Transport {
   readonly udp: UdpSocket;
   /** The port that was bound. */
@@ -45,8 +54,9 @@ export class Transport {
   }
 
   /**
-   * Binds a TCP and a UDP socket. An empty host or 0.0.0.0 means every IPv4 and IPv6 address, as in Serf. With port 0 the system
-   * chooses a port. Rejects with a BindError; then both ports are free.
+   * Binds a TCP and a UDP socket. As in Serf, an empty host or 0.0.0.0 means all IPv4 and IPv6
+   * addresses. Port 0 picks a free port. On failure, it closes both sockets and rejects with a
+   * BindError.
    */
   static async bind(bind: Endpoint): Promise<Transport> {
     const tries = bind.port === 0 ? dynamicPortTries : 1;
@@ -60,32 +70,32 @@ export class Transport {
   }
 
   static async #bindOnce(bind: Endpoint): Promise<Transport> {
-    const isEverywhere = bind.host === '' || bind.host === '0.0.0.0';
-    const host = isEverywhere ? '::' : bind.host;
+    const isWildcard = bind.host === '' || bind.host === '0.0.0.0';
+    const host = isWildcard ? '::' : bind.host;
     try {
       return await Transport.#bindPair(host, bind);
     } catch (error) {
-      if (!isEverywhere || errorCode(error) === 'EADDRINUSE' || errorCode(error) === 'EACCES') {
+      if (!isWildcard || errorCode(error) === 'EADDRINUSE' || errorCode(error) === 'EACCES') {
         throw error;
       }
       return Transport.#bindPair('0.0.0.0', bind);
     }
   }
 
-  static async #bindPair(host: string, asked: Endpoint): Promise<Transport> {
-    const server = await listen(host, asked.port).catch((cause: unknown) => {
-      throw bindError('TCP', asked, asked.port, cause);
+  static async #bindPair(host: string, requested: Endpoint): Promise<Transport> {
+    const server = await listen(host, requested.port).catch((cause: unknown) => {
+      throw bindError('TCP', requested, requested.port, cause);
     });
     const port = portOf(server);
     try {
       return new Transport(await UdpSocket.bind(host, port), server);
     } catch (cause) {
       await new Promise((resolve) => server.close(resolve));
-      throw bindError('UDP', asked, port, cause);
+      throw bindError('UDP', requested, port, cause);
     }
   }
 
-  /** Starts to accept packets and streams. Earlier streams were refused. */
+  /** Starts delivering packets and streams. Streams that arrive before this call are refused. */
   listen(listener: TransportListener): void {
     this.#listener = listener;
     this.udp.listen(listener);
@@ -131,16 +141,16 @@ function portOf(server: Server): number {
 
 function bindError(
   network: 'TCP' | 'UDP',
-  asked: Endpoint,
+  requested: Endpoint,
   port: number,
   cause: unknown,
 ): BindError {
-  const where = `listen ${network.toLowerCase()} ${joinHostPort(asked.host, port)}`;
+  const where = `listen ${network.toLowerCase()} ${joinHostPort(requested.host, port)}`;
   const code = errorCode(cause) ?? 'BIND';
   const error = new BindError(
     code,
     'could not set up network transport: failed to obtain an address: ' +
-      `failed to start ${network} listener on "${asked.host}" port ${port}: ` +
+      `failed to start ${network} listener on "${requested.host}" port ${port}: ` +
       `${where}: bind: ${systemErrorText(cause)}`,
     { cause },
   );
@@ -148,7 +158,7 @@ function bindError(
 }
 
 const bindRemedies: ReadonlyMap<string, string> = new Map([
-  ['EADDRINUSE', 'another process uses this port: stop it, or choose another port'],
-  ['EADDRNOTAVAIL', 'this host has no such address: correct the address to bind'],
+  ['EADDRINUSE', 'another process is using this port: stop it, or choose another port'],
+  ['EADDRNOTAVAIL', 'this host has no such address: check the bind address'],
   ['EACCES', 'ports below 1024 need privileges: choose a higher one'],
 ]);

@@ -3,12 +3,15 @@ import type { Endpoint } from '../wire/endpoint.js';
 import { sourceHost } from './ip.js';
 
 /**
- * The requested size of the receive buffer: twice Serf's, because an engine needs a moment until it handles a flood at full speed.
- * It is halved until the system accepts it (protocol/wire §12).
+ * The requested receive buffer size. It is twice Serf's, because the engine needs to warm up before
+ * it handles a flood at full speed. The size is halved until the system accepts it (protocol/wire
+ * §12).
  */
-const wantedReceiveBytes = 4 * 1024 * 1024;
+const receiveBufferBytes = 4 * 1024 * 1024;
 
-/** Datagrams that the system has not accepted yet. Beyond it, new ones are dropped, as in an overloaded network. */
+/**
+ * Maximum number of sends in flight. Beyond that, datagrams are dropped, as on a congested network.
+ */
 const sendQueueLimit = 4_096;
 
 export interface UdpListener {
@@ -17,13 +20,19 @@ export interface UdpListener {
   error(error: Error): void;
 }
 
-/** A bound datagram socket. Sending is best effort: errors are counted, and reported only on request. */
+/**
+ * A bound UDP socket. Sending is best effort: errors are counted, but only reported if the caller
+ * asks.
+ */
 export class UdpSocket {
   readonly #socket: Socket;
   readonly #mapsIpv4: boolean;
   #inFlight = 0;
   #closed = false;
-  /** Received datagrams. The TimerQueue reads it after a blocked event loop. */
+  /**
+   * Number of datagrams received. The TimerQueue uses it to drain the socket after the event loop
+   * was blocked.
+   */
   received = 0;
   sendErrors = 0;
   sendsDropped = 0;
@@ -33,12 +42,16 @@ export class UdpSocket {
     this.#mapsIpv4 = mapsIpv4;
   }
 
-  /** Binds the socket. Rejects with the system's error. Datagrams arrive after `listen`. */
+  /**
+   * Binds the socket, or rejects with the system error. Datagrams are only delivered after
+   * `listen`.
+   */
   static bind(host: string, port: number): Promise<UdpSocket> {
     const isIpv6 = host.includes(':');
     const socket = createSocket({
       type: isIpv6 ? 'udp6' : 'udp4',
-      // All hosts are IP addresses. Node's own lookup would delay each send by a turn of the event loop.
+      // Hosts are always IP addresses. The default lookup would delay every send by an event loop
+      // iteration.
       lookup: (name, _options, callback) =>
         callback(null, isIpv6 && !name.includes(':') ? `::ffff:${name}` : name, isIpv6 ? 6 : 4),
     });
@@ -49,7 +62,7 @@ export class UdpSocket {
       });
       socket.bind({ address: host, port, exclusive: true }, () => {
         socket.removeAllListeners('error');
-        // Without a listener, an error before `listen` would end the process.
+        // Without a listener, an error before `listen` would crash the process.
         socket.on('error', () => undefined);
         requestReceiveBuffer(socket);
         resolve(new UdpSocket(socket, isIpv6));
@@ -69,7 +82,7 @@ export class UdpSocket {
     this.#socket.on('error', (error) => listener.error(error));
   }
 
-  /** Sends one datagram. An error is counted, and passed to `failed`. */
+  /** Sends one datagram. Errors are counted and passed to `failed`. */
   send(bytes: Uint8Array, to: Endpoint, failed?: (error: Error) => void): void {
     if (this.#closed) return;
     if (this.#inFlight >= sendQueueLimit) {
@@ -97,7 +110,7 @@ export class UdpSocket {
     if (error !== null) this.sendErrors += 1;
   };
 
-  /** Resolves when the port is free. Closing twice is harmless. */
+  /** Resolves once the port is released. Idempotent. */
   close(): Promise<void> {
     if (this.#closed) return Promise.resolve();
     this.#closed = true;
@@ -108,18 +121,19 @@ export class UdpSocket {
 }
 
 function requestReceiveBuffer(socket: Socket): void {
-  for (let bytes = wantedReceiveBytes; bytes >= 64 * 1024; bytes /= 2) {
+  for (let bytes = receiveBufferBytes; bytes >= 64 * 1024; bytes /= 2) {
     try {
       socket.setRecvBufferSize(bytes);
       return;
     } catch {
-      // The system allows less.
+      // The size is above the system limit, so try a smaller one.
     }
   }
 }
 
 /**
- * The same bytes as a plain Uint8Array. Decoders rely on its `slice`, which copies; that of a Buffer does not.
+ * Returns a plain Uint8Array view of the same bytes. Decoders rely on `slice` making a copy, which
+ * a Buffer's `slice` doesn't.
  */
 export function plainBytes(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);

@@ -8,13 +8,13 @@ type QueueOptions = Pick<
 >;
 
 /**
- * How far a queue may exceed its depth limit between two checks, as a factor. Serf has no limit there. This one leaves
- * enough room for a short burst of messages.
+ * The factor by which a queue may exceed its depth limit between two checks. Serf has no such
+ * limit. This one leaves room for a short burst.
  */
 const burstFactor = 8;
 
 /**
- * The framing of a packet with one message of the Serf layer: header of the compound (2), length of the part (2) and
+ * The framing for a packet with one Serf message: the compound header (2), the part length (2) and
  * memberlist's type byte (protocol/membership §14, §16).
  */
 const framingBytes = 5;
@@ -28,7 +28,7 @@ export function queueDepthLimit(
   return Math.max(options.minQueueDepth, 2 * memberCount);
 }
 
-/** What a message costs in a packet beside its own length: the length of its part (2), and memberlist's type byte. */
+/** Overhead per message in a packet: the part length (2) and memberlist's type byte. */
 const messageOverheadBytes = 3;
 
 /** The three queues of the Serf layer, which share the free space of each packet (protocol/serf §9). */
@@ -50,15 +50,19 @@ export class BroadcastQueues {
     this.events = new BroadcastQueue({ retransmitMult, limit, maxMessageBytes });
   }
 
-  /** Encryption or a label changed the free space of a packet. Messages that no longer fit are dropped. */
+  /**
+   * Updates the overhead after encryption or the label has changed. Messages that no longer fit are
+   * dropped.
+   */
   setPacketOverhead(bytes: number): void {
     this.#packetOverheadBytes = bytes;
     for (const [, queue] of this.#named()) queue.setMaxMessageBytes(this.#roomBytes);
   }
 
   /**
-   * Takes messages for one packet: first intents, then queries, then events. This counts as one transmission of each. `share` says
-   * which messages of a queue are taken: all, or only those that were sent before.
+   * Collects the messages for one packet, in the order intents, queries, events. This counts as one
+   * transmission of each. `share` decides for each queue whether to take all messages, only
+   * retransmissions, or none.
    */
   collect(
     memberCount: number,
@@ -79,21 +83,21 @@ export class BroadcastQueues {
     return taken;
   }
 
-  /** Whether one of the queues has more new messages than fit into a packet. */
+  /** Whether any of the queues has more unsent messages than fit in one packet. */
   hasFullPacket(queues: readonly BroadcastQueue[]): boolean {
     return queues.some((queue) => queue.hasUnsentBeyond(this.#packetBytes, messageOverheadBytes));
   }
 
-  /** Divides messages into packets, in their order. */
+  /** Splits messages into packets, preserving their order. */
   pack<T extends Pick<Broadcast, 'message'>>(messages: readonly T[]): T[][] {
     const packets: T[][] = [];
     let freeBytes = 0;
-    for (const each of messages) {
-      freeBytes -= each.message.length + messageOverheadBytes;
-      if (freeBytes >= 0) packets.at(-1)?.push(each);
+    for (const broadcast of messages) {
+      freeBytes -= broadcast.message.length + messageOverheadBytes;
+      if (freeBytes >= 0) packets.at(-1)?.push(broadcast);
       else {
-        packets.push([each]);
-        freeBytes = this.#packetBytes - each.message.length - messageOverheadBytes;
+        packets.push([broadcast]);
+        freeBytes = this.#packetBytes - broadcast.message.length - messageOverheadBytes;
       }
     }
     return packets;
@@ -113,12 +117,12 @@ export class BroadcastQueues {
     return reports;
   }
 
-  /** The longest message that fits into a packet of gossip. */
+  /** The size of the largest message that fits in a gossip packet. */
   get #roomBytes(): number {
     return this.#options.swim.packetBudgetBytes - this.#packetOverheadBytes - framingBytes;
   }
 
-  /** What all messages of a packet may cost together. */
+  /** The space available for all messages in a packet, including their overhead. */
   get #packetBytes(): number {
     return this.#roomBytes + messageOverheadBytes;
   }

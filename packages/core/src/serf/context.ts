@@ -7,23 +7,23 @@ import type { SerfOptions } from './options.js';
 import type { SerfOutput } from './output.js';
 import type { SerfTimer } from './timer.js';
 
-/** The life of a node (protocol/serf §10). The shell shuts it down. */
+/** The lifecycle of a node (protocol/serf §10). Shutdown is handled by the shell. */
 export type NodeState = 'alive' | 'leaving' | 'left';
 
-/** Invalid messages that are reported within an interval; the others are only counted. */
+/** Maximum number of invalid messages reported per interval. The rest are only counted. */
 const reportsPerInterval = 10;
 const reportIntervalMs = 1_000;
 
 export interface SerfListeners {
-  /** Handles a notice of the membership layer. */
+  /** Handles a notice from the membership layer. */
   readonly notice: (notice: SwimNotice) => void;
-  /** Sees every output before it is handed out. */
+  /** Called for every output before it is returned. */
   readonly observe: (output: SerfOutput) => void;
 }
 
 /**
- * What the parts of the Serf layer share: options, randomness, the membership layer, and the time and outputs of the
- * input that is being handled. It holds no rule of the protocol.
+ * State shared by the components of the Serf layer: options, randomness, the membership layer, and
+ * the time and outputs of the current input. It contains no protocol logic.
  */
 export class SerfContext {
   readonly options: SerfOptions;
@@ -32,12 +32,12 @@ export class SerfContext {
   readonly random: Random;
   readonly swim: Swim;
   state: NodeState = 'alive';
-  /** The time of the input that is being handled. */
+  /** The time of the current input. */
   nowMs = 0;
   readonly #listeners: SerfListeners;
   #outputs: SerfOutput[] = [];
   #badMessages = 0;
-  /** When the latest invalid messages were reported, the newest last. */
+  /** When the most recent invalid messages were reported, oldest first. */
   #reportedMs: readonly number[] = [];
 
   constructor(options: SerfOptions, random: Random, hooks: SwimHooks, listeners: SerfListeners) {
@@ -48,7 +48,7 @@ export class SerfContext {
     this.#listeners = listeners;
   }
 
-  /** Messages that were malformed, implausible or of an unknown kind. */
+  /** Number of messages that were malformed, implausible or of an unknown type. */
   get badMessages(): number {
     return this.#badMessages;
   }
@@ -77,12 +77,15 @@ export class SerfContext {
     this.emit({ type: 'report', code: 'badMessage', detail });
   }
 
-  /** Feeds the membership layer. The outputs that a notice causes take the place of the notice. */
+  /**
+   * Feeds an input to the membership layer. Each resulting notice is replaced by the outputs that
+   * it causes.
+   */
   feedSwim(input: SwimInput): void {
-    for (const output of this.swim.handle(input, this.nowMs)) this.#passOn(output);
+    for (const output of this.swim.handle(input, this.nowMs)) this.#dispatch(output);
   }
 
-  #passOn(output: SwimOutput): void {
+  #dispatch(output: SwimOutput): void {
     switch (output.type) {
       case 'schedule': {
         const { timer, atMs } = output;

@@ -1,15 +1,21 @@
 import type { MemberEvent } from './member.js';
 
-/** An event that a member sent; every member, or every one that it is for, receives it once (protocol/serf §13). */
+/** A user event sent by a member. Each recipient receives it once (protocol/serf §13). */
 export interface IncomingEvent {
   readonly type: 'user';
   readonly ltime: number;
   readonly name: string;
   /** `undefined` and an empty payload are different, as in Serf. */
   readonly payload: Uint8Array | undefined;
-  /** Whether the latest event of this name replaces earlier ones. Always false for an event that came by push/pull. */
+  /**
+   * Whether the latest event of this name supersedes earlier ones. Always false for events received
+   * through push/pull.
+   */
   readonly coalesce: boolean;
-  /** The sender and its number for the event, if the event was for some members only. It has the Lamport time of a query. */
+  /**
+   * The sender and its ID for the event. Only set on targeted events, whose `ltime` comes from the
+   * query clock.
+   */
   readonly from?: string | undefined;
   readonly id?: number | undefined;
 }
@@ -17,7 +23,7 @@ export interface IncomingEvent {
 /** Identifies a received query on this node; never reused. */
 export type QueryHandle = number;
 
-/** A query that this node received and may answer (protocol/serf §14). */
+/** A query that this node received and may respond to (protocol/serf §14). */
 export interface IncomingQuery {
   readonly type: 'query';
   readonly query: QueryHandle;
@@ -26,9 +32,9 @@ export interface IncomingQuery {
   readonly name: string;
   /** `undefined` and an empty payload are different, as in Serf. */
   readonly payload: Uint8Array | undefined;
-  /** The name of the member that sent the query; empty if it runs a Serf older than 0.9.0. */
+  /** The sender's name. Empty if the sender runs a Serf version older than 0.9.0. */
   readonly from: string;
-  /** Responses count until then, in monotonic milliseconds. */
+  /** The deadline for responses, in monotonic milliseconds. */
   readonly deadlineMs: number;
 }
 

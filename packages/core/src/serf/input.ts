@@ -9,12 +9,12 @@ import type { Tags } from './member.js';
 import type { MemberRecords } from './member-record.js';
 import type { SerfTimer } from './timer.js';
 
-/** Identifies a request of the application; returned in `done`. */
+/** Identifies a request from the application. It is echoed in `done`. */
 export type RequestId = number;
 
 /**
- * Inputs that the shell feeds from the network. The other inputs of the membership layer, such as `leave`, have their
- * own form here.
+ * Inputs that the shell feeds in from the network. The membership layer's other inputs, such as
+ * `leave`, have Serf-level equivalents.
  */
 export type TransportInput =
   | Extract<
@@ -35,7 +35,7 @@ export type TransportInput =
       message: { message: GossipMessage; from: Endpoint; via: 'packet' | 'stream' };
     }>;
 
-/** What members can be asked to do with their encryption keys. */
+/** An operation on the members' encryption keys. */
 export type KeyOperation = 'install' | 'use' | 'remove' | 'list';
 
 /** Everything that can happen to a node. Feed each input with the monotonic time at which it happened. */
@@ -43,11 +43,14 @@ export type SerfInput =
   | TransportInput
   | Tagged<{
       timer: { timer: SerfTimer };
-      /** An application's join contacted this many addresses. The node then announces itself. */
+      /**
+       * A join requested by the application reached this many addresses. The node then announces
+       * itself.
+       */
       joinCompleted: { contacted: number };
-      /** The addresses of a seed, in response to `lookUp`; `undefined` if the look-up failed. */
+      /** The addresses of a seed, in response to `lookUp`, or `undefined` if the lookup failed. */
       seedFound: { address: string; endpoints: readonly Endpoint[] | undefined };
-      /** A node answered a `contact`. */
+      /** A `contact` succeeded. */
       seedReached: object;
       leave: { request: RequestId };
       forceLeave: { request: RequestId; node: string; prune: boolean };
@@ -59,27 +62,28 @@ export type SerfInput =
         coalesce: boolean;
       };
       query: { request: RequestId; query: QueryRequest };
-      /** Ends the query that was sent with the request `query`. */
+      /** Finishes the query that was started by the request with the ID `query`. */
       endQuery: { request: RequestId; query: RequestId };
       /** The application's response to a received query. */
       respond: { request: RequestId; query: QueryHandle; payload: Uint8Array | undefined };
-      /** Changes or lists the keys of the cluster. `key` is absent for `list` only. */
+      /** Changes or lists the cluster's keys. `key` is required except for `list`. */
       keys: {
         request: RequestId;
         operation: KeyOperation;
         key: Uint8Array | undefined;
         relayFactor: number;
       };
-      /** The changed keys were written to the keyring file; `error` says why they could not be written. */
-      keyringKept: { change: KeyringChangeId; error: string | undefined };
+      /** The result of writing the keyring file. `error` is set if the write failed. */
+      keyringSaved: { change: KeyringChangeId; error: string | undefined };
       /**
-       * Takes over the member list of another node, as if both had been in one cluster for long: without events or gossip. The
-       * nodes share the memory of the list, so that one process can simulate thousands of them.
+       * Adopts another node's member list without any events or gossip, as if both had long been in
+       * the same cluster. The nodes share the list's memory, so that one process can simulate
+       * thousands of them.
        */
       adoptMembers: { from: MemberLists };
     }>;
 
-/** The member list of both layers of a node. */
+/** The member lists of a node's two layers. */
 export interface MemberLists {
   readonly serf: MemberRecords;
   readonly swim: MemberList;
@@ -92,17 +96,23 @@ export type KeyringChangeId = number;
 export interface QueryRequest {
   readonly name: string;
   readonly payload: Uint8Array | undefined;
-  /** Names of the members that the query is for; empty means all. */
+  /** Names of the members to query. Empty means all. */
   readonly filterNodes: readonly string[];
   /** A pattern in Go's syntax for each tag. */
   readonly filterTags: Tags;
   readonly requestAck: boolean;
   /** How many other members relay each response, 0 to 255. */
   readonly relayFactor: number;
-  /** 0 means Serf's default for the size of the cluster. A negative timeout ends the query at once. */
+  /**
+   * 0 selects Serf's default for the cluster size. A negative timeout finishes the query
+   * immediately.
+   */
   readonly timeoutMs: number;
-  /** Sends the query by stream to each of `filterNodes`, not by gossip. */
+  /** Sends the query to each of `filterNodes` over TCP instead of gossiping it. */
   readonly isDirect: boolean;
-  /** Whether the query ends as soon as all its live receivers have responded, and acked if acks are wanted. */
+  /**
+   * Whether the query finishes as soon as all live recipients have responded (and acked, with
+   * `requestAck`).
+   */
   readonly endEarly: boolean;
 }

@@ -6,9 +6,10 @@ import { LamportClock } from './lamport-clock.js';
 import type { Members } from './members.js';
 
 /**
- * The least distance between the Lamport times of two announcements of this node, and between an announcement and an
- * intent from a push/pull. Members that consider this node as left raise its status time by one in each push/pull between
- * them. The announcement must be above that time on every member, because an equal time has no effect.
+ * The minimum gap in Lamport time between two of this node's announcements, and between an
+ * announcement and an intent from a push/pull. Members that consider this node to have left
+ * increment its status time on every push/pull between them. The announcement must exceed that time
+ * on every member, because an equal time has no effect.
  */
 const announcementLeap = 64;
 
@@ -18,7 +19,10 @@ export class Intents {
   readonly #context: SerfContext;
   readonly #members: Members;
   readonly #queue: BroadcastQueue;
-  /** Lamport time of the last announcement; `undefined` before the first, which has the time that Serf would give it. */
+  /**
+   * Lamport time of the last announcement. Undefined before the first one, which uses the same time
+   * as Serf would.
+   */
   #announced: number | undefined;
 
   constructor(context: SerfContext, members: Members, queue: BroadcastQueue) {
@@ -27,12 +31,18 @@ export class Intents {
     this.#queue = queue;
   }
 
-  /** Applies a join intent and returns whether it is new. Witnesses its time first, in any case (protocol/serf §6). */
+  /**
+   * Applies a join intent and returns whether it is new. Its time is always witnessed first
+   * (protocol/serf §6).
+   */
   applyJoin(intent: Pick<JoinIntent, 'node' | 'ltime'>): boolean {
     return this.#witness(intent.ltime) && this.#members.applyJoin(intent, this.#context.nowMs);
   }
 
-  /** Applies a leave intent and returns whether it is new. One about this node is refuted, unless the node is leaving. */
+  /**
+   * Applies a leave intent and returns whether it is new. An intent about this node is refuted
+   * unless the node is leaving.
+   */
   applyLeave(intent: Omit<LeaveIntent, 'type'>): boolean {
     const { self, state, nowMs, emit } = this.#context;
     if (!this.#witness(intent.ltime)) return false;
@@ -45,8 +55,9 @@ export class Intents {
   }
 
   /**
-   * Announces this node again because a push/pull has a later status time for it: from a leave intent that did not arrive
-   * here, or from before a restart. Serf applies such a time as a join, and other members would keep the node as "leaving".
+   * Announces this node again because a push/pull carried a later status time for it, either from a
+   * leave intent that never arrived here or from before a restart. Serf treats such a time as a
+   * join, so other members would keep listing the node as "leaving".
    */
   supersede(ltime: number): void {
     const current = this.#members.statusLTime(this.#context.self) ?? 0;
@@ -61,7 +72,9 @@ export class Intents {
     this.applyLeave({ node: this.#context.self, ltime, prune: false });
   }
 
-  /** Broadcasts that this node is a member, with a later time than any that it has seen (protocol/serf §10.2). */
+  /**
+   * Broadcasts a join intent with a later time than any this node has seen (protocol/serf §10.2).
+   */
   announceJoin(): void {
     const { self, state } = this.#context;
     if (state !== 'alive') return;
@@ -73,8 +86,9 @@ export class Intents {
   }
 
   /**
-   * Applies this node's own leave and returns the intent, which the caller queues. A repeated intent gets a later time than
-   * a push/pull makes of the first: members that took the first one from a push/pull hold it one above its time.
+   * Applies this node's own leave and returns the intent for the caller to queue. A repeated intent
+   * skips one extra tick, because members that learned of the first one through a push/pull stored
+   * its time plus one.
    */
   announceOwnLeave(isRepeated: boolean): LeaveIntent {
     const { self } = this.#context;

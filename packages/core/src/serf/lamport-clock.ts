@@ -1,25 +1,31 @@
 /**
- * A clock follows a jump of any size up to this time, and only short jumps above it. Times must stay exact (below
- * 2^53). If a forged message moves the clocks of a cluster to this limit, there are still enough times left for its
- * messages, and an attacker cannot use them up with jumps (protocol/serf §24, 1).
+ * Up to this time, a clock follows jumps of any size. Above it, only short jumps are accepted,
+ * because times must stay below 2^53 to be exact. If a forged message moves a cluster's clocks to
+ * this limit, there is still room for real messages, and an attacker can't exhaust it with more
+ * jumps (protocol/serf §24, 1).
  *
- * The size of a jump is not limited otherwise. Members that run Serf follow every jump, and would drop the events of a
- * node that does not as too old.
+ * Jumps can't be limited in general. Serf members follow every jump, and would drop the events of a
+ * node that didn't as too old.
  */
-export const highestLamportTime = 2 ** 53 - 2 ** 32;
+export const maxLamportTime = 2 ** 53 - 2 ** 32;
 
 /**
- * The limit for times that this node asked for: the state of a member that it dialled, or its own snapshot. A cluster
- * whose clocks were moved to the first limit continues above it. A node that joins later must catch up, or its events
- * and those of the others would not be delivered.
+ * The limit for times from sources that this node chose: the state of a member that it dialed, or
+ * its own snapshot. A cluster whose clocks were pushed to `maxLamportTime` keeps counting above it.
+ * A node that joins later must be able to catch up, or events wouldn't be delivered in either
+ * direction.
  */
-export const farthestLamportTime = 2 ** 53 - 2 ** 31;
+export const maxCatchUpTime = 2 ** 53 - 2 ** 31;
 
-/** The longest jump above the first limit. The clocks of members differ by no more than a burst of messages. */
+/**
+ * The largest jump allowed above `maxLamportTime`. Members' clocks differ by at most a burst of
+ * messages.
+ */
 const shortJump = 1_024;
 
 /**
- * Logical time, which orders the messages of different members without comparing their wall clocks (protocol/serf §6).
+ * A logical clock that orders messages from different members without relying on wall clocks
+ * (protocol/serf §6).
  */
 export class LamportClock {
   #time = 0;
@@ -38,7 +44,7 @@ export class LamportClock {
   /** Whether a Lamport time from another member is plausible. */
   accepts(seen: number): boolean {
     if (!Number.isSafeInteger(seen) || seen < 0) return false;
-    return seen <= highestLamportTime || seen <= this.#time + shortJump;
+    return seen <= maxLamportTime || seen <= this.#time + shortJump;
   }
 
   /**
@@ -46,19 +52,19 @@ export class LamportClock {
    * implausible time.
    */
   witness(seen: number): boolean {
-    return this.accepts(seen) && this.#pass(seen);
+    return this.accepts(seen) && this.#advancePast(seen);
   }
 
   /**
-   * Like `witness`, for a time that this node asked for, which may be higher. Packets cannot do this. A member that is
-   * dialled can, and can move the clock up to the second limit.
+   * Like `witness`, but accepts times up to `maxCatchUpTime`. It is only used for sources that this
+   * node chose, such as a member that it dialed, and never for packets.
    */
   catchUp(seen: number): boolean {
-    const isNear = Number.isSafeInteger(seen) && seen >= 0 && seen <= farthestLamportTime;
-    return isNear ? this.#pass(seen) : this.witness(seen);
+    const isInRange = Number.isSafeInteger(seen) && seen >= 0 && seen <= maxCatchUpTime;
+    return isInRange ? this.#advancePast(seen) : this.witness(seen);
   }
 
-  #pass(seen: number): true {
+  #advancePast(seen: number): true {
     if (seen >= this.#time) this.#time = seen + 1;
     return true;
   }

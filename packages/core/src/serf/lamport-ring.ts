@@ -8,7 +8,7 @@ export interface RingRules<Item> {
   /** Limit for all items; beyond it the oldest times are dropped. */
   readonly weightLimit: number;
   weigh(item: Item): number;
-  /** Identifies an item among those of the same Lamport time. */
+  /** Identifies an item among those with the same Lamport time. */
   keyOf(item: Item): string | number;
 }
 
@@ -21,20 +21,26 @@ export interface RingSlot<Item> {
 interface Slot<Item> {
   readonly ltime: number;
   readonly items: Item[];
-  /** For finding duplicates quickly: an attacker can send many items with one time. The first item needs none. */
+  /**
+   * An index for fast deduplication, because an attacker can send many items with the same time. It
+   * is only created for the second item.
+   */
   keys: Set<string | number> | undefined;
   weight: number;
 }
 
 /**
- * Remembers the items of the latest Lamport times, so that each item is accepted once (protocol/serf §13.2, §14.4).
- * Each time has its own slot within the window; a slot with another time is outdated.
+ * Deduplicates items within a sliding window of Lamport times (protocol/serf §13.2, §14.4). Each
+ * time in the window maps to its own slot, and a slot that holds a different time is stale.
  */
 export class LamportRing<Item> {
   readonly #rules: RingRules<Item>;
   readonly #slots: (Slot<Item> | undefined)[];
   #weight = 0;
-  /** Times below this one were dropped before they left the window. Their items must not be accepted again. */
+  /**
+   * Times below this were evicted before they left the window, so their items must not be accepted
+   * again.
+   */
   #floor = 0;
 
   constructor(rules: RingRules<Item>) {
@@ -42,7 +48,7 @@ export class LamportRing<Item> {
     this.#slots = new Array<Slot<Item> | undefined>(rules.slots).fill(undefined);
   }
 
-  /** `clockTime` is the clock after it witnessed `ltime`, and therefore later. */
+  /** `clockTime` is the clock's time after witnessing `ltime`, so it is always greater. */
   add(ltime: number, item: Item, clockTime: number): RingVerdict {
     const { slots, slotWeightLimit } = this.#rules;
     if (ltime < this.#floor || (clockTime > slots && ltime < clockTime - slots)) return 'old';
@@ -60,7 +66,7 @@ export class LamportRing<Item> {
     return 'new';
   }
 
-  /** The slot of a Lamport time. An outdated time in its place is dropped. */
+  /** Returns the slot for a Lamport time, evicting any stale time in its place. */
   #slotOf(ltime: number): Slot<Item> {
     const held = this.#slots[ltime % this.#rules.slots];
     if (held?.ltime === ltime) return held;
@@ -69,8 +75,8 @@ export class LamportRing<Item> {
   }
 
   /**
-   * Drops the oldest times before `ltime` until `weight` fits; returns false if that is not enough. This way a flood of
-   * old items cannot keep out new ones.
+   * Evicts the oldest times before `ltime` until `weight` fits, so that a flood of old items can't
+   * crowd out new ones. Returns false if that isn't enough.
    */
   #makeRoom(weight: number, ltime: number): boolean {
     if (this.#weight + weight <= this.#rules.weightLimit) return true;

@@ -10,20 +10,26 @@ import type { Members } from './members.js';
 export interface LeavesParts {
   readonly members: Members;
   readonly intents: Intents;
-  /** The queue of the intents, which reports when a message was sent. */
+  /** The intent queue, which reports when a message has been sent. */
   readonly queue: BroadcastQueue;
 }
 
-/** A member that is still leaving after this many times the duration of a leave gets another leave intent. */
+/**
+ * A member that is still leaving after this multiple of the normal leave duration gets another
+ * leave intent.
+ */
 const overdueFactor = 4;
 
-/** The step that this node's leave is at (protocol/serf §10.3). */
+/** The current step of this node's leave (protocol/serf §10.3). */
 interface Leave {
   readonly request: RequestId;
   readonly step: 'intent' | 'membership' | 'propagation';
 }
 
-/** Removes members from the cluster: this node by a leave, others by a forced leave (protocol/serf §10.3, §10.4). */
+/**
+ * Handles this node's graceful leave and the forced leaves of other members (protocol/serf §10.3,
+ * §10.4).
+ */
 export class Leaves {
   readonly #context: SerfContext;
   readonly #parts: LeavesParts;
@@ -51,28 +57,29 @@ export class Leaves {
   }
 
   forceLeave(request: RequestId, node: string, prune: boolean): void {
-    // No member can have such a name. As with any other unknown name, there is nothing to do, and no error.
+    // No member can have this name. As with any unknown name, this succeeds without doing anything.
     if (memberNameProblem(node) !== undefined) {
       this.#done(request);
       return;
     }
     const intent = this.#parts.intents.announceLeave(node, prune);
-    // An intent about this node was refuted just now, and only the refutation must spread.
+    // An intent about this node has just been refuted, so only the refutation should spread.
     const isRefuted = node === this.#context.self && this.#context.state === 'alive';
     if (isRefuted || !this.#hasReceivers) {
       this.#done(request);
       return;
     }
-    // The member itself must receive the intent too, so that it can refute it if it is alive.
+    // The member itself must also receive the intent, so that it can refute it if it is alive.
     this.#removals.add(request);
     this.#parts.queue.add(encodeSerfMessage(intent), { token: request });
     this.#scheduleTimeout(request);
   }
 
   /**
-   * Sends another, later leave intent for members that have been leaving for too long. A leave intent and the member's own
-   * join intent can have the same Lamport time. Then some members consider it as leaving and others as alive, and no
-   * push/pull resolves that. A member that is alive refutes the later intent.
+   * Sends a newer leave intent for members that have been leaving for too long. A leave intent and
+   * the member's own join intent can have the same Lamport time. Some members then list it as
+   * leaving and others as alive, and push/pull never resolves that. If the member is alive, it
+   * refutes the newer intent.
    */
   remindOverdue(): void {
     const { state, options, nowMs } = this.#context;
@@ -85,14 +92,14 @@ export class Leaves {
     }
   }
 
-  /** Ends the waits that are over. Call it after each input. */
+  /** Advances any leaves whose wait has finished. Call this after every input. */
   settle(): void {
     for (const { token } of this.#parts.queue.takeFinished()) this.#messageSent(token);
     const isWaiting = this.#removals.size > 0 || this.#leave !== undefined;
     if (isWaiting && !this.#parts.members.hasOther('alive')) this.#stopWaiting();
   }
 
-  /** A `broadcastWait` timer is due. */
+  /** Handles the `broadcastWait` timer. */
   timedOut(request: RequestId): void {
     if (this.#removals.delete(request)) {
       this.#done(request, 'timed out broadcasting node removal');
@@ -111,7 +118,7 @@ export class Leaves {
     this.#propagate(notice.token);
   }
 
-  /** A `leavePropagated` timer is due. */
+  /** Handles the `leavePropagated` timer. */
   propagated(): void {
     if (this.#leave?.step !== 'propagation') return;
     const { request } = this.#leave;
@@ -134,9 +141,9 @@ export class Leaves {
   }
 
   /**
-   * Repeats the intent with a later time, in the same packets as the membership layer's message. A push/pull may have
-   * carried the time of the first intent before the intent arrived. Members that took that time for a join drop the intent
-   * as old, and would report this node as failed.
+   * Repeats the intent with a later time, in the same packets as the membership layer's message. A
+   * push/pull may have delivered the first intent's time before the intent itself. Members that
+   * interpreted that time as a join drop the intent as old, and would report this node as failed.
    */
   #leaveMembership(request: RequestId): void {
     const context = this.#context;
@@ -149,7 +156,7 @@ export class Leaves {
     context.feedSwim({ type: 'leave', token: request, timeoutMs });
   }
 
-  /** Members that are leaving too can still receive messages, although no step waits for them. */
+  /** Other leaving members can still receive messages, although no step waits for them. */
   get #hasReceivers(): boolean {
     return this.#parts.members.hasOther('alive', 'leaving');
   }

@@ -3,23 +3,26 @@ import { Coordinates } from '../coordinates/coordinates.js';
 import type { SwimNotice } from '../swim/output.js';
 import type { SerfContext } from './context.js';
 
-/** Counters of the coordinates; all are 0 while coordinates are disabled. */
+/** Coordinate statistics. All are 0 if coordinates are disabled. */
 export interface CoordinateCounters {
   /** How often this node's coordinate became invalid and was reset. */
   readonly resets: number;
-  /** Invalid coordinates and round trips of other members. */
+  /** Number of invalid coordinates and round-trip times from other members. */
   readonly rejected: number;
-  /** Round trips of 0 (`serf.coordinate.zero-rtt`). */
+  /** Number of zero round-trip times (`serf.coordinate.zero-rtt`). */
   readonly zeroRtts: number;
 }
 
-/** Updates this node's network coordinate from the round trips of its probes (protocol/coordinates §6). */
+/**
+ * Updates this node's network coordinate from the round-trip times of its probes
+ * (protocol/coordinates §6).
+ */
 export class MemberCoordinates {
   readonly #context: SerfContext;
   readonly #coordinates: Coordinates | undefined;
   #unreadable = 0;
 
-  /** `start` is the coordinate from before a restart. */
+  /** `start` is the coordinate saved before a restart. */
   constructor(context: SerfContext, start?: Coordinate) {
     this.#context = context;
     const { self, random, options } = context;
@@ -47,12 +50,15 @@ export class MemberCoordinates {
     return this.#coordinates?.get(node);
   }
 
-  /** A member answered a probe directly and in time. Without a payload, it has coordinates disabled. */
+  /**
+   * Called when a member acks a direct probe in time. There is no payload if the member has
+   * coordinates disabled.
+   */
   measured({ member, rttMs, payload }: Extract<SwimNotice, { type: 'pingComplete' }>): void {
     if (this.#coordinates === undefined || payload === undefined || payload.length === 0) return;
     const { swim, emit } = this.#context;
     const result = this.#coordinates.learn(member.name, rttMs, payload);
-    if (result.type === 'learnt') {
+    if (result.type === 'learned') {
       swim.metrics.add('serf.coordinate.adjustment-ms', result.movedMs);
       return;
     }
@@ -61,7 +67,7 @@ export class MemberCoordinates {
     emit({ type: 'report', code: 'coordinateRejected', node: member.name, reason });
   }
 
-  /** The member was erased. */
+  /** Drops the coordinate of a member that was removed. */
   forget(node: string): void {
     this.#coordinates?.forget(node);
   }

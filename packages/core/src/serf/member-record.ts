@@ -4,7 +4,10 @@ import { decodeTags } from '../wire/tags.js';
 import { sameVersions } from '../wire/versions.js';
 import type { MemberStatus, SerfMember, Tags } from './member.js';
 
-/** A member, and the notes of the Serf layer about it (protocol/serf §7.1). The object never changes. */
+/**
+ * A member together with the Serf layer's bookkeeping for it (protocol/serf §7.1). Records are
+ * immutable.
+ */
 export interface MemberRecord {
   readonly member: SerfMember;
   /** Lamport time of the last intent that was applied; 0 means none. */
@@ -13,19 +16,22 @@ export interface MemberRecord {
   readonly leaveTimeMs: number | undefined;
   /** When its last leave intent arrived, in monotonic milliseconds; set only while it is leaving. */
   readonly leavingSinceMs: number | undefined;
-  /** When a leave intent asked to erase the member while it was still alive or leaving, in monotonic milliseconds. */
+  /**
+   * When a leave intent asked to prune the member while it was still alive or leaving, in monotonic
+   * milliseconds.
+   */
   readonly prunedMs: number | undefined;
 }
 
 /** The members of a node by name. */
 export interface MemberRecords {
   readonly byName: CopyOnWriteMap<string, MemberRecord>;
-  /** Names, those that are gone for longest first. */
+  /** Member names, in order of departure. */
   readonly failed: Set<string>;
   readonly left: Set<string>;
 }
 
-/** A member of the membership layer as the Serf layer shows it. */
+/** Converts a member of the membership layer to its Serf-level representation. */
 export function describeMember(from: Member, status: MemberStatus): SerfMember {
   return {
     name: from.name,
@@ -37,7 +43,7 @@ export function describeMember(from: Member, status: MemberStatus): SerfMember {
   };
 }
 
-/** Whether an application sees no difference between two versions of a member. */
+/** Whether two versions of a member look the same to the application. */
 export function isSameMember(one: SerfMember, other: SerfMember): boolean {
   return (
     one.status === other.status &&

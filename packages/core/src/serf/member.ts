@@ -7,7 +7,7 @@ export type MemberStatus = 'none' | 'alive' | 'leaving' | 'left' | 'failed';
 
 export type { Tags } from '../wire/tags.js';
 
-/** A member as applications see it. The object never changes. */
+/** A member of the cluster. These objects are immutable; a change produces a new one. */
 export interface SerfMember {
   readonly name: string;
   /** An IP address, such as `10.0.0.5` or `fd00::5`. */
@@ -27,6 +27,7 @@ export function isAt({ address, port }: SerfMember, endpoint: Endpoint): boolean
   return address === endpoint.host && port === endpoint.port;
 }
 
+/** The kinds of membership change. `member-reap` means that a departed member was removed from the list. */
 export type MemberEventType =
   | 'member-join'
   | 'member-leave'
@@ -34,6 +35,7 @@ export type MemberEventType =
   | 'member-update'
   | 'member-reap';
 
+/** A membership change that affects one or more members. */
 export interface MemberEvent {
   readonly type: MemberEventType;
   readonly members: readonly SerfMember[];

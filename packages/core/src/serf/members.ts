@@ -13,42 +13,46 @@ import type { SerfOutput } from './output.js';
 import { RecentIntents } from './recent-intents.js';
 
 export interface MembersOptions {
-  /** This node's name. Its record is never erased. */
+  /** This node's name. Its record is never removed. */
   readonly self: string;
   readonly flapTimeoutMs: number;
   readonly reconnectTimeoutMs: number;
   readonly tombstoneTimeoutMs: number;
   readonly recentIntentTimeoutMs: number;
-  /** Members of any status. Beyond it the member that left or failed longest ago is erased. */
+  /**
+   * Maximum number of members of any status. At the limit, the oldest left or failed member is
+   * evicted.
+   */
   readonly memberLimit: number;
-  /** Names of nodes that are not members whose latest intent is kept. */
+  /** Maximum number of unknown nodes whose latest intent is buffered. */
   readonly recentIntentLimit: number;
 }
 
 /**
- * The member list of the Serf layer. The status of a member follows from the notices of the membership layer and from
- * intents (the table of protocol/serf §7.2). Each change is emitted before the event that it causes.
+ * The Serf layer's member list. A member's status is derived from the membership layer's notices
+ * and from intents (see the table in protocol/serf §7.2). Each change is emitted before the event
+ * that it causes.
  */
 export class Members {
   readonly #options: MembersOptions;
   readonly #emit: (output: SerfOutput) => void;
-  readonly #onStrangerLeft: (name: string) => void;
+  readonly #onNonMemberLeft: (name: string) => void;
   #byName = new CopyOnWriteMap<string, MemberRecord>();
-  /** By name, those that are gone for longest first. */
+  /** Member names, in order of departure. */
   readonly #failed = new Set<string>();
   readonly #left = new Set<string>();
   readonly #recent: RecentIntents;
   #flaps = 0;
 
-  /** `onStrangerLeft` is called when a leave intent names a node that is not a member. */
+  /** `onNonMemberLeft` is called when a leave intent names a node that is not a member. */
   constructor(
     options: MembersOptions,
     emit: (output: SerfOutput) => void,
-    onStrangerLeft: (name: string) => void,
+    onNonMemberLeft: (name: string) => void,
   ) {
     this.#options = options;
     this.#emit = emit;
-    this.#onStrangerLeft = onStrangerLeft;
+    this.#onNonMemberLeft = onNonMemberLeft;
     this.#recent = new RecentIntents(options.recentIntentLimit);
   }
 
@@ -64,12 +68,12 @@ export class Members {
     return this.#left.size;
   }
 
-  /** Failed members that came back within the flap timeout. */
+  /** Number of times a failed member came back within the flap timeout. */
   get flaps(): number {
     return this.#flaps;
   }
 
-  /** Intents for unknown names that were dropped because the buffer was full. */
+  /** Number of intents for unknown names that were dropped because the buffer was full. */
   get intentsRefused(): number {
     return this.#recent.refused;
   }
@@ -82,7 +86,7 @@ export class Members {
     return { byName: this.#byName, failed: this.#failed, left: this.#left };
   }
 
-  /** Takes over the records of another node. Both share the memory of what neither changes. */
+  /** Adopts another node's records, sharing their memory copy-on-write. */
   adopt({ byName, failed, left }: MemberRecords): void {
     this.#byName = byName.copy();
     for (const name of failed) this.#failed.add(name);
@@ -129,12 +133,12 @@ export class Members {
   }
 
   /**
-   * A member left the membership layer or died there (protocol/serf §7.4). It counts as failed, unless it is leaving. A
-   * member that announced its leave in the membership layer has left too: its leave intent is only late
-   * (protocol/serf §24, 3).
+   * Called when a member leaves or dies in the membership layer (protocol/serf §7.4). It counts as
+   * failed unless it is leaving. A member that announced its leave in the membership layer also
+   * counts as left, because its leave intent is merely late (protocol/serf §24, 3).
    *
-   * A member that was pruned while it was alive is erased now. Serf erases it at once, and then does not list it although it
-   * is alive.
+   * A member that was pruned while alive is only removed now. Serf removes it immediately, and then
+   * doesn't list it even though it is alive.
    */
   departed(from: Member, nowMs: number): void {
     const record = this.#byName.get(from.name);
@@ -146,7 +150,7 @@ export class Members {
     const leaveTimeMs = nowMs;
     const { member } = this.#setStatus(record, hasLeft ? 'left' : 'failed', { leaveTimeMs });
     this.#emitEvent(hasLeft ? 'member-leave' : 'member-failed', member);
-    if (isPruned) this.#erase(from.name);
+    if (isPruned) this.#remove(from.name);
   }
 
   /** The metadata of a member changed (protocol/serf §7.5). */
@@ -157,7 +161,10 @@ export class Members {
     this.#emitEvent('member-update', this.#change(record, { member }).member);
   }
 
-  /** Applies a join intent; returns whether it is new and must be passed on (protocol/serf §8.2). */
+  /**
+   * Applies a join intent. Returns whether it is new and should be rebroadcast (protocol/serf
+   * §8.2).
+   */
   applyJoin(intent: Pick<JoinIntent, 'node' | 'ltime'>, nowMs: number): boolean {
     const record = this.#byName.get(intent.node);
     if (record === undefined) return this.#keepIntent(intent.node, 'join', intent.ltime, nowMs);
@@ -169,19 +176,20 @@ export class Members {
   }
 
   /**
-   * Applies a leave intent; returns whether it is new and must be passed on (protocol/serf §8.3). The caller refutes
-   * intents about this node.
+   * Applies a leave intent. Returns whether it is new and should be rebroadcast (protocol/serf
+   * §8.3). The caller is responsible for refuting intents about this node.
    */
   applyLeave(intent: Omit<LeaveIntent, 'type'>, nowMs: number): boolean {
     const record = this.#byName.get(intent.node);
     if (record === undefined) {
-      this.#onStrangerLeft(intent.node);
+      this.#onNonMemberLeft(intent.node);
       return this.#keepIntent(intent.node, 'leave', intent.ltime, nowMs);
     }
     if (intent.ltime <= record.statusLTime) return false;
     const { status } = record.member;
     const isGone = status === 'failed' || status === 'left';
-    // Updated in every status. Otherwise two leave intents for one member would replace each other without end.
+    // The time is updated regardless of status. Otherwise two leave intents for one member would
+    // keep replacing each other forever.
     const changes = {
       statusLTime: intent.ltime,
       prunedMs: intent.prune ? nowMs : record.prunedMs,
@@ -189,7 +197,7 @@ export class Members {
     if (!isGone) this.#setStatus(record, 'leaving', { ...changes, leavingSinceMs: nowMs });
     else if (status === 'left') this.#change(record, changes);
     else this.#emitEvent('member-leave', this.#setStatus(record, 'left', changes).member);
-    if (intent.prune && isGone) this.#erase(intent.node);
+    if (intent.prune && isGone) this.#remove(intent.node);
     return true;
   }
 
@@ -204,8 +212,8 @@ export class Members {
   }
 
   /**
-   * Erases members that have been gone, and intents that have been kept, for longer than their timeouts
-   * (protocol/serf §11.2).
+   * Removes departed members and buffered intents whose timeouts have expired (protocol/serf
+   * §11.2).
    */
   reap(nowMs: number): void {
     this.#reapList(this.#failed, nowMs - this.#options.reconnectTimeoutMs);
@@ -230,15 +238,15 @@ export class Members {
   }
 
   /**
-   * The membership layer forgets members that are gone within a minute; this list keeps them for a day. Without a limit, an
-   * attacker could fill the memory with names that come and go.
+   * The membership layer forgets departed members within a minute, but this list keeps them for a
+   * day. Without a limit, an attacker could exhaust memory by cycling through names.
    */
   #makeRoom(): void {
     if (this.#byName.size < this.#options.memberLimit) return;
     const [left] = this.#left;
     const [failed] = this.#failed;
     const gone = left ?? failed;
-    if (gone !== undefined) this.#erase(gone);
+    if (gone !== undefined) this.#remove(gone);
   }
 
   #revive(record: MemberRecord, from: Member, nowMs: number): void {
@@ -253,7 +261,7 @@ export class Members {
   }
 
   #keepIntent(name: string, kind: 'join' | 'leave', ltime: number, nowMs: number): boolean {
-    // No member can have such a name, so the intent would only take room in the buffer.
+    // No member can have this name, so the intent would only waste buffer space.
     if (memberNameProblem(name) !== undefined) return false;
     return this.#recent.upsert(name, kind, ltime, nowMs);
   }
@@ -261,11 +269,11 @@ export class Members {
   #reapList(names: ReadonlySet<string>, goneBeforeMs: number): void {
     for (const name of names) {
       const leaveTimeMs = this.#byName.get(name)?.leaveTimeMs;
-      if (leaveTimeMs !== undefined && leaveTimeMs < goneBeforeMs) this.#erase(name);
+      if (leaveTimeMs !== undefined && leaveTimeMs < goneBeforeMs) this.#remove(name);
     }
   }
 
-  #erase(name: string): void {
+  #remove(name: string): void {
     const member = this.get(name);
     if (member === undefined || name === this.#options.self) return;
     this.#byName.delete(name);
@@ -275,7 +283,9 @@ export class Members {
     this.#emitEvent('member-reap', member);
   }
 
-  /** Changes the status, and with it the list of the member and the times that belong to a status. */
+  /**
+   * Changes a member's status, and updates the failed and left sets and the timestamps to match.
+   */
   #setStatus(
     record: MemberRecord,
     status: MemberStatus,
@@ -294,7 +304,10 @@ export class Members {
     });
   }
 
-  /** Replaces a record, and returns the new one. Its member stays the same object if an application sees no difference. */
+  /**
+   * Replaces a record and returns the new one. The member object is reused if nothing visible to
+   * the application changed.
+   */
   #change(before: MemberRecord, changes: Partial<MemberRecord>): MemberRecord {
     const { member = before.member } = changes;
     const isSame = member === before.member || isSameMember(before.member, member);

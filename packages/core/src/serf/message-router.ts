@@ -1,6 +1,6 @@
 import type { BroadcastQueue } from '../swim/broadcast-queue.js';
 import { DecodeError } from '../wire/decode-error.js';
-import { longestNameBytes } from '../wire/member-name.js';
+import { maxNameBytes } from '../wire/member-name.js';
 import { readMessage } from '../wire/serf-codec.js';
 import { type SerfMessage, serfMessageType } from '../wire/serf-messages.js';
 import type { BroadcastQueues } from './broadcast-queues.js';
@@ -20,10 +20,16 @@ export interface MessageRouterParts {
   readonly replies: Replies;
 }
 
-/** The largest datagram. Only query responses may come by stream and be longer (protocol/serf §14.5). */
+/**
+ * The maximum datagram size. Only query responses, which can arrive over TCP, may be larger
+ * (protocol/serf §14.5).
+ */
 const packetLimitBytes = 65_507;
 
-/** A message that is passed on may keep a packet of this size in memory. From a larger one, it is copied. */
+/**
+ * A queued message keeps its whole packet in memory, so messages from packets above this size are
+ * copied first.
+ */
 const smallPacketBytes = 2_048;
 
 type Received = Extract<
@@ -32,7 +38,7 @@ type Received = Extract<
 >;
 
 /**
- * Decodes the messages of the Serf layer, hands them to the part that handles them, and passes new ones on
+ * Decodes Serf messages, dispatches them to the right component, and rebroadcasts new ones
  * (protocol/serf §4).
  */
 export class MessageRouter {
@@ -44,11 +50,11 @@ export class MessageRouter {
     this.#parts = parts;
   }
 
-  /** Handles one message, type byte included. */
+  /** Handles one message, including its type byte. */
   receive(body: Uint8Array): void {
     if (body.length === 0) return;
     if (body.length > packetLimitBytes && body[0] !== serfMessageType.queryResponse) {
-      const detail = `a message of type ${body[0]} has ${body.length} bytes, more than a packet holds`;
+      const detail = `a message of type ${body[0]} is ${body.length} bytes, too large for a packet`;
       this.#context.refuse(detail);
       return;
     }
@@ -58,23 +64,23 @@ export class MessageRouter {
     switch (message.type) {
       case 'join':
         this.#report(message, message.node);
-        if (intents.applyJoin(message)) this.#passOn(queues.intents, body);
+        if (intents.applyJoin(message)) this.#rebroadcast(queues.intents, body);
         break;
       case 'leave':
         this.#report(message, message.node);
-        if (intents.applyLeave(message)) this.#passOn(queues.intents, body);
+        if (intents.applyLeave(message)) this.#rebroadcast(queues.intents, body);
         break;
       case 'userEvent':
         this.#report(message, message.name);
-        if (events.take(message)) this.#passOn(queues.events, body);
+        if (events.take(message)) this.#rebroadcast(queues.events, body);
         break;
       case 'query':
         this.#report(message, message.name);
-        if (received.take(message)) this.#passOn(queues.queries, body);
+        if (received.take(message)) this.#rebroadcast(queues.queries, body);
         break;
       case 'queryResponse':
-        if (message.from.length > longestNameBytes) {
-          const detail = `the sender of a response has a name of ${message.from.length} characters`;
+        if (message.from.length > maxNameBytes) {
+          const detail = `the sender name in a response is too long (${message.from.length} characters)`;
           this.#context.refuse(detail);
           break;
         }
@@ -88,15 +94,15 @@ export class MessageRouter {
       case 'conflictResponse':
       case 'keyRequest':
       case 'keyResponse':
-        this.#context.refuse(`a ${message.type} is not a message of its own`);
+        this.#context.refuse(`a ${message.type} is not valid as a standalone message`);
         break;
       default:
         message satisfies never;
     }
   }
 
-  /** Every new message of another member is forwarded here, byte for byte: unknown fields stay in it. */
-  #passOn(queue: BroadcastQueue, body: Uint8Array): void {
+  /** Rebroadcasts another member's message byte for byte, which preserves unknown fields. */
+  #rebroadcast(queue: BroadcastQueue, body: Uint8Array): void {
     queue.add(body.buffer.byteLength > smallPacketBytes ? body.slice() : body);
   }
 

@@ -24,15 +24,18 @@ import { StateExchange } from './state-exchange.js';
 import { UserEvents } from './user-events.js';
 
 export interface NodeSetup {
-  /** The state from a snapshot. No event from before is delivered again. */
+  /** The state restored from a snapshot. Events from before the restart aren't delivered again. */
   readonly restored: RestoredState | undefined;
-  /** The encryption keys, the primary first; none means no encryption. */
+  /** The encryption keys, primary first. Empty means no encryption. */
   readonly keys: readonly Uint8Array[];
-  /** Whether the shell writes changed keys to a keyring file and reports the result with `keyringKept`. */
-  readonly keepsKeys: boolean;
+  /**
+   * Whether the shell writes changed keys to a keyring file and reports the result with
+   * `keyringSaved`.
+   */
+  readonly persistsKeys: boolean;
 }
 
-/** Creates the parts of a node and connects them with each other. */
+/** Creates a node's components and wires them together. */
 export class NodeParts {
   readonly context: SerfContext;
   readonly queues: BroadcastQueues;
@@ -56,7 +59,7 @@ export class NodeParts {
   constructor(
     options: SerfOptions,
     random: Random,
-    { restored, keys, keepsKeys }: NodeSetup,
+    { restored, keys, persistsKeys }: NodeSetup,
     handleNotice: (notice: SwimNotice) => void,
   ) {
     const hooks = {
@@ -77,7 +80,7 @@ export class NodeParts {
         recentIntentLimit: options.swim.memberLimit,
       },
       context.emit,
-      (name) => this.healing.strangerLeft(name),
+      (name) => this.healing.nonMemberLeft(name),
     );
     const intents = new Intents(context, members, queues.intents);
     const events = new UserEvents(context, queues.events);
@@ -99,7 +102,7 @@ export class NodeParts {
     this.healing = new Healing(context, members);
     this.receivedKeyQueries = new ReceivedKeyQueries(context, {
       keyring: new Keyring(keys, keys[0]),
-      keepsKeys,
+      persistsKeys,
       replies,
     });
     this.conflicts = new NameConflicts(context, {
@@ -122,12 +125,14 @@ export class NodeParts {
     this.router = new MessageRouter(context, routes);
     this.leaves = new Leaves(context, { members, intents, queue: queues.intents });
 
-    // A status time of 0 means "never", so no message may have it.
+    // A status time of 0 means "never", so the clocks start at 1.
     for (const clock of [intents.clock, events.seen.clock, received.seen.clock]) clock.increment();
     if (restored !== undefined) this.#restore(restored);
   }
 
-  /** A snapshot has the times of the latest messages; 0 means none (protocol/serf §6). */
+  /**
+   * A snapshot stores the times of the latest messages, or 0 if there were none (protocol/serf §6).
+   */
   #restore({ clock, eventClock, queryClock, peers }: RestoredState): void {
     this.intents.clock.catchUp(clock);
     this.events.seen.clock.catchUp(eventClock);

@@ -9,14 +9,14 @@ export function countersOf(parts: NodeParts) {
   return {
     flaps: members.flaps,
     badMessages: context.badMessages,
-    /** Delivered user events, those of this node included. */
+    /** User events delivered, including this node's own. */
     userEvents: events.delivered,
-    /** Queries that were for this node, its own included. */
+    /** Queries addressed to this node, including its own. */
     queries: receivedQueries.handled,
-    /** Events and queries that were too old to tell whether they had been seen before (protocol/serf §13.2, §14.4). */
+    /** Events and queries that were too old to deduplicate (protocol/serf §13.2, §14.4). */
     oldEvents: events.seen.tooOld,
     oldQueries: receivedQueries.seen.tooOld,
-    /** Acks and responses to this node's queries; copies count as duplicates only. */
+    /** Acks and responses to this node's queries. Duplicates are counted separately. */
     queryAcks: counts.acks,
     queryDuplicateAcks: counts.duplicateAcks,
     queryResponses: counts.responses,
@@ -31,7 +31,10 @@ export function countersOf(parts: NodeParts) {
   };
 }
 
-/** Decimal text under Serf's keys (protocol/serf §20.1). The shell adds `encrypted`. */
+/**
+ * Statistics as decimal strings, under Serf's keys (protocol/serf §20.1). The shell adds
+ * `encrypted`.
+ */
 export function statsOf(parts: NodeParts): Record<string, string> {
   const { context, members, intents, events, receivedQueries, queues, coordinates } = parts;
   const numbers = {
@@ -50,7 +53,7 @@ export function statsOf(parts: NodeParts): Record<string, string> {
   return Object.fromEntries(Object.entries(numbers).map(([key, value]) => [key, String(value)]));
 }
 
-/** Adds the present length of each queue to the measurements. */
+/** Records the current length of each queue in the metrics. */
 export function measureQueues({ context, queues }: NodeParts): void {
   const { metrics, queuedBroadcasts } = context.swim;
   metrics.add('serf.queue.Intent', queues.intents.length);

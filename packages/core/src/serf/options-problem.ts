@@ -4,10 +4,10 @@ import type { Tags } from './member.js';
 import type { SerfOptions } from './options.js';
 import { userEventLimitBytes } from './user-events.js';
 
-/** What an application can set: the timing profile, and the options of the Serf layer. */
+/** The settings available to an application: the timing profile and the Serf layer's options. */
 export type NodeSettings = Omit<SerfOptions, 'swim'> & { readonly swim: SwimProfile };
 
-/** What a value must be; `expected` continues the sentence "… must be". */
+/** A validation rule. `expected` completes the sentence "… must be". */
 interface Rule {
   readonly expected: string;
   readonly accepts: (value: unknown) => boolean;
@@ -16,8 +16,9 @@ interface Rule {
 type Rules<Options> = { readonly [Name in keyof Options]-?: Rule };
 
 /**
- * Why a node cannot run with these settings, or `undefined` when it can. The message names the option as an application
- * writes it: `swim.retransmitMult must be a whole number, 1 or more; got 0`. Serf's own checks keep Serf's words.
+ * Returns why the settings are invalid, or `undefined` if they are valid. The message names the
+ * option as the application spells it: `swim.retransmitMult must be a whole number, 1 or more; got
+ * 0`. Checks that Serf also has use Serf's wording.
  */
 export function optionsProblem(settings: NodeSettings): string | undefined {
   return (
@@ -30,23 +31,23 @@ export function optionsProblem(settings: NodeSettings): string | undefined {
   );
 }
 
-/** Why these tags cannot be announced, or `undefined` when they can. */
+/** Returns why the tags are invalid, or `undefined` if they are valid. */
 export function tagsProblem(tags: Tags, protocol: number): string | undefined {
   if (encodeTags(tags, protocol).length <= metaLimitBytes) return undefined;
   return `Encoded length of tags exceeds limit of ${metaLimitBytes} bytes`;
 }
 
-const anyWhole = wholeFrom(0);
-const count = wholeFrom(1);
-/** A fraction of a millisecond would keep a timer running without a pause. */
-const duration = numberWhere('0, or a number of milliseconds from 1', (ms) => ms === 0 || ms >= 1);
+const nonNegativeInteger = integerFrom(0);
+const count = integerFrom(1);
+/** A sub-millisecond interval would turn a timer into a busy loop. */
+const duration = numberWhere('0, or at least 1 millisecond', (ms) => ms === 0 || ms >= 1);
 const timeout = numberWhere('a number of milliseconds, 1 or more', (ms) => ms >= 1);
 const flag: Rule = { expected: 'true or false', accepts: (value) => typeof value === 'boolean' };
 
-/** An interval of 0 switches its loop off. */
+/** An interval of 0 disables the corresponding loop. */
 const swimRules: Rules<SwimProfile> = {
   streamTimeoutMs: timeout,
-  indirectChecks: anyWhole,
+  indirectChecks: nonNegativeInteger,
   retransmitMult: count,
   suspicionMult: count,
   suspicionMaxTimeoutMult: count,
@@ -54,12 +55,12 @@ const swimRules: Rules<SwimProfile> = {
   probeIntervalMs: duration,
   probeTimeoutMs: timeout,
   awarenessMaxMultiplier: count,
-  gossipNodes: anyWhole,
+  gossipNodes: nonNegativeInteger,
   gossipIntervalMs: duration,
   gossipToTheDeadMs: duration,
 };
 
-/** The largest response that goes over a stream: receivers refuse longer streams. */
+/** The largest response that can be sent over a stream. Receivers reject anything longer. */
 const streamLimitBytes = 16 * 1_024 * 1_024;
 
 const serfRules: Rules<Omit<SerfOptions, 'swim' | 'tags' | 'protocol' | 'seeds'>> = {
@@ -74,24 +75,24 @@ const serfRules: Rules<Omit<SerfOptions, 'swim' | 'tags' | 'protocol' | 'seeds'>
   flapTimeoutMs: duration,
   recentIntentTimeoutMs: duration,
   queueCheckIntervalMs: duration,
-  queueDepthWarning: anyWhole,
-  maxQueueDepth: anyWhole,
+  queueDepthWarning: nonNegativeInteger,
+  maxQueueDepth: nonNegativeInteger,
   disableCoordinates: flag,
-  minQueueDepth: anyWhole,
-  userEventSizeLimit: anyWhole,
-  querySizeLimit: anyWhole,
-  queryResponseSizeLimit: anyWhole,
-  queryResponseStreamLimit: wholeFrom(0, streamLimitBytes),
+  minQueueDepth: nonNegativeInteger,
+  userEventSizeLimit: nonNegativeInteger,
+  querySizeLimit: nonNegativeInteger,
+  queryResponseSizeLimit: nonNegativeInteger,
+  queryResponseStreamLimit: integerFrom(0, streamLimitBytes),
   queryTimeoutMult: numberWhere('a number above 0', (value) => value > 0),
   disableNameResolution: flag,
   disableBursts: flag,
 };
 
-function wholeFrom(least: number, most = Number.MAX_SAFE_INTEGER): Rule {
-  const range = most < Number.MAX_SAFE_INTEGER ? `from ${least} to ${most}` : `${least} or more`;
+function integerFrom(min: number, max = Number.MAX_SAFE_INTEGER): Rule {
+  const range = max < Number.MAX_SAFE_INTEGER ? `from ${min} to ${max}` : `${min} or more`;
   return numberWhere(
     `a whole number, ${range}`,
-    (value) => Number.isInteger(value) && value >= least && value <= most,
+    (value) => Number.isInteger(value) && value >= min && value <= max,
   );
 }
 
@@ -113,7 +114,7 @@ function firstProblem<Options extends object>(
 }
 
 function probeProblem({ probeIntervalMs, probeTimeoutMs }: SwimProfile): string | undefined {
-  // Without probes the timeout only serves the requests of others.
+  // With probes disabled, the timeout only applies to other members' indirect ping requests.
   if (probeIntervalMs === 0 || probeTimeoutMs < probeIntervalMs) return undefined;
   return (
     `swim.probeTimeoutMs (${probeTimeoutMs}) must be shorter than swim.probeIntervalMs (${probeIntervalMs}): ` +

@@ -1,65 +1,86 @@
 import type { SwimOptions } from '../swim/options.js';
 import type { Tags } from './member.js';
 
-/** All options of a node (protocol/serf §21). Times are in milliseconds. Callers set the defaults. */
+/**
+ * All options of a node (protocol/serf §21). Durations are in milliseconds. See `serfDefaults` for
+ * the defaults.
+ */
 export interface SerfOptions {
   readonly swim: SwimOptions;
   readonly tags: Tags;
   /** The Serf protocol version that this node uses, 2 to 5. Below 3, the role is the only tag that is sent. */
   readonly protocol: number;
-  /** How long a leave, a forced leave or an update of the tags waits for its message to be sent. */
+  /** How long a leave, a forced leave or a tag update waits for its message to be broadcast. */
   readonly broadcastTimeoutMs: number;
   /** How long a leaving node keeps running to answer probes until its leave has spread. */
   readonly leavePropagateDelayMs: number;
+  /** How often to remove expired failed and left members. */
   readonly reapIntervalMs: number;
+  /** How often to try reconnecting to a failed member. */
   readonly reconnectIntervalMs: number;
-  /** How often this node looks for lost peers and missing seeds; 0 means never. */
+  /** How often this node tries to reach lost peers and missing seeds. 0 disables this. */
   readonly healIntervalMs: number;
-  /** Addresses (`host`, `host:port`) that this node contacts again whenever no member is there. */
+  /**
+   * Addresses (`host` or `host:port`) that this node keeps retrying whenever no live member is
+   * known there.
+   */
   readonly seeds: readonly string[];
   /**
-   * Whether the first contact with a seed asks for older user events, as a join may. Later contacts always do: they end
-   * a partition, during which this node may have missed events.
+   * Whether the first contact with a seed replays past user events, like a join with `replay`.
+   * Later contacts always do, because they heal a partition during which this node may have missed
+   * events.
    */
   readonly replaySeeds: boolean;
-  /** A failed member is erased after this time. */
+  /** How long a failed member stays in the member list before it is reaped. */
   readonly reconnectTimeoutMs: number;
-  /** A member that left is erased after this time. */
+  /** How long a member that left stays in the member list before it is reaped. */
   readonly tombstoneTimeoutMs: number;
+  /** A failed member that comes back within this time counts as a flap in the metrics. */
   readonly flapTimeoutMs: number;
+  /** How long to buffer a join or leave intent for a node that isn't known yet. */
   readonly recentIntentTimeoutMs: number;
+  /** How often to check and prune the broadcast queues. */
   readonly queueCheckIntervalMs: number;
+  /** The number of queued messages at which a warning is logged. */
   readonly queueDepthWarning: number;
+  /** The number of messages that each broadcast queue is pruned to. */
   readonly maxQueueDepth: number;
-  /** Whether this node keeps no network coordinates and sends none. */
+  /** Disables computing and sending network coordinates. */
   readonly disableCoordinates: boolean;
   /**
-   * 0 means off. Otherwise a queue may hold this many messages or twice the number of members, whichever is more, and
-   * `maxQueueDepth` is ignored.
+   * If above 0, a queue may hold this many messages or twice the number of members, whichever is
+   * greater, and `maxQueueDepth` is ignored.
    */
   readonly minQueueDepth: number;
   /**
-   * The largest user event that this node sends, in bytes, at most 9,216. It limits name and payload together, and also
-   * the encoded event.
+   * The maximum size of an outgoing user event in bytes, up to 9,216. It applies both to the name
+   * and payload combined and to the encoded event.
    */
   readonly userEventSizeLimit: number;
-  /** The largest query that this node sends, encoded, in bytes. */
+  /** The maximum encoded size of an outgoing query, in bytes. */
   readonly querySizeLimit: number;
-  /** The largest response that is sent by packet, encoded, in bytes. It also limits the copies for relays. */
+  /**
+   * The maximum encoded size of a response sent over UDP, in bytes. It also applies to relayed
+   * copies.
+   */
   readonly queryResponseSizeLimit: number;
-  /** The largest response that is sent by stream, in bytes, at most 16 MiB. */
+  /** The maximum size of a response sent over TCP, in bytes, up to 16 MiB. */
   readonly queryResponseStreamLimit: number;
   /**
-   * The default timeout of a query, in gossip intervals, for up to nine members. It is added once more for each further
-   * power of ten.
+   * Scales the default query timeout, which is `gossipIntervalMs * queryTimeoutMult *
+   * ceil(log10(members + 1))`.
    */
   readonly queryTimeoutMult: number;
-  /** Whether this node keeps its name without a vote when another node claims it too. */
+  /** If true, this node keeps its name without a vote when another node claims the same name. */
   readonly disableNameResolution: boolean;
-  /** Whether new messages wait for the gossip interval, as in Serf, instead of being sent at once. */
+  /**
+   * If true, new messages wait for the next gossip interval, as in Serf, instead of being sent
+   * immediately.
+   */
   readonly disableBursts: boolean;
 }
 
+/** The default for each of the `SerfOptions`. Options that Serf also has use Serf's defaults. */
 export const serfDefaults = {
   tags: {},
   protocol: 5,

@@ -6,21 +6,21 @@ import type { KeyringChangeId, RequestId } from './input.js';
 import type { MemberEvent, SerfMember } from './member.js';
 import type { SerfTimer } from './timer.js';
 
-/** What the shell must do for a node. */
+/** Side effects that the shell must perform for a node. */
 export type SerfEffect =
   | Exclude<SwimEffect, { type: 'schedule' }>
   | Tagged<{
       schedule: { timer: SerfTimer; atMs: number };
-      /** Look up the `address` of a seed as for a join, then feed `seedFound`. */
+      /** Resolve a seed's `address` as for a join, then feed `seedFound`. */
       lookUp: { address: string };
       /**
-       * Exchange states with the node at a seed's address as for a join, and feed `seedReached` if it answers. `replay`:
-       * older user events are wanted.
+       * Perform a join push/pull with a seed, and feed `seedReached` if it responds. With `replay`,
+       * past user events are delivered as well.
        */
       contact: { to: Endpoint; replay: boolean };
       /**
-       * Send a message of the Serf layer by stream (protocol/serf §14.5). It is useless after its deadline. `request` is that of
-       * the application's direct query, if the message is one.
+       * Send a Serf message over a stream (protocol/serf §14.5). It can be dropped after its
+       * deadline. `request` is set if the message is a direct query from the application.
        */
       streamUser: {
         to: Endpoint;
@@ -30,34 +30,34 @@ export type SerfEffect =
         request?: RequestId | undefined;
       };
       /**
-       * Use these encryption keys from now on, the primary first. A shell that writes them to a keyring file feeds
-       * `keyringKept` with this `change`.
+       * Use these encryption keys from now on, primary first. A shell that writes them to a keyring
+       * file then feeds `keyringSaved` with this `change`.
        */
       keyringChanged: { keys: readonly Uint8Array[]; change: KeyringChangeId };
     }>;
 
-/** The responses of the members to a change or a list of keys (protocol/serf §15.3). Keys are in base64. */
+/** The aggregated responses to a key operation (protocol/serf §15.3). Keys are base64-encoded. */
 export interface KeyReport {
-  /** Live members when the query was sent. */
+  /** Number of live members when the query was sent. */
   readonly numNodes: number;
   readonly numResponses: number;
   readonly numErrors: number;
-  /** The messages of members, by name. */
+  /** Error and status messages, by member name. */
   readonly messages: ReadonlyMap<string, string>;
-  /** How many members have each key; only for a list. */
+  /** How many members have each key installed. Only filled in when listing keys. */
   readonly keys: ReadonlyMap<string, number>;
   /** How many members encrypt with each key. */
   readonly primaryKeys: ReadonlyMap<string, number>;
 }
 
-/** What the application is notified of. */
+/** Notifications for the application. */
 export type SerfNotice = Tagged<{
   event: { event: SerfEvent };
-  /** A query was sent; responses count until the deadline. */
+  /** A query was sent. Responses are accepted until the deadline. */
   queryStarted: { request: RequestId; deadlineMs: number };
   queryAck: { request: RequestId; from: string };
   queryResponse: { request: RequestId; from: string; payload: Uint8Array | undefined };
-  /** A query has ended: at its deadline, or `early`. */
+  /** A query has finished, either at its deadline or `early`. */
   queryDone: { request: RequestId; acks: number; responses: number; early: boolean };
   keysDone: { request: RequestId; report: KeyReport };
   /** This node lost the vote on its name and must shut down (protocol/serf §15.4). */
@@ -66,9 +66,9 @@ export type SerfNotice = Tagged<{
   memberChanged: { member: SerfMember };
   /** A lost peer that is not in the member list has left. This node no longer looks for it. */
   peerForgotten: { name: string };
-  /** A member was erased from the list. */
+  /** A member was removed from the list. */
   memberForgotten: { name: string };
-  /** A request has ended; `error` is in Serf's words. */
+  /** A request has completed. `error` uses Serf's wording. */
   done: { request: RequestId; error: string | undefined };
 }>;
 
@@ -81,31 +81,33 @@ export type SerfReport =
         /** The member that an intent is about, the name of an event or query, or the sender of a response. */
         name: string;
       };
-      /** An event or query was dropped because it is too old to tell whether it is new. */
+      /** An event or query was dropped because it is too old to deduplicate. */
       tooOld: {
         kind: 'userEvent' | 'query';
         name: string;
         ltime: number;
-        /** The time of the clock that the message is behind. */
+        /** The current time of the corresponding clock. */
         clockTime: number;
       };
       refutingLeave: object;
       /** A received query has an invalid expression for a tag. */
       badExpression: { expression: string; detail: string };
-      /** A query asked for a change of this node's keys; `error` says why the keyring refused it. */
+      /**
+       * A member requested a change to this node's keys. `error` is set if the keyring rejected it.
+       */
       keyChange: {
         operation: 'install' | 'use' | 'remove';
         from: string;
         error: string | undefined;
       };
-      /** A list of this many keys is truncated, and crashes agents of Serf 0.9.4. */
+      /** The keyring has grown so large that listings are truncated and crash Serf 0.9.4 agents. */
       manyKeys: { count: number };
       keyListTruncated: { shown: number; total: number };
       /** The result of the vote on this node's name. */
       conflictVote: { won: boolean; matching: number; responses: number };
-      /** This node lost the vote but keeps its name, because the rival does not answer. */
+      /** This node lost the vote but keeps its name, because the rival doesn't respond. */
       rivalSilent: { rival: string };
-      /** A response was sent, but the copies for relays were too large. */
+      /** A response was sent, but was too large to relay. */
       relayTooLarge: { limit: number };
       nameConflict: {
         node: string;
@@ -122,8 +124,8 @@ export type SerfReport =
       reconnecting: { node: string; address: string };
       queueDepth: { queue: 'Intent' | 'Event' | 'Query'; depth: number; dropped: number };
       /**
-       * This node's message does not fit into a packet of gossip. Other members receive an event with the next push/pulls,
-       * and a query not at all.
+       * An outgoing message doesn't fit in a gossip packet. An event still spreads through later
+       * push/pulls, but a query doesn't spread at all.
        */
       tooLongToSpread: { kind: 'userEvent' | 'query'; name: string; bytes: number };
       leaveIncomplete: { step: 'intent' | 'membership' };

@@ -6,7 +6,7 @@ import type { Tags } from './member.js';
 import { tagsProblem } from './options-problem.js';
 import { withMarker } from './spreading/marker.js';
 
-/** This node's tags, and the announcement of new ones (protocol/serf §5, §10.5). */
+/** Holds this node's tags and announces changes to them (protocol/serf §5, §10.5). */
 export class OwnTags {
   readonly #context: SerfContext;
   #tags: Tags;
@@ -22,7 +22,7 @@ export class OwnTags {
     return this.#tags;
   }
 
-  /** The tags as metadata of the membership layer. */
+  /** Encodes the tags as metadata for the membership layer. */
   meta(): Uint8Array {
     const { protocol, disableBursts } = this.#context.options;
     const meta = encodeTags(this.#tags, protocol);
@@ -43,7 +43,9 @@ export class OwnTags {
     this.#context.feedSwim({ type: 'updateMeta', token: request, timeoutMs });
   }
 
-  /** The membership layer has finished an announcement. Returns false if it was not for an update of the tags. */
+  /**
+   * Called when the membership layer finishes a broadcast. Returns false if it wasn't a tag update.
+   */
   announced(notice: Extract<SwimNotice, { type: 'broadcastFinished' }>): boolean {
     const { token: request, outcome } = notice;
     if (!this.#updates.delete(request)) return false;

@@ -6,8 +6,9 @@ export interface RecentIntent {
 }
 
 /**
- * Join and leave intents that arrived before their member: gossip does not keep the order (protocol/serf §8.1). There
- * is one for each name. They also show which intents were already passed on.
+ * Buffers join and leave intents that arrive before their member does, since gossip is unordered
+ * (protocol/serf §8.1). One intent is kept per name. The buffer also records which intents have
+ * already been rebroadcast.
  */
 export class RecentIntents {
   readonly #limit: number;
@@ -23,14 +24,15 @@ export class RecentIntents {
     return this.#byNode.size;
   }
 
-  /** Intents that were dropped because the buffer was full. */
+  /** Number of intents dropped because the buffer was full. */
   get refused(): number {
     return this.#refused;
   }
 
   /**
-   * Keeps an intent if it is later than the one that is kept for its name; returns whether it is. A full buffer refuses
-   * new names instead of dropping old ones: a dropped intent would be passed on again, without end.
+   * Stores an intent if it is newer than the one buffered for its name, and returns whether it was
+   * stored. A full buffer rejects new names instead of evicting old ones, because an evicted intent
+   * would be rebroadcast again and again.
    */
   upsert(node: string, kind: RecentIntent['kind'], ltime: number, nowMs: number): boolean {
     const held = this.#byNode.get(node);

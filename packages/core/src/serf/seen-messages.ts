@@ -4,7 +4,10 @@ import { LamportRing, type RingRules } from './lamport-ring.js';
 
 const names = { userEvent: 'user events', query: 'queries' } as const;
 
-/** Events or queries of recent Lamport times, so that each is accepted once (protocol/serf §13.2, §14.4). */
+/**
+ * Deduplicates events or queries within a window of recent Lamport times (protocol/serf §13.2,
+ * §14.4).
+ */
 export class SeenMessages<Item> {
   readonly clock = new LamportClock();
   readonly #context: SerfContext;
@@ -19,7 +22,7 @@ export class SeenMessages<Item> {
     this.#ring = new LamportRing(rules);
   }
 
-  /** Messages that were too old to tell whether they had been seen before. */
+  /** Number of messages that were too old to deduplicate. */
   get tooOld(): number {
     return this.#tooOld;
   }
@@ -29,24 +32,27 @@ export class SeenMessages<Item> {
     return this.#ring.filled();
   }
 
-  /** Messages of earlier Lamport times are dropped silently: they were sent before this node joined or restarted. */
+  /**
+   * Silently drops messages with earlier Lamport times, which were sent before this node joined or
+   * restarted.
+   */
   ignoreBefore(ltime: number): void {
     if (this.clock.accepts(ltime)) this.#minimum = Math.max(this.#minimum, ltime);
   }
 
-  /** Moves the clock past a message's time. False when the message must be dropped. */
+  /** Advances the clock past a message's time. Returns false if the message must be dropped. */
   witness(ltime: number): boolean {
     if (this.clock.witness(ltime)) return ltime >= this.#minimum;
     this.#context.refuse(`the Lamport time ${ltime} is out of range`);
     return false;
   }
 
-  /** Remembers a message; true when it is new. `name` is for the log. */
+  /** Records a message and returns whether it is new. `name` is only used for logging. */
   add(ltime: number, item: Item, name: string): boolean {
     const clockTime = this.clock.time;
     const verdict = this.#ring.add(ltime, item, clockTime);
     if (verdict === 'full') {
-      this.#context.refuse(`too many ${names[this.#kind]} at the Lamport time ${ltime}`);
+      this.#context.refuse(`too many ${names[this.#kind]} at Lamport time ${ltime}`);
     }
     if (verdict === 'old') {
       this.#tooOld += 1;

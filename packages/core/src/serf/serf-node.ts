@@ -34,23 +34,32 @@ const tickIntervals = {
 type Tick = keyof typeof tickIntervals;
 
 /**
- * A whole node without sockets: the membership layer, and above it Serf's members, intents, events and queries. It takes
- * inputs and returns outputs; it reads no clock and waits for nothing.
+ * A complete node without any I/O: the membership layer, with Serf's members, intents, events and
+ * queries on top. It is a state machine that takes inputs and returns outputs, and never reads a
+ * clock or blocks.
  */
 export class SerfNode {
   readonly #parts: NodeParts;
 
-  /** Throws for options that `optionsProblem` refuses. The other parameters are described in `NodeSetup`. */
+  /**
+   * Creates a node. Feed it a `start` input first.
+   *
+   * @param restored The state from a snapshot, if any.
+   * @param keys The raw encryption keys, primary first. Empty means no encryption.
+   * @param persistsKeys Whether the shell saves changed keys and reports the result with
+   *   `keyringSaved`.
+   * @throws {Error} If the options are invalid.
+   */
   constructor(
     options: SerfOptions,
     random: Random,
     restored?: RestoredState,
     keys: readonly Uint8Array[] = [],
-    keepsKeys = false,
+    persistsKeys = false,
   ) {
     const problem = optionsProblem(options);
     if (problem !== undefined) throw new Error(problem);
-    const setup = { restored, keys, keepsKeys };
+    const setup = { restored, keys, persistsKeys };
     this.#parts = new NodeParts(options, random, setup, (notice) => this.#handleNotice(notice));
   }
 
@@ -64,7 +73,7 @@ export class SerfNode {
     return context.takeOutputs();
   }
 
-  /** This node as the other members see it. Throws before the `start`. */
+  /** This node as the other members see it. Throws before the `start` input. */
   get local(): SerfMember {
     const member = this.#parts.members.get(this.#parts.context.self);
     if (member === undefined) throw new Error('the node has not been started');
@@ -79,12 +88,12 @@ export class SerfNode {
     return this.#parts.context.swim;
   }
 
-  /** The registry of this node, for all layers and the shell. */
+  /** This node's metrics registry, shared by all layers and the shell. */
   get metrics(): NodeMetrics {
     return this.#parts.context.swim.metrics;
   }
 
-  /** Members of any status, this node included. */
+  /** Number of members of any status, including this node. */
   get memberCount(): number {
     return this.#parts.members.size;
   }
@@ -97,7 +106,7 @@ export class SerfNode {
     return this.#parts.members.get(name);
   }
 
-  /** For `adoptMembers`. */
+  /** The member lists, to pass to another node's `adoptMembers` input. */
   get memberLists(): MemberLists {
     return { serf: this.#parts.members.records, swim: this.#parts.context.swim.memberList };
   }
@@ -175,8 +184,8 @@ export class SerfNode {
       case 'keys':
         this.#parts.sentKeyQueries.request(input);
         break;
-      case 'keyringKept':
-        this.#parts.receivedKeyQueries.kept(input.change, input.error);
+      case 'keyringSaved':
+        this.#parts.receivedKeyQueries.saved(input.change, input.error);
         break;
       case 'packetOverhead':
         this.#parts.queues.setPacketOverhead(input.bytes);
@@ -274,7 +283,7 @@ export class SerfNode {
     }
   }
 
-  /** A message of the Serf layer. */
+  /** Handles a Serf message. */
   #receive(body: Uint8Array, from: Endpoint): void {
     const { context, router, spreader } = this.#parts;
     spreader.heard(body, from);
@@ -294,7 +303,7 @@ export class SerfNode {
     context.emit({ type: 'pushPull', to, node, join: true });
   }
 
-  /** An interval of 0 switches a tick off. */
+  /** An interval of 0 disables the tick. */
   #scheduleTick(type: Tick): void {
     const { context } = this.#parts;
     const intervalMs = context.options[tickIntervals[type]];
@@ -303,8 +312,9 @@ export class SerfNode {
 }
 
 /**
- * Chooses a failed member to dial in this round, or none. The probability is the ratio of failed to present members, so
- * that the whole cluster dials each failed member about once in a round (protocol/serf §11.1).
+ * Chooses a failed member to dial in this round, if any. The probability is the ratio of failed to
+ * live members, so that the cluster as a whole dials each failed member about once per round
+ * (protocol/serf §11.1).
  */
 export function reconnectTarget(
   members: Pick<Members, 'size' | 'leftCount' | 'failed'>,

@@ -33,7 +33,7 @@ export class StateExchange {
     this.#merges = new StepQueue(() => context.schedule({ type: 'merge' }, 0));
   }
 
-  /** This node's state as it is now. It is encoded later. */
+  /** Captures this node's current state. Encoding is deferred. */
   localState(): Steps<Uint8Array> {
     const { members, intents, events, queries } = this.#parts;
     return encodeSerfState({
@@ -48,8 +48,8 @@ export class StateExchange {
   }
 
   /**
-   * A node that is leaving lists itself as left. Otherwise receivers would take its status time for that of a join, and
-   * drop the leave intent that follows as old (protocol/serf §16.2).
+   * A node that is leaving lists itself as left. Otherwise receivers would interpret its status
+   * time as a join, and drop the subsequent leave intent as old (protocol/serf §16.2).
    */
   #leftMembers(): string[] {
     const { self } = this.#context;
@@ -59,12 +59,15 @@ export class StateExchange {
     return left;
   }
 
-  /** Merges another node's state. Nothing of it is gossiped: other members receive it by push/pull too. */
+  /**
+   * Merges another node's state. Nothing is rebroadcast, because other members get it through their
+   * own push/pulls.
+   */
   receive(notice: Received): void {
     if (!this.#merges.add(this.#steps(notice))) this.#finish(notice, tooManyStates);
   }
 
-  /** A `merge` timer is due. */
+  /** Handles the `merge` timer. */
   continueMerge(): void {
     this.#merges.next();
   }
@@ -79,7 +82,7 @@ export class StateExchange {
     this.#context.emit({ type: 'pushPullMerged', exchange, refusal });
   }
 
-  /** A state that cannot be read is refused as a whole. */
+  /** Decodes a state. A malformed one is rejected entirely. */
   *#read(bytes: Uint8Array): Steps<SerfState | undefined> {
     try {
       if (bytes[0] === serfMessageType.state) return yield* decodeSerfState(bytes);
@@ -101,7 +104,7 @@ export class StateExchange {
     yield* this.#mergeEvents(state.events);
   }
 
-  /** A clock shows the time of the next message, so the latest message has the time before it. */
+  /** A clock holds the time of the next message, so the latest message is one less. */
   #witness(clock: LamportClock, time: number, isAnswer: boolean): void {
     if (time === 0) return;
     if (isAnswer ? clock.catchUp(time - 1) : clock.witness(time - 1)) return;
@@ -109,8 +112,9 @@ export class StateExchange {
   }
 
   /**
-   * Applies members that left first, each with one more than its status time: applied as a join, the same time would block
-   * the leave. A node that came back finds its own name among them and refutes it.
+   * Applies the members that left first, each at its status time plus one. Applying the same time
+   * as a join would block the leave. A node that has come back finds its own name in this list and
+   * refutes it.
    */
   *#mergeStatuses(state: SerfState): Steps<void> {
     const { self } = this.#context;

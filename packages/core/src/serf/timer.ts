@@ -1,20 +1,23 @@
 import type { Tagged } from '../swim/tagged.js';
 import type { SwimTimer } from '../swim/timer.js';
 
-/** Plain data, like a `SwimTimer`: never cancelled, and ignored when it is outdated. */
+/**
+ * Like a `SwimTimer`, this is plain data. It is never canceled, and is ignored if it has become
+ * stale.
+ */
 export type SerfTimer = Tagged<{
   swim: { timer: SwimTimer };
   reapTick: object;
   reconnectTick: object;
   healTick: object;
   queueCheckTick: object;
-  /** A large state of another member is merged step by step. */
+  /** Continues the incremental merge of a large remote state. */
   merge: object;
   broadcastWait: { request: number };
   leavePropagated: object;
   burst: object;
   silence: object;
   queryDeadline: { query: number };
-  /** A reply to a query has waited long enough. */
+  /** A delayed reply to a query is due. */
   reply: { reply: number };
 }>;

@@ -7,27 +7,34 @@ import type { IncomingEvent } from './event.js';
 import type { RequestId } from './input.js';
 import { SeenMessages } from './seen-messages.js';
 
-/** Events of this many Lamport times are remembered (protocol/serf §13.2). */
+/** The size of the deduplication window, in Lamport times (protocol/serf §13.2). */
 const bufferSlots = 512;
 
-/** The largest name and payload together, in bytes, that a member may send (protocol/serf §13.1). */
+/** The maximum combined size of an event's name and payload, in bytes (protocol/serf §13.1). */
 export const userEventLimitBytes = 9_216;
 
-/** Limit for the events of one Lamport time: many members may send at the same logical moment. */
+/**
+ * Maximum size of the events with one Lamport time. Many members can send at the same logical time.
+ */
 const slotLimitBytes = 256 * 1_024;
 
-/** Limit for all remembered events together. */
+/** Maximum total size of the buffered events. */
 const bufferLimitBytes = 32 * 1_024 * 1_024;
 
-/** Added to the size of each event, so that a flood of empty events is limited too. */
+/** Added to each event's size, so that a flood of empty events is also bounded. */
 const eventCostBytes = 32;
 
-/** Limit for the events in a push/pull, newest first: members refuse a stream that is too long as a whole. */
+/**
+ * Maximum size of the events in a push/pull, with the newest taking priority. Members reject an
+ * oversized stream entirely.
+ */
 const stateLimitBytes = 4 * 1_024 * 1_024;
 
 type KeptEvent = EventGroup['events'][number];
 
-/** The user events of the cluster: each is delivered once, and kept for members that join later (protocol/serf §13). */
+/**
+ * Delivers each user event once, and buffers it for members that join later (protocol/serf §13).
+ */
 export class UserEvents {
   readonly #context: SerfContext;
   readonly #queue: BroadcastQueue;
@@ -46,12 +53,12 @@ export class UserEvents {
     });
   }
 
-  /** Delivered events, those of this node included. */
+  /** Number of events delivered, including this node's own. */
   get delivered(): number {
     return this.#delivered;
   }
 
-  /** Sends an event of this node to all members, this node included. */
+  /** Sends an event to all members, including this node. */
   send(request: RequestId, event: Pick<IncomingEvent, 'name' | 'payload' | 'coalesce'>): void {
     const limit = this.#context.options.userEventSizeLimit;
     const name = wellFormed(event.name);
@@ -63,7 +70,7 @@ export class UserEvents {
     this.#context.emit({ type: 'done', request, error });
   }
 
-  /** Returns why the event is not sent, or `undefined`. */
+  /** Returns why the event can't be sent, or `undefined` on success. */
   #broadcast(message: UserEventMessage, limit: number): string | undefined {
     const encoded = encodeSerfMessage(message);
     const error = encodedSizeProblem(encoded, limit);
@@ -82,7 +89,7 @@ export class UserEvents {
     if (!this.seen.witness(ltime)) return false;
     if (sizeOf(event) > userEventLimitBytes) {
       const limit = userEventLimitBytes;
-      this.#context.refuse(`a user event has ${sizeOf(event)} bytes, more than ${limit}`);
+      this.#context.refuse(`a user event is ${sizeOf(event)} bytes, over the limit of ${limit}`);
       return false;
     }
     if (!this.seen.add(ltime, { name, payload }, name)) return false;
@@ -92,9 +99,10 @@ export class UserEvents {
   }
 
   /**
-   * The events for a push/pull, oldest first, so that the receiver delivers them in the order of their Lamport times
-   * (protocol/serf §16.1, §24, 21). Empty slots are left out, which every version accepts. Events with a damaged name
-   * are left out too: members that run Serf would take the changed name for a new event.
+   * Returns the events for a push/pull, oldest first, so that the receiver delivers them in Lamport
+   * order (protocol/serf §16.1, §24, 21). Empty slots are omitted, which every version accepts. So
+   * are events whose name wasn't valid UTF-8, because Serf members would mistake the altered name
+   * for a new event.
    */
   groups(): EventGroup[] {
     const groups: EventGroup[] = [];
@@ -134,12 +142,15 @@ function encodedSizeProblem(encoded: Uint8Array, limit: number): string | undefi
   return undefined;
 }
 
-/** Exact for ASCII names; other names count fewer bytes than they have. */
+/** Exact for ASCII names, and an underestimate otherwise. */
 function sizeOf(event: Pick<KeptEvent, 'name' | 'payload'>): number {
   return event.name.length + (event.payload?.length ?? 0);
 }
 
-/** Name and payload, one character for each byte. An absent payload and an empty one are the same. */
+/**
+ * Builds a deduplication key from the name and payload, with one character per byte. A missing
+ * payload equals an empty one.
+ */
 function keyOf({ name, payload = noBytes }: KeptEvent): string {
   let key = `${name.length} ${name}`;
   for (let start = 0; start < payload.length; start += 4_096) {

@@ -17,10 +17,10 @@ import { aliveMessage, refute } from './refute.js';
 import type { SwimState } from './state.js';
 import { sendParts } from './transmit.js';
 
-/** The rival of an older claim has probably ended. */
+/** How long a claim to a name stays valid. The sender of an older one has probably stopped. */
 const claimMs = 30_000;
 
-/** Applies a message that a member, or this node, is alive (protocol/membership §4). */
+/** Applies an alive message about another member or this node (protocol/membership §4). */
 export function applyAlive(state: SwimState, alive: Alive) {
   const member = state.members.get(alive.node);
   const problem = aliveProblem(alive, member !== undefined);
@@ -39,14 +39,14 @@ export function applyAlive(state: SwimState, alive: Alive) {
 }
 
 /**
- * Registers this node, or announces its changed metadata, with a new incarnation. `token` is returned when the
- * announcement has been sent often enough.
+ * Registers this node, or announces its changed metadata, with a new incarnation. `token` is
+ * reported once the broadcast has finished.
  */
 export function announceSelf(state: SwimState, token?: Token) {
   const { name, address, port, versions } = state.options;
   const meta = state.hooks.nodeMeta();
   if (meta.length > maxMetaBytes) {
-    throw new RangeError(`metadata has ${meta.length} bytes, more than ${maxMetaBytes}`);
+    throw new RangeError(`metadata is ${meta.length} bytes, over the limit of ${maxMetaBytes}`);
   }
   const incarnation = state.incarnations.next();
   if (state.isStarted) {
@@ -63,8 +63,8 @@ export function announceSelf(state: SwimState, token?: Token) {
 }
 
 /**
- * Members compare the bytes of addresses. When a node comes back, it must use the address form that they know, or they
- * report a name conflict (protocol/wire §3).
+ * Members compare addresses byte by byte. A returning node must use the same encoding (4 or 16
+ * bytes) that they have on record, or they report a name conflict (protocol/wire §3).
  */
 export function adoptAddressForm(state: SwimState, address: Uint8Array, port: number): boolean {
   const { self } = state;
@@ -88,8 +88,8 @@ function addMember(state: SwimState, alive: Alive) {
 }
 
 /**
- * The name is known at another address: the member moved, or two nodes have the same name (protocol/membership §4 step
- * 5).
+ * Handles a name that is known at a different address. Either the member moved, or two nodes have
+ * the same name (protocol/membership §4 step 5).
  */
 function applyOtherAddress(state: SwimState, member: Member, alive: Alive) {
   if (!state.allows(alive.address)) return state.refuse('network', alive.node);
@@ -103,8 +103,8 @@ function applyOtherAddress(state: SwimState, member: Member, alive: Alive) {
 }
 
 /**
- * Applies the last claim to the name of a member that has just died: a container that crashed often returns with another
- * address before the others know of its end.
+ * Applies the latest claim to the name of a member that has just died. A crashed container often
+ * comes back with a new address before the others have detected the failure.
  */
 export function applyClaim(state: SwimState, name: string): void {
   const claim = state.claims.get(name);
@@ -161,7 +161,10 @@ function accept(
   }
 }
 
-/** Two members that advertise one address seem to join and fail by turns. */
+/**
+ * Warns about two members that advertise the same address. They appear to take turns joining and
+ * failing.
+ */
 function reportSharedAddress(state: SwimState, member: Member): void {
   const { endpoint, name: second } = member;
   const sharing = state.members.at(endpoint);
@@ -173,9 +176,9 @@ function reportSharedAddress(state: SwimState, member: Member): void {
 }
 
 /**
- * A member that is dead here says that it is alive, but with too low an incarnation. This answer tells it which
- * incarnation to exceed. Without it, the member might stay dead until the next push/pull (protocol/membership §7,
- * weakness 3).
+ * Replies to a member that is marked dead here but claims to be alive with a stale incarnation. The
+ * reply tells it which incarnation to exceed. Otherwise it might stay dead until the next push/pull
+ * (protocol/membership §7, weakness 3).
  */
 function answerStale(state: SwimState, member: Member, alive: Alive): void {
   const isGone = member.state === 'dead' || member.state === 'left';

@@ -1,6 +1,6 @@
 /**
- * This node's health score (Lifeguard §IV-A, "Local Health Aware Probe"; protocol/membership §10). 0 is healthy. Each
- * point makes the probe round longer by one interval.
+ * This node's health score (Lifeguard §IV-A, "Local Health Aware Probe"; protocol/membership §10).
+ * 0 is healthy, and each point lengthens the probe round by one interval.
  */
 export class Awareness {
   readonly #maxScore: number;

@@ -1,24 +1,24 @@
 import { retransmitLimit } from './scaling.js';
 
-/** The length of a part in a compound has 16 bits (protocol/wire §5). */
+/** Part lengths in a compound message are 16-bit values (protocol/wire §5). */
 const maxPartBytes = 65_535;
 
 export interface BroadcastQueueOptions {
   readonly retransmitMult: number;
-  /** The largest number of messages. Beyond it the most transmitted messages are dropped and counted. */
+  /** Maximum number of messages. On overflow, the most-transmitted ones are dropped and counted. */
   readonly limit: number;
-  /** The longest message that fits into a packet. Default: the longest part of a compound. */
+  /** The largest message that fits in a packet. Default: the largest possible compound part. */
   readonly maxMessageBytes?: number;
 }
 
 export interface BroadcastOptions {
-  /** A later message with the same name replaces this one. Without a name, nothing replaces it. */
+  /** A later message with the same name replaces this one. Unnamed messages are never replaced. */
   readonly name?: string | undefined;
   /** `takeFinished` returns the token when the message has left the queue. */
   readonly token?: number | undefined;
 }
 
-/** Why a message with a token left the queue. No outcome means that it was delivered. */
+/** Why a message with a token left the queue. None of the outcomes guarantees delivery. */
 export interface FinishedBroadcast {
   readonly token: number;
   readonly outcome: 'sent' | 'replaced' | 'pruned';
@@ -37,18 +37,22 @@ interface Item extends Broadcast {
   transmits: number;
 }
 
-const nothingCollected: Uint8Array[] = Object.freeze([] as Uint8Array[]) as Uint8Array[];
+const noMessages: Uint8Array[] = Object.freeze([] as Uint8Array[]) as Uint8Array[];
 const nothingFinished: readonly FinishedBroadcast[] = Object.freeze([]);
 
 /**
- * Messages that are being gossiped; each is sent a limited number of times (protocol/membership §15). The least
- * transmitted messages go first. Among these the longest go first, which fills packets well, and then the newest.
+ * The messages being gossiped, each of which is sent a limited number of times (protocol/membership
+ * §15). The least-transmitted messages go first. Ties go to the longest, which fills packets well,
+ * and then to the newest.
  */
 export class BroadcastQueue {
   readonly #retransmitMult: number;
   readonly #limit: number;
   #maxMessageBytes: number;
-  /** By number of transmissions. Each tier is sorted by length and then age, so that the next message is at the end. */
+  /**
+   * Indexed by transmission count. Each tier is sorted by length and then by age, so that the next
+   * message to send is last.
+   */
   readonly #tiers: Item[][] = [];
   readonly #named = new Map<string, Item>();
   #finished: FinishedBroadcast[] = [];
@@ -68,19 +72,19 @@ export class BroadcastQueue {
     return this.#length;
   }
 
-  /** Messages that were dropped before they had been sent often enough. */
+  /** Number of messages dropped before reaching their retransmit limit. */
   get dropped(): number {
     return this.#dropped;
   }
 
-  /** Messages that were refused because they were empty or too long for a packet. */
+  /** Number of messages rejected because they were empty or too large for a packet. */
   get refused(): number {
     return this.#refused;
   }
 
   /**
-   * Queues a message, which must not be changed afterwards. Returns false if it does not fit into any packet. Its token
-   * is then not returned by `takeFinished`.
+   * Queues a message, which must not be modified afterward. Returns false if it can't fit in any
+   * packet, in which case `takeFinished` never reports its token.
    */
   add(message: Uint8Array, options: BroadcastOptions = {}): boolean {
     const { name, token } = options;
@@ -94,7 +98,7 @@ export class BroadcastQueue {
     const item: Item = { message, name, token, id: this.#lastId, transmits: 0 };
     this.#insert(item);
     if (name !== undefined) this.#named.set(name, item);
-    // Many at once, because removing items from the start of a long tier is slow.
+    // Prune in bulk, because removing items from the start of a long tier is slow.
     if (this.#length > this.#limit) this.prune(this.#limit - (this.#limit >>> 4));
     return true;
   }
@@ -108,7 +112,7 @@ export class BroadcastQueue {
     return this.#tiers[0]?.length ?? 0;
   }
 
-  /** Whether the messages that were never sent need more than `limitBytes`. Each costs `overheadBytes` beside its length. */
+  /** Whether the unsent messages need more than `limitBytes`, counting `overheadBytes` for each. */
   hasUnsentBeyond(limitBytes: number, overheadBytes: number): boolean {
     let leftBytes = limitBytes;
     return (this.#tiers[0] ?? []).some(({ message }) => {
@@ -117,7 +121,9 @@ export class BroadcastQueue {
     });
   }
 
-  /** Counts further transmissions of a message. Without effect if it has left the queue. */
+  /**
+   * Records additional transmissions of a message. Does nothing if it has already left the queue.
+   */
   sent(broadcast: Broadcast, times: number, memberCount: number): void {
     const item = broadcast as Item;
     const tier = this.#tiers[item.transmits] ?? [];
@@ -131,8 +137,8 @@ export class BroadcastQueue {
   }
 
   /**
-   * Takes the messages that fit into `limitBytes`, where each costs `overheadBytes` in addition to its length. This
-   * counts as one transmission of each message. `isRepeat` leaves out messages that were never sent.
+   * Collects the messages that fit in `limitBytes`, counting `overheadBytes` for each. This counts
+   * as one transmission of each message. With `isRepeat`, unsent messages are skipped.
    */
   collect(
     overheadBytes: number,
@@ -140,9 +146,9 @@ export class BroadcastQueue {
     memberCount: number,
     isRepeat = false,
   ): Uint8Array[] {
-    if (this.#length === 0) return nothingCollected;
+    if (this.#length === 0) return noMessages;
 
-    const sendings = retransmitLimit(this.#retransmitMult, memberCount);
+    const transmitLimit = retransmitLimit(this.#retransmitMult, memberCount);
     const taken: Uint8Array[] = [];
     const again: Item[] = [];
     let freeBytes = limitBytes - overheadBytes;
@@ -156,17 +162,17 @@ export class BroadcastQueue {
         this.#removeAt(tier, index, item);
         taken.push(item.message);
         freeBytes -= overheadBytes + item.message.length;
-        if (item.transmits + 1 >= sendings) this.#finish(item, 'sent');
+        if (item.transmits + 1 >= transmitLimit) this.#finish(item, 'sent');
         else again.push(item);
       }
     }
 
     for (const item of again) this.#putBack(item, 1);
     this.#trimTiers();
-    return taken.length === 0 ? nothingCollected : taken;
+    return taken.length === 0 ? noMessages : taken;
   }
 
-  /** Drops the messages that would be sent last until `max` messages remain. Returns how many were dropped. */
+  /** Drops the lowest-priority messages until `max` remain. Returns how many were dropped. */
   prune(max: number): number {
     const excess = Math.max(0, this.#length - Math.max(0, max));
     let left = excess;
@@ -182,7 +188,7 @@ export class BroadcastQueue {
     return excess;
   }
 
-  /** Packets have less free space than before. Messages that no longer fit are dropped. */
+  /** Changes the size limit and drops the messages that no longer fit. */
   setMaxMessageBytes(maxBytes: number): void {
     this.#maxMessageBytes = Math.min(maxBytes, maxPartBytes);
     for (const tier of this.#tiers) {
@@ -247,12 +253,12 @@ export class BroadcastQueue {
   }
 }
 
-/** The number of items at the start of the tier that have at most `bytes` bytes. */
+/** Counts the items at the start of the tier that are at most `bytes` long. */
 function countUpToLength(tier: readonly Item[], bytes: number): number {
   return partitionPoint(tier, (item) => item.message.length <= bytes);
 }
 
-/** The index of an item in its tier, or the index where it belongs. */
+/** Returns the index of an item in its tier, or its insertion point. */
 function positionOf(tier: readonly Item[], wanted: Item): number {
   const length = wanted.message.length;
   return partitionPoint(
@@ -262,7 +268,7 @@ function positionOf(tier: readonly Item[], wanted: Item): number {
   );
 }
 
-/** The first index at which `isBefore` is false. The list is sorted by it. */
+/** Finds the first index at which `isBefore` is false, by binary search. */
 function partitionPoint(tier: readonly Item[], isBefore: (item: Item) => boolean): number {
   const last = tier.at(-1);
   if (last === undefined || isBefore(last)) return tier.length;

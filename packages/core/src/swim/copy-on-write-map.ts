@@ -1,11 +1,11 @@
 /**
- * A map whose copies share memory: each keeps only what it changes after the copy. So thousands of nodes in one process can hold
- * the same member list.
+ * A map whose copies share memory and only store their own changes. This lets thousands of nodes in
+ * one process hold the same member list.
  */
 export class CopyOnWriteMap<K, V extends object> {
-  /** Never changed, because copies use it, too. */
+  /** Never mutated, because it is shared with copies. */
   #shared: ReadonlyMap<K, V> = new Map();
-  /** What differs from `#shared`. `undefined` stands for a deleted entry. */
+  /** The differences from `#shared`. `undefined` marks a deleted entry. */
   #own = new Map<K, V | undefined>();
   #size = 0;
 
@@ -32,7 +32,7 @@ export class CopyOnWriteMap<K, V extends object> {
   }
 
   values(): IterableIterator<V> {
-    // Without shared entries, there are no deleted ones either.
+    // Without shared entries, there are no deletion markers either.
     if (this.#shared.size === 0) return this.#own.values() as IterableIterator<V>;
     return this.#merged();
   }

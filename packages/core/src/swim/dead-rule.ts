@@ -8,8 +8,8 @@ import { refute } from './refute.js';
 import type { SwimState } from './state.js';
 
 /**
- * Applies a message that a member is dead, or has left if the message is its own (protocol/membership §6). This never
- * changes a dead member into one that left, or the reverse.
+ * Applies a dead message (protocol/membership §6). If the member sent it about itself, it has left.
+ * This never turns a dead member into a left one, or vice versa.
  */
 export function applyDead(state: SwimState, dead: Dead, token?: Token) {
   const before = state.members.get(dead.node);

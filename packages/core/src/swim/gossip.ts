@@ -4,7 +4,7 @@ import { isPresent } from './member-list.js';
 import { choose } from './random.js';
 import { retransmitLimit } from './scaling.js';
 import type { SwimState } from './state.js';
-import { isAfterStall } from './suspect-rule.js';
+import { checkForStall } from './suspect-rule.js';
 import { collectForPacket, sendParts, speaksChecksum } from './transmit.js';
 
 /** Sends the queued messages to a few random members at regular intervals (SWIM §4.1, protocol/membership §14). */
@@ -12,8 +12,8 @@ export class Gossip {
   readonly #state: SwimState;
   readonly #clock: LoopClock;
   /**
-   * The names of the members that got the latest packets, the latest at the end. There are as many as one message has
-   * transmissions.
+   * The names of the most recent receivers, oldest first. The list's length is capped at the
+   * retransmit limit.
    */
   #latest: string[] = [];
 
@@ -28,12 +28,15 @@ export class Gossip {
   }
 
   tick(): void {
-    isAfterStall(this.#state, this.#clock.dueMs);
+    checkForStall(this.#state, this.#clock.dueMs);
     this.#clock.advance();
     this.#round();
   }
 
-  /** Takes messages from the queue only if there is a receiver. Otherwise they would count as sent. */
+  /**
+   * Messages are only taken from the queue if there is a receiver, because taking them counts as a
+   * transmission.
+   */
   #round(): void {
     for (const { name, endpoint } of this.#receivers()) {
       const parts = collectForPacket(this.#state);
@@ -51,9 +54,10 @@ export class Gossip {
   }
 
   /**
-   * Live members first, then one dead member, which can refute its death if it is alive. In a joint choice
-   * (protocol/membership §14), a dead half of the cluster would get half of the few transmissions of each message. The
-   * generator looks for dead members only when messages are left.
+   * Yields live members first, then one dead member so that it can refute if it is actually alive.
+   * If both were drawn from one pool (protocol/membership §14), a dead half of the cluster would
+   * absorb half of each message's few transmissions. The generator is lazy, so it only looks for a
+   * dead member if messages remain.
    */
   *#receivers(): Generator<Member, void, void> {
     const { members, options } = this.#state;
@@ -64,9 +68,9 @@ export class Gossip {
   }
 
   /**
-   * Chooses random members, but first those that the last rounds left out, and then those that got a packet longest
-   * ago, so that a message does not go to the same members twice. With independent draws in each round, every
-   * thirteenth message in a cluster of nine missed a member until its next push/pull.
+   * Chooses random members, preferring those that recent rounds skipped and then the least recently
+   * used, so that a message doesn't go to the same members twice. With independent draws per round,
+   * one message in thirteen missed a member of a nine-node cluster until the next push/pull.
    */
   #choose(count: number, among: readonly Member[], fits: (member: Member) => boolean): Member[] {
     const { members, random } = this.#state;

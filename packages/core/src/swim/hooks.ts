@@ -3,23 +3,24 @@ import type { Steps } from '../wire/steps.js';
 import type { Conflicting } from './output.js';
 
 /**
- * What this layer gets from the Serf layer, synchronously, while it handles an input (protocol/membership §22). A hook
- * must not feed inputs.
+ * Synchronous callbacks into the Serf layer, invoked while an input is being handled
+ * (protocol/membership §22). Hooks must not feed inputs.
  */
 export interface SwimHooks {
-  /** This node's metadata, at most 512 bytes. Called at the start and for every `updateMeta`. */
+  /** This node's metadata, at most 512 bytes. Called on startup and for every `updateMeta`. */
   nodeMeta(): Uint8Array;
   /**
-   * Messages for the free space of a packet, each without memberlist's type byte. The sum of their lengths, with
-   * `overheadBytes` added to each, must not exceed `limitBytes`. `isProbe`: the packet is not gossip, but a probe or an ack.
+   * Returns messages to piggyback on a packet, without memberlist's type byte. Their total length,
+   * plus `overheadBytes` each, must not exceed `limitBytes`. `isProbe` is true if the packet is a
+   * probe or an ack rather than gossip.
    */
   broadcasts(overheadBytes: number, limitBytes: number, isProbe: boolean): Uint8Array[];
-  /** The Serf layer's part of a push/pull, as it is now. It is encoded later, in steps. */
+  /** Captures the Serf layer's part of a push/pull. It is encoded later, incrementally. */
   localState(join: boolean): Steps<Uint8Array>;
-  /** The payload of an ack; `undefined` for none. */
+  /** The payload for an ack, if any. */
   ackPayload(): Uint8Array | undefined;
-  /** Why the whole state of a joining node is refused, or `undefined`. */
+  /** Returns a reason to reject a joining node's entire state, or `undefined` to accept it. */
   mergeVerdict?(nodes: readonly PushPullNode[]): string | undefined;
-  /** Why an alive message is refused, or `undefined`. */
+  /** Returns a reason to reject an alive message, or `undefined` to accept it. */
   aliveVerdict?(node: Conflicting): string | undefined;
 }

@@ -9,12 +9,17 @@ import type { SwimTimer } from './timer.js';
 /** Identifies the stream of a push/pull. The shell assigns it. */
 export type ExchangeId = number;
 
-/** Identifies a wait of the Serf layer, which assigns it. Returned in `broadcastFinished` and `pingResult`. */
+/**
+ * Identifies a pending operation of the Serf layer, which assigns it. It is echoed in
+ * `broadcastFinished` and `pingResult`.
+ */
 export type Token = number;
 
 /** Everything that can happen to the membership layer. Feed each input with the monotonic time at which it happened. */
 export type SwimInput = Tagged<{
-  /** Registers this node as alive and starts the loops. The first input; fed once. */
+  /**
+   * Registers this node as alive and starts the loops. Must be the first input, and only fed once.
+   */
   start: object;
   /** A message of the membership layer, and its sender. */
   message: {
@@ -24,31 +29,44 @@ export type SwimInput = Tagged<{
   };
   /** A timer from a `schedule` output is due. */
   timer: { timer: SwimTimer };
-  /** The packet of a probe could not be sent because of an error at the remote side (protocol/membership §11.3). */
+  /**
+   * A probe packet could not be sent because of an error on the remote side (protocol/membership
+   * §11.3).
+   */
   sendFailed: { sequence: number };
   /** The result of a `streamProbe`. No result by its deadline means no contact. */
   streamProbeResult: { sequence: number; contact: boolean };
-  /** A dialled push/pull stream is connected and needs this node's state. */
+  /** An outbound push/pull stream has connected and needs this node's state. */
   pushPullReady: { exchange: ExchangeId; join: boolean };
-  /** The answer on a dialled push/pull stream. */
+  /** The response on an outbound push/pull stream. */
   pushPullAnswer: {
     exchange: ExchangeId;
     join: boolean;
     state: PushPullState;
-    /** For the layer above: it belongs to a join without replay, so older events are not delivered (protocol/serf §16.2). */
+    /**
+     * Passed on to the Serf layer. Set for a join without replay, so that older events aren't
+     * delivered (protocol/serf §16.2).
+     */
     ignoreOld?: boolean;
   };
-  /** A push/pull request on an accepted stream. It is answered before it is merged. */
+  /**
+   * A push/pull request on an inbound stream. The response is sent before the request is merged.
+   */
   pushPullRequest: { exchange: ExchangeId; state: PushPullState; from: Endpoint };
   /** This node's metadata changed and must be announced. */
   updateMeta: { token: Token; timeoutMs: number };
   /** This node is leaving, which must be announced. */
   leave: { token: Token; timeoutMs: number };
-  /** Pings a node once (protocol/membership §11.6). `stream`: without an ack in time, it also tries a stream. */
+  /**
+   * Pings a node once (protocol/membership §11.6). With `stream`, it falls back to TCP if no ack
+   * arrives in time.
+   */
   ping: { token: Token; node: string; to: Endpoint; stream?: boolean };
-  /** Sends a message of the Serf layer to a node, without gossip in the same packet. It may be lost. */
+  /** Sends a Serf message to a node, best effort and without piggybacked gossip. */
   sendUser: { to: Endpoint; node: string; body: Uint8Array };
-  /** Sends new messages to several members: `alive` from `freshAlive`, and messages of the Serf layer. */
+  /**
+   * Sends new messages to several members: `alive` messages from `freshAlive`, and Serf messages.
+   */
   spread: { to: readonly Member[]; alive: readonly Broadcast[]; bodies: readonly Uint8Array[] };
   /** The keyring or the label changed the overhead of each packet. */
   packetOverhead: { bytes: number };

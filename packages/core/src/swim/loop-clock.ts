@@ -1,8 +1,8 @@
 import type { SwimState } from './state.js';
 
 /**
- * The schedule of a loop. Its phase is random, so that members that start at the same time do not act at the same time
- * (protocol/membership §2). An interval of 0 switches the loop off.
+ * Schedules a periodic loop. The phase is random, so that members that start together don't act in
+ * lockstep (protocol/membership §2). An interval of 0 disables the loop.
  */
 export class LoopClock {
   readonly #state: SwimState;
@@ -16,7 +16,7 @@ export class LoopClock {
     this.#intervalMs = intervalMs;
   }
 
-  /** When the next tick is due, or the tick that is being handled was due. */
+  /** The due time of the next tick, or of the one currently being handled. */
   get dueMs(): number {
     return this.#dueMs;
   }

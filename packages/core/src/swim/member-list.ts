@@ -26,7 +26,7 @@ export class MemberList {
     this.#random = random;
   }
 
-  /** In the order of probes. Only this class changes the list. */
+  /** The members in probe order. Only this class may modify the list. */
   get all(): readonly Member[] {
     return this.#members;
   }
@@ -49,7 +49,7 @@ export class MemberList {
     return this.#byName.get(name);
   }
 
-  /** The members at an endpoint, in any state. More than one is a configuration mistake. */
+  /** The members at an endpoint, in any state. More than one indicates a configuration error. */
   at(endpoint: Endpoint): readonly Member[] {
     const names = this.#namesAt.get(keyOf(endpoint)) ?? noNames;
     return names.map((name) => this.#byName.get(name) as Member);
@@ -75,11 +75,14 @@ export class MemberList {
     this.#index(member);
   }
 
-  /** Removes the members for which `isOver` is true, and shuffles the others. Those for which `isLast` is true come last. */
-  reset(isOver: (member: Member) => boolean, isLast: (member: Member) => boolean): void {
+  /**
+   * Removes the members for which `isExpired` is true and shuffles the rest. Those for which
+   * `isLast` is true are moved to the end.
+   */
+  reset(isExpired: (member: Member) => boolean, isLast: (member: Member) => boolean): void {
     let kept = 0;
     for (const member of this.#members) {
-      if (isOver(member)) {
+      if (isExpired(member)) {
         this.#byName.delete(member.name);
         this.#unindex(member);
         this.#gone.delete(member.name);
@@ -93,7 +96,7 @@ export class MemberList {
     this.#members.sort((one, other) => Number(isLast(one)) - Number(isLast(other)));
   }
 
-  /** Takes over the members of another list. Both share the memory of what neither changes. */
+  /** Adopts the members of another list, sharing their memory copy-on-write. */
   adopt(other: MemberList): void {
     this.#members = [...other.#members];
     shuffle(this.#members, this.#random);

@@ -3,12 +3,14 @@ import type { NodeVersions } from '../wire/versions.js';
 
 export type MemberState = 'alive' | 'suspect' | 'dead' | 'left';
 
-/** A member as the membership layer sees it (protocol/membership §1). The object never changes. */
+/**
+ * A member as the membership layer sees it (protocol/membership §1). These objects are immutable.
+ */
 export interface Member {
   readonly name: string;
   /**
-   * The bytes as received: 4, or 16 for IPv6 and IPv4-mapped addresses. They are sent on unchanged, and compared in
-   * normalised form.
+   * The address as received: 4 bytes, or 16 for IPv6 and IPv4-mapped addresses. It is forwarded
+   * unchanged, but normalized for comparisons.
    */
   readonly address: Uint8Array;
   readonly port: number;

@@ -9,7 +9,7 @@ import type { Member } from './member.js';
 export type RefusalReason =
   /** The name is empty, too long or has control characters (protocol/membership M25). */
   | 'name'
-  /** The address has neither 4 nor 16 bytes, or is unspecified. */
+  /** The address is neither 4 nor 16 bytes long, or is unspecified. */
   | 'address'
   | 'port'
   /** The versions are missing or their range is empty. */
@@ -22,18 +22,18 @@ export type RefusalReason =
   | 'memberLimit'
   /** The Serf layer refused the member. */
   | 'veto'
-  /** Too many pings are running for other members. */
+  /** Too many indirect pings for other members are in flight. */
   | 'relayLimit'
-  /** Too many pings are running for the Serf layer. */
+  /** Too many pings for the Serf layer are in flight. */
   | 'pingLimit'
   /** The ping is for another node. */
   | 'wrongPing'
-  /** The message must not come by stream. */
+  /** The message isn't allowed on a stream. */
   | 'streamMessage'
   /** The message does not fit into a packet. */
   | 'tooLong';
 
-/** The largest metadata of a member (protocol/wire §12). */
+/** The maximum size of a member's metadata (protocol/wire §12). */
 export const maxMetaBytes = 512;
 
 /**
@@ -58,7 +58,10 @@ export function accusationProblem(accusation: Suspect | Dead): RefusalReason | u
   return undefined;
 }
 
-/** Six zeros mean that the versions are unknown. An empty range is as useless (protocol/membership §4 step 2). */
+/**
+ * Six zeros mean that the versions are unknown. An empty range is equally unusable
+ * (protocol/membership §4 step 2).
+ */
 function areVersions(versions: NodeVersions): boolean {
   const { protocolMin, protocolMax } = versions;
   return protocolMin > 0 && protocolMax >= protocolMin;
@@ -67,9 +70,9 @@ function areVersions(versions: NodeVersions): boolean {
 type Versioned = Pick<Member | PushPullNode, 'name' | 'state' | 'versions'>;
 
 /**
- * Why two member lists cannot form one cluster, or `undefined`: a member uses a version that another one does not
- * understand (protocol/wire §11). Only live and suspect members count. Entries without versions are ignored here; the
- * merge refuses them one by one.
+ * Returns why two member lists can't be merged, or `undefined`. They can't if one member uses a
+ * version that another doesn't support (protocol/wire §11). Only live and suspect members count.
+ * Entries without versions are ignored here and rejected individually during the merge.
  */
 export function versionProblem(
   remote: readonly Versioned[],
@@ -79,7 +82,7 @@ export function versionProblem(
   const protocol = { min: 0, max: 255 };
   const delegate = { min: 0, max: 255 };
   for (const { state, versions } of speakers) {
-    // A suspect may be gone, so what it understands does not count.
+    // A suspect may already be gone, so its supported range doesn't count.
     if (state !== 'alive') continue;
     protocol.min = Math.max(protocol.min, versions.protocolMin);
     protocol.max = Math.min(protocol.max, versions.protocolMax);
@@ -98,7 +101,10 @@ export function versionProblem(
   return undefined;
 }
 
-/** The members that count. One stands for all that follow it with the same versions, which share one object. */
+/**
+ * Returns the members whose versions matter. Consecutive members that share one versions object are
+ * represented by the first.
+ */
 function speakersOf(members: readonly Versioned[]): Versioned[] {
   const speakers: Versioned[] = [];
   let last: Versioned | undefined;

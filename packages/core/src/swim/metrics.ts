@@ -1,24 +1,30 @@
-/** Newest values that each counter and sample keeps. */
+/** Number of recent values that each counter and sample keeps. */
 const keptValues = 64;
 
-/** Labels of one metric. Other members choose names of events, so their number needs a bound; more are not counted. */
+/**
+ * Maximum number of labels per metric; any more are ignored. Labels include event names, which
+ * other members control.
+ */
 const labelLimit = 1_000;
 
-/** A counter sums up, a gauge has a current value, and a sample measures sizes or durations. */
+/** A counter accumulates, a gauge has a current value, and a sample measures sizes or durations. */
 type MetricType = 'counter' | 'gauge' | 'sample';
 
 /** The metrics that a registry knows, by name. */
 export type MetricTable = Readonly<Record<string, MetricType>>;
 
-/** What was added to a counter or a sample since the start. */
+/** The totals of a counter or a sample since startup. */
 export interface Measured {
   readonly count: number;
   readonly sum: number;
-  /** The newest values, the latest last. */
+  /** The most recent values, oldest first. */
   readonly newest: readonly number[];
 }
 
-/** One metric as it is read; plain data. `label` tells series of one name apart: `serf.events` has one for each event name. */
+/**
+ * A snapshot of one metric, as plain data. `label` distinguishes series with the same name. For
+ * example, `serf.events` has one series per event name.
+ */
 export type Metric = { readonly name: string; readonly label?: string | undefined } & (
   | { readonly type: 'gauge'; readonly value: number }
   | ({ readonly type: 'counter' | 'sample' } & Measured)
@@ -34,13 +40,13 @@ interface Series {
   readonly label: string | undefined;
   count: number;
   sum: number;
-  /** A ring: the value number `count` is at `count % keptValues`. */
+  /** A ring buffer. The next value goes to index `count % keptValues`. */
   readonly values: number[];
 }
 
 /**
- * The registry of counters, gauges and samples. Totals run from the start and reading changes nothing, so any number of
- * readers can compute what happened since their last look.
+ * A registry of counters, gauges and samples. Totals are cumulative and reading doesn't reset them,
+ * so any number of readers can compute their own deltas.
  */
 export class Metrics<Table extends MetricTable> {
   readonly #table: Table;
@@ -52,7 +58,7 @@ export class Metrics<Table extends MetricTable> {
     this.#table = table;
   }
 
-  /** Adds to a counter, or a value to a sample. */
+  /** Increments a counter or records a sample. */
   add(name: NameOf<Table, 'counter' | 'sample'>, value = 1, label?: string): void {
     const series = this.#series.get(name)?.get(label) ?? this.#create(name, label);
     if (series === undefined) return;
@@ -67,7 +73,7 @@ export class Metrics<Table extends MetricTable> {
     if (series !== undefined) series.sum = value;
   }
 
-  /** Reads a gauge, or the total of a counter, from the part that keeps it. */
+  /** Registers a callback that provides a gauge's value or a counter's total. */
   observe(name: NameOf<Table, 'counter' | 'gauge'>, read: () => number, label?: string): void {
     this.#observed.push({ name, label, read });
   }
@@ -84,7 +90,7 @@ export class Metrics<Table extends MetricTable> {
       if (this.#table[name] === 'gauge') return { type: 'gauge', name, label, value };
       return { type: 'counter', name, label, count: value, sum: value, newest: [1] };
     });
-    const all = [...this.#series.values()].flatMap((labelled) => [...labelled.values()]);
+    const all = [...this.#series.values()].flatMap((labeled) => [...labeled.values()]);
     const added = all.map(({ values, ...series }): Metric => {
       const { name, label, sum } = series;
       const type = this.#table[name] ?? 'counter';
@@ -100,18 +106,18 @@ export class Metrics<Table extends MetricTable> {
   }
 
   #create(name: string, label: string | undefined): Series | undefined {
-    const labelled = this.#series.get(name) ?? new Map<string | undefined, Series>();
-    if (label !== undefined && labelled.size >= labelLimit) return undefined;
+    const labeled = this.#series.get(name) ?? new Map<string | undefined, Series>();
+    if (label !== undefined && labeled.size >= labelLimit) return undefined;
     const series = { name, label, count: 0, sum: 0, values: [] };
-    labelled.set(label, series);
-    this.#series.set(name, labelled);
+    labeled.set(label, series);
+    this.#series.set(name, labeled);
     return series;
   }
 }
 
 /**
- * The metrics without dots in their names, as decimal text: what `stats` shows beside Serf's own keys. Serf's metrics, which
- * go to statsd, have dots.
+ * Returns the metrics without dots in their names as decimal strings, which `stats` shows next to
+ * Serf's own keys. Names with dots are Serf's statsd metrics.
  */
 export function statsOf(metrics: readonly Metric[]): Record<string, string> {
   const entries = metrics

@@ -1,12 +1,12 @@
 import type { Metrics, MetricTable } from './metrics.js';
 
 /**
- * Every metric of a node. To add a counter, add a row and call `metrics.add(name)` where it counts.
+ * All metrics of a node. To add a counter, add a row here and call `metrics.add(name)`.
  *
  * The comment above a row is its description in docs/reference/metrics.md.
  *
- * Give it a name without dots: then statsd, statsite, SIGUSR1 and `tserf info` show it. Names with dots are Serf's
- * (protocol/agent §13.2); `tserf info` does not show them.
+ * Choose a name without dots, so that statsd, statsite, SIGUSR1 and `tserf info` all show it.
+ * Names with dots come from Serf (protocol/agent §13.2) and aren't shown by `tserf info`.
  */
 export const nodeMetrics = {
   // Membership

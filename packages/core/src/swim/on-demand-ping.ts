@@ -41,8 +41,9 @@ export function onDemandAcked(state: SwimState, sequence: number, ping: OnDemand
 }
 
 /**
- * This node received its own ping, so no other node is at that address. Otherwise a node whose machine took over the
- * address of a lost peer would take itself for that peer.
+ * Detects that this node received its own ping, which means that no other node is at that address.
+ * Without this check, a node that inherited a lost peer's address would mistake itself for that
+ * peer.
  */
 export function isOwnEcho(state: SwimState, { sourceNode, sequence }: Ping): boolean {
   const ping = state.openPings.get(sequence);
@@ -57,7 +58,7 @@ export function onDemandStreamResult(state: SwimState, sequence: number, contact
   end(state, sequence, ping, contact ? state.nowMs - ping.sentMs : undefined);
 }
 
-export function onDemandOver(state: SwimState, sequence: number): void {
+export function onDemandTimedOut(state: SwimState, sequence: number): void {
   const ping = state.openPings.get(sequence);
   if (ping?.type !== 'onDemand') return;
   if (!ping.triesStream) {

@@ -3,7 +3,7 @@ import type { Ping } from '../wire/messages.js';
 import type { Token } from './input.js';
 import { type Random, randomIndex } from './random.js';
 
-/** A ping whose ack is awaited, by the reason why it was sent. */
+/** An outstanding ping, tagged with why it was sent. */
 export type OpenPing =
   /** A probe of this node. */
   | { readonly type: 'probe' }
@@ -21,17 +21,18 @@ export type OpenPing =
       readonly sentMs: number;
       readonly to: Endpoint;
       readonly ping: Omit<Ping, 'sequence'>;
-      /** Whether a stream will be tried too. */
+      /** Whether to fall back to TCP on timeout. */
       triesStream: boolean;
     };
 
-/** Limits for the pings that others can cause. */
+/** Limits on the number of pings that other members or the Serf layer can trigger. */
 const relayLimit = 4_096;
 const onDemandLimit = 1_024;
 
 /**
- * The pings of this node that were not answered yet, by sequence number. The first number is random, because an ack is
- * not checked for its sender: with predictable numbers, any node could forge one (protocol/membership §11.4).
+ * This node's outstanding pings, by sequence number. The initial number is random because the
+ * sender of an ack isn't verified, so any node could forge acks for predictable numbers
+ * (protocol/membership §11.4).
  */
 export class OpenPings {
   readonly #open = new Map<number, OpenPing>();

@@ -1,23 +1,39 @@
 import type { NodeVersions } from '../wire/versions.js';
 
-/** The timing options, whose presets are in protocol/membership §23. Times are in milliseconds. */
+/**
+ * The timing settings of the gossip protocol. Durations are in milliseconds. See `profiles` for the
+ * presets (protocol/membership §23).
+ */
 export interface SwimProfile {
-  /** The time limit of a stream, from dialling to closing. */
+  /** The timeout for a TCP stream, from dialing to closing. */
   readonly streamTimeoutMs: number;
   /** The number of members that are asked for an indirect probe. */
   readonly indirectChecks: number;
+  /** Scales how often a broadcast is sent: `retransmitMult * ceil(log10(members + 1))` times. */
   readonly retransmitMult: number;
+  /** Scales the minimum suspicion timeout: `suspicionMult * max(1, log10(members))` probe intervals. */
   readonly suspicionMult: number;
+  /** The timeout of an unconfirmed suspicion, as a multiple of the minimum. */
   readonly suspicionMaxTimeoutMult: number;
+  /** The interval between full state exchanges. It is scaled up above 32 members. 0 disables them. */
   readonly pushPullIntervalMs: number;
+  /** The interval between probes. 0 disables them. */
   readonly probeIntervalMs: number;
-  /** Must be shorter than the interval: indirect probes and the stream fallback use the rest of it. */
+  /**
+   * How long to wait for a direct ack. Must be shorter than `probeIntervalMs`, because indirect
+   * probes and the TCP fallback use the rest of the interval.
+   */
   readonly probeTimeoutMs: number;
+  /** The maximum factor by which an unhealthy node lengthens its probe rounds (Lifeguard). */
   readonly awarenessMaxMultiplier: number;
   /** The number of members that get a packet in each gossip round. */
   readonly gossipNodes: number;
+  /** The interval between gossip rounds. 0 disables them. */
   readonly gossipIntervalMs: number;
-  /** How long dead members still get gossip, so that they can refute, and how long they stay in the list. */
+  /**
+   * How long dead members keep receiving gossip (so that they can refute) and stay in the
+   * membership layer's list.
+   */
   readonly gossipToTheDeadMs: number;
 }
 
@@ -36,6 +52,7 @@ const lan: SwimProfile = {
   gossipToTheDeadMs: 30_000,
 };
 
+/** Serf's timing presets: `lan` (the default), `wan`, and `local` for a single machine. */
 export const profiles = {
   lan,
   wan: {
@@ -62,27 +79,34 @@ export const profiles = {
   },
 } as const satisfies Record<string, SwimProfile>;
 
+/** The name of one of the `profiles`. */
 export type ProfileName = keyof typeof profiles;
 
 export interface SwimOptions extends SwimProfile {
   readonly name: string;
   /**
-   * This node's address in the form that other members expect: 16 bytes if it was chosen for 0.0.0.0
-   * (protocol/wire §3).
+   * This node's address in the encoding that other members expect, which is 16 bytes if the node is
+   * bound to 0.0.0.0 (protocol/wire §3).
    */
   readonly address: Uint8Array;
   readonly port: number;
   readonly versions: NodeVersions;
-  /** The largest packet with gossip, in bytes, without the checksum. */
+  /** The maximum size of a gossip packet in bytes, excluding the checksum. */
   readonly packetBudgetBytes: number;
-  /** What the label and encryption add to each packet at the start. The input `packetOverhead` changes it. */
+  /**
+   * The initial per-packet overhead of the label and encryption. The `packetOverhead` input changes
+   * it.
+   */
   readonly packetOverheadBytes: number;
-  /** Whether probes never fall back to a stream. */
+  /** Disables the TCP fallback for probes. */
   readonly disableStreamProbes: boolean;
-  /** The length limit of the broadcast queue. Beyond it the most transmitted messages are dropped and counted. */
+  /**
+   * Maximum length of the broadcast queue. On overflow, the most-transmitted messages are dropped
+   * and counted.
+   */
   readonly broadcastQueueLimit: number;
-  /** The largest number of members. Beyond it new names are refused and counted. */
+  /** Maximum number of members. At the limit, new names are rejected and counted. */
   readonly memberLimit: number;
-  /** Networks or single addresses that members may have; empty allows all. */
+  /** The CIDR ranges or single addresses allowed for members. Empty allows all. */
   readonly allowedNetworks: readonly string[];
 }

@@ -5,34 +5,39 @@ import type { Member } from './member.js';
 import type { Tagged } from './tagged.js';
 import type { SwimTimer } from './timer.js';
 
-/** What the shell must do for the membership layer. */
+/** Side effects that the shell must perform for the membership layer. */
 export type SwimEffect = Tagged<{
   /**
-   * Send a datagram. Several parts form a compound. `checksum`: the receiver understands the CRC wrapper. The shell
-   * adds compression, checksum, encryption and label.
+   * Send a datagram. Multiple parts form a compound message. `checksum` is true if the receiver
+   * understands the CRC wrapper. The shell applies compression, checksum, encryption and label.
    */
   packet: {
     to: Endpoint;
     parts: readonly Uint8Array[];
     checksum: boolean;
     /**
-     * Set for the packet of a probe. If it cannot be sent because of the remote side, the shell feeds `sendFailed`
-     * with this number.
+     * The sequence number, if this packet is a probe. If sending fails because of the remote side,
+     * the shell feeds `sendFailed` with it.
      */
     probe: number | undefined;
   };
   schedule: { timer: SwimTimer; atMs: number };
   /** Send this ping over a stream and feed the result before the deadline (protocol/wire §10.3). */
   streamProbe: { to: Endpoint; ping: Ping; deadlineMs: number };
-  /** Dial `to` for a push/pull, then feed `pushPullReady`. A suspect will probably not answer. */
+  /**
+   * Dial `to` for a push/pull, then feed `pushPullReady`. `isSuspect` means that a failure is
+   * expected.
+   */
   pushPull: { to: Endpoint; node: string; join: boolean; isSuspect?: boolean };
-  /** Send this node's state: the request on a dialled stream, the answer on an accepted one. */
+  /**
+   * Send this node's state, as the request on an outbound stream or the response on an inbound one.
+   */
   pushPullSend: { exchange: ExchangeId; state: OwnPushPullState };
   /** A push/pull was merged, or refused for the given reason. */
   pushPullMerged: { exchange: ExchangeId; refusal: string | undefined };
 }>;
 
-/** What the Serf layer is notified of, in order, before the next input. */
+/** Notifications for the Serf layer, which handles them in order before the next input. */
 export type SwimNotice = Tagged<{
   joined: { member: Member };
   /** `member.state` tells whether the member died or left. */
@@ -44,13 +49,16 @@ export type SwimNotice = Tagged<{
   userState: {
     exchange: ExchangeId;
     state: Uint8Array;
-    /** This node asked for the state. */
+    /** Whether this is the response to a push/pull that this node initiated. */
     isAnswer: boolean;
     ignoreOld: boolean;
   };
   /** A direct ack arrived in time. */
   pingComplete: { member: Member; rttMs: number; payload: Uint8Array | undefined };
-  /** The wait of an `updateMeta` or `leave` has ended. `alone`: there was no other member to inform. */
+  /**
+   * The broadcast for an `updateMeta` or `leave` has finished. `alone` means that there was no
+   * other member to inform.
+   */
   broadcastFinished: {
     token: Token;
     outcome: 'sent' | 'replaced' | 'pruned' | 'timeout' | 'alone';

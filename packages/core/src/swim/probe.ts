@@ -5,23 +5,23 @@ import type { Member } from './member.js';
 import { isPresent } from './member-list.js';
 import { choose } from './random.js';
 import type { SwimState } from './state.js';
-import { applySuspect, isAfterStall } from './suspect-rule.js';
+import { applySuspect, checkForStall } from './suspect-rule.js';
 import { sendWithGossip, speaksChecksum } from './transmit.js';
 
-/** Members send a nack from this protocol version on (protocol/wire §11). */
+/** The first protocol version in which members send nacks (protocol/wire §11). */
 const nackVersion = 4;
 const streamPingVersion = 3;
 
 /** One round of failure detection. */
 interface Round {
   readonly sequence: number;
-  /** The member as it was when the round began. An accusation names that incarnation. */
+  /** The member at the start of the round. An accusation refers to that incarnation. */
   readonly target: Member;
   readonly ping: Ping;
   readonly sentMs: number;
   readonly timeoutMs: number;
   readonly deadlineMs: number;
-  /** Whether other members were asked. An ack then does not measure a round trip. */
+  /** Whether indirect pings were requested. An ack then no longer measures the round-trip time. */
   isIndirect: boolean;
   sendFailed: boolean;
   nacksExpected: number;
@@ -30,16 +30,17 @@ interface Round {
 }
 
 /**
- * The failure detector (SWIM §3.1, protocol/membership §11). In every interval it pings one member. If there is no ack,
- * other members and a stream try too; if they fail as well, the member is suspected. Only one round runs at a time.
+ * The failure detector (SWIM §3.1, protocol/membership §11). It pings one member per interval.
+ * Without an ack, it tries indirect pings and TCP. If those also fail, the member is suspected.
+ * Only one round runs at a time.
  */
 export class Prober {
   readonly #state: SwimState;
   readonly #clock: LoopClock;
-  /** The position in the list from which the next target is searched. */
+  /** The index at which the search for the next target starts. */
   #index = 0;
   #round: Round | undefined;
-  /** Whether a tick came during a round. Further ticks are dropped. */
+  /** Whether a tick fired during the current round. Additional ticks are dropped. */
   #isTickPending = false;
 
   constructor(state: SwimState) {
@@ -52,7 +53,7 @@ export class Prober {
   }
 
   tick(): void {
-    isAfterStall(this.#state, this.#clock.dueMs);
+    checkForStall(this.#state, this.#clock.dueMs);
     this.#clock.advance();
     if (this.#round === undefined) this.#startRound();
     else this.#isTickPending = true;
@@ -62,16 +63,16 @@ export class Prober {
   timeout(sequence: number) {
     const round = this.#current(sequence);
     if (round === undefined || round.isIndirect) return;
-    if (isAfterStall(this.#state, round.timeoutMs)) return this.#endWithoutVerdict(round);
-    this.#askHelpers(round);
+    if (checkForStall(this.#state, round.timeoutMs)) return this.#endWithoutVerdict(round);
+    this.#probeIndirectly(round);
   }
 
-  /** The ping could not be sent, so the indirect pings start at once. */
+  /** The ping could not be sent, so start the indirect pings immediately. */
   sendFailed(sequence: number): void {
     const round = this.#current(sequence);
     if (round === undefined || round.isIndirect) return;
     round.sendFailed = true;
-    this.#askHelpers(round);
+    this.#probeIndirectly(round);
   }
 
   acked(sequence: number, payload: Uint8Array | undefined): void {
@@ -92,7 +93,7 @@ export class Prober {
     if (round?.isIndirect) round.nacks += 1;
   }
 
-  /** A contact by stream counts only at the deadline, because an ack may still arrive. */
+  /** A successful TCP ping only counts at the deadline, because a UDP ack may still arrive. */
   streamResult(sequence: number, contact: boolean) {
     const round = this.#current(sequence);
     if (round?.isIndirect) round.streamContact = contact;
@@ -101,7 +102,7 @@ export class Prober {
   deadline(sequence: number) {
     const round = this.#current(sequence);
     if (round === undefined) return;
-    if (isAfterStall(this.#state, round.deadlineMs)) return this.#endWithoutVerdict(round);
+    if (checkForStall(this.#state, round.deadlineMs)) return this.#endWithoutVerdict(round);
     if (round.streamContact) {
       this.#state.emit({ type: 'report', code: 'streamProbeOnly', node: round.target.name });
       return this.#succeed(round);
@@ -115,8 +116,9 @@ export class Prober {
   }
 
   /**
-   * The next present member in the list (protocol/membership §11.1). After the end of the list, the search covers the
-   * whole new order, so that no round is skipped while there is a member to probe.
+   * Returns the next present member in the list (protocol/membership §11.1). At the end of the
+   * list, the search continues through the whole reshuffled list, so that no round is skipped while
+   * there is a member to probe.
    */
   #nextTarget(): Member | undefined {
     const { members, options } = this.#state;
@@ -135,9 +137,10 @@ export class Prober {
   }
 
   /**
-   * Before each cycle: removes members that have been gone for long enough, and shuffles the others
-   * (protocol/membership §12). If this node doubts its own health, a probe without an answer takes it several seconds.
-   * Suspects then come last, so that they do not delay the first probe of another member that has crashed.
+   * Starts a new cycle by removing members that have been gone long enough and shuffling the rest
+   * (protocol/membership §12). While this node's health is degraded, an unanswered probe takes
+   * several seconds. Suspects are then probed last, so that they don't delay the first probe of
+   * another member that has crashed.
    */
   #beginCycle(): void {
     const { awareness, members, nowMs, options } = this.#state;
@@ -182,7 +185,10 @@ export class Prober {
     this.#state.schedule({ type: 'probeDeadline', sequence }, deadlineMs);
   }
 
-  /** Sends a suspect the accusation together with the ping, so that it can refute at once (Lifeguard §IV-C). */
+  /**
+   * Sends a suspect the accusation together with the ping, so that it can refute immediately
+   * (Lifeguard §IV-C).
+   */
   #sendPing(target: Member, ping: Ping) {
     const to = target.endpoint;
     const bytes = encodeMessage(ping);
@@ -199,7 +205,7 @@ export class Prober {
     });
   }
 
-  #askHelpers(round: Round): void {
+  #probeIndirectly(round: Round): void {
     const { members, self, options, random } = this.#state;
     const { target, ping } = round;
     round.isIndirect = true;

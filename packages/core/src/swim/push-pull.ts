@@ -9,16 +9,18 @@ import { choose } from './random.js';
 import { pushPullDelayMs } from './scaling.js';
 import type { SwimState } from './state.js';
 import { StepQueue } from './step-queue.js';
-import { applySuspect, isAfterStall } from './suspect-rule.js';
+import { applySuspect, checkForStall } from './suspect-rule.js';
 
-/** A state with more members is merged in steps, with pauses for packets and timers. */
+/** Larger states are merged incrementally, yielding to packets and timers between steps. */
 const smallState = 250;
 
-/** Members in one step: at most a few milliseconds of work, even when the code runs for the first time. */
+/**
+ * Members per step. That is a few milliseconds of work at most, even before the JIT has warmed up.
+ */
 const membersPerStep = 50;
 
-/** Why a state is refused while many others wait for a large one. */
-export const tooManyStates = 'too many other states';
+/** The reason for rejecting a state when the merge queue is full. */
+export const tooManyStates = 'too many pending state merges';
 
 type Received = Extract<SwimInput, { type: 'pushPullAnswer' | 'pushPullRequest' }>;
 
@@ -36,7 +38,7 @@ export class PushPull {
     this.#merges = new StepQueue(() => state.schedule({ type: 'merge' }, state.nowMs));
   }
 
-  /** Plans the next exchange, at a random time of the interval. */
+  /** Schedules the next exchange at a random point in the interval. */
   start(): void {
     const { options, members, random } = this.#state;
     if (options.pushPullIntervalMs <= 0) return;
@@ -45,7 +47,7 @@ export class PushPull {
 
   tick(dueMs: number): void {
     if (dueMs !== this.#dueMs) return;
-    isAfterStall(this.#state, this.#dueMs);
+    checkForStall(this.#state, this.#dueMs);
     const { members, options, self, random } = this.#state;
     this.#scheduleIn(pushPullDelayMs(options.pushPullIntervalMs, members.length));
     const [partner] = choose(
@@ -66,12 +68,15 @@ export class PushPull {
     this.#state.emit({ type: 'pushPullSend', exchange, state: { join, nodes, userState } });
   }
 
-  /** Merges the state of the other side, or refuses it as a whole. A large one takes several turns, and others wait. */
+  /**
+   * Merges the peer's state or rejects it entirely. A large state takes several steps, during which
+   * other merges are queued.
+   */
   merge(input: Received): void {
     if (!this.#merges.add(this.#steps(input))) this.#refuse(input.exchange, tooManyStates);
   }
 
-  /** A `merge` timer is due. */
+  /** Handles the `merge` timer. */
   continueMerge(): void {
     this.#merges.next();
   }
@@ -121,12 +126,12 @@ export class PushPull {
 }
 
 /**
- * Merges one member of the other side's list. A dead member is only suspected, in this node's name, so that it has time
- * to refute (protocol/membership §8, M15).
+ * Merges one member from the peer's list. A dead member is only marked as suspect, with this node
+ * as the accuser, so that it has time to refute (protocol/membership §8, M15).
  */
 function mergeNode(state: SwimState, node: PushPullNode) {
   const { name, incarnation } = node;
-  if (name === state.options.name) adoptOwnForm(state, node);
+  if (name === state.options.name) adoptOwnAddressForm(state, node);
   switch (node.state) {
     case 'alive': {
       const { address, port, meta, versions } = node;
@@ -152,10 +157,16 @@ function mergeNode(state: SwimState, node: PushPullNode) {
   }
 }
 
-/** An accusation has this node's address in the other form. The refutation must use that form, or members ignore it. */
-function adoptOwnForm(state: SwimState, { state: life, address, port, incarnation }: PushPullNode) {
-  // The rule for alive messages handles an alive entry.
-  if (life === 'alive' || life === 'unknown' || state.hasLeft) return;
+/**
+ * If an accusation encodes this node's address differently, the refutation must use that encoding,
+ * or members ignore it.
+ */
+function adoptOwnAddressForm(
+  state: SwimState,
+  { state: nodeState, address, port, incarnation }: PushPullNode,
+) {
+  // Alive entries are handled by `applyAlive`.
+  if (nodeState === 'alive' || nodeState === 'unknown' || state.hasLeft) return;
   if (!isIncarnation(incarnation) || incarnation < state.self.incarnation) return;
   adoptAddressForm(state, address, port);
 }

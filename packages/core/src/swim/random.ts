@@ -13,13 +13,14 @@ export function shuffle<T>(list: T[], random: Random): void {
   }
 }
 
-/** Random draws for each wanted element. */
+/** Number of random draws per requested element. */
 const drawsEach = 4;
 
 /**
- * Chooses `count` different elements that fit, or all if there are fewer. Random draws are fast in a large list in
- * which most elements fit. If they do not find enough, the whole list is searched. (protocol/membership §13 stops after
- * a number of draws and sometimes misses the only element that fits.)
+ * Chooses `count` distinct elements that satisfy `fits`, or all of them if there are fewer. It
+ * starts with random draws, which are fast in a large list where most elements qualify, and falls
+ * back to a full scan. (The algorithm in protocol/membership §13 gives up after a fixed number of
+ * draws and can miss the only candidate.)
  */
 export function choose<T>(
   count: number,

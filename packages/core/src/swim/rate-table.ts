@@ -1,14 +1,14 @@
 export interface RateTableOptions {
-  /** The shortest time between two events of one key. */
+  /** Minimum interval between events with the same key. */
   readonly intervalMs: number;
-  /** The largest number of keys. Beyond it the key with the oldest event is dropped. */
+  /** Maximum number of keys. On overflow, the key with the oldest event is evicted. */
   readonly limit: number;
 }
 
-/** Limits how often something happens for each key. */
+/** A per-key rate limiter. */
 export class RateTable {
   readonly #options: RateTableOptions;
-  /** The time of the last event, oldest first. */
+  /** The time of each key's last event, oldest first. */
   readonly #lastMs = new Map<string, number>();
 
   constructor(options: RateTableOptions) {

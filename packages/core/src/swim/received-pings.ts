@@ -77,7 +77,7 @@ export function relayPing(state: SwimState, request: IndirectPing) {
   state.schedule({ type: 'relayDeadline', sequence }, state.nowMs + options.probeTimeoutMs);
 }
 
-/** The target answered. The ack is passed on without the target's payload. */
+/** Forwards the target's ack to the requester, without its payload. */
 export function relayAcked(state: SwimState, sequence: number, relay: Relay): void {
   state.openPings.close(sequence);
   const ack = encodeMessage({ type: 'ack', sequence: relay.requesterSequence, payload: undefined });
@@ -93,15 +93,17 @@ export function relayNackDue(state: SwimState, sequence: number): void {
   sendWithGossip(state, relay.requester, nack);
 }
 
-export function relayOver(state: SwimState, sequence: number): void {
-  // Both timers may be due at the same time, in either order. The nack must be sent in any case.
+export function relayTimedOut(state: SwimState, sequence: number): void {
+  // Both timers may be due at the same time and fire in either order. The nack must be sent
+  // regardless.
   relayNackDue(state, sequence);
   if (state.openPings.get(sequence)?.type === 'relay') state.openPings.close(sequence);
 }
 
 /**
- * The nack must arrive before the end of the requester's probe. Sent after the whole probe timeout, it would be too
- * late with the default options, and would lower the health score of healthy members (protocol/membership §10).
+ * The nack must arrive before the requester's probe ends. With the default options, waiting for the
+ * full probe timeout would be too late, and would degrade the health score of healthy members
+ * (protocol/membership §10).
  */
 function nackDelayMs(state: SwimState): number {
   const { probeTimeoutMs, probeIntervalMs } = state.options;
@@ -109,9 +111,10 @@ function nackDelayMs(state: SwimState): number {
 }
 
 /**
- * Where the answer to a ping is sent: to the source in the ping, or to the sender of the packet if the source is
- * incomplete (protocol/membership §11.5). `undefined` for an invalid or forbidden address, so that this node cannot be
- * made to send packets there (protocol/wire W3).
+ * Returns where to send the reply to a ping: the source named in the ping, or the packet's sender
+ * if that is incomplete (protocol/membership §11.5). Returns `undefined` for an invalid or
+ * disallowed address, so that this node can't be tricked into sending packets there (protocol/wire
+ * W3).
  */
 function replyEndpoint(state: SwimState, ping: Ping | IndirectPing): Endpoint | undefined {
   const { sourceAddress, sourcePort, sourceNode } = ping;

@@ -23,7 +23,7 @@ export function refute(
   state.broadcast(aliveMessage(refuting));
 }
 
-/** An alive message with the data of a member. */
+/** Builds an alive message for a member. */
 export function aliveMessage(member: Member): Alive {
   const { name, address, port, meta, incarnation, versions } = member;
   return { type: 'alive', incarnation, node: name, address, port, meta, versions };

@@ -1,12 +1,12 @@
 /**
- * How the numbers of the protocol grow with the cluster (protocol/membership §24). `memberCount` includes dead members
- * and those that left.
+ * How the protocol's parameters scale with the cluster size (protocol/membership §24).
+ * `memberCount` includes dead and left members.
  */
 
 /**
- * How often a broadcast is sent; 0 for an empty list, where it is still sent once. Below ten members this is more than
- * the formula of protocol/membership §24 gives: one transmission for each other member, up to the cost in a cluster of
- * ten.
+ * Returns how many times a broadcast is sent. For an empty list the result is 0, but the message is
+ * still sent once. Below ten members, this exceeds the formula in protocol/membership §24. It
+ * allows one transmission per other member, capped at the limit for a cluster of ten.
  */
 export function retransmitLimit(retransmitMult: number, memberCount: number): number {
   // `Math.log10` is exact for powers of ten, unlike a quotient of natural logarithms.
@@ -14,7 +14,7 @@ export function retransmitLimit(retransmitMult: number, memberCount: number): nu
   return Math.max(byFormula, Math.min(memberCount - 1, 2 * retransmitMult));
 }
 
-/** The shortest suspicion in milliseconds. It does not depend on this node's health score. */
+/** The minimum suspicion timeout in milliseconds. It doesn't depend on this node's health score. */
 export function suspicionMinMs(
   suspicionMult: number,
   memberCount: number,
@@ -24,14 +24,18 @@ export function suspicionMinMs(
   return (suspicionMult * Math.floor(1_000 * nodeScale) * probeIntervalMs) / 1_000;
 }
 
-/** The number of other members that must confirm a suspicion to make it as short as possible; 0 in small clusters. */
+/**
+ * The number of confirmations that reduce a suspicion timeout to its minimum. It is 0 in small
+ * clusters.
+ */
 export function confirmationsWanted(suspicionMult: number, memberCount: number): number {
   const wanted = suspicionMult - 2;
   return memberCount - 2 < wanted ? 0 : Math.max(0, wanted);
 }
 
 /**
- * The pause between two push/pulls. It grows above 32 members to limit the total number of push/pulls in the cluster.
+ * The interval between push/pulls. It grows above 32 members, to limit the cluster-wide push/pull
+ * rate.
  */
 export function pushPullDelayMs(intervalMs: number, memberCount: number): number {
   const threshold = 32;

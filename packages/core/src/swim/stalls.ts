@@ -1,6 +1,7 @@
 /**
- * Detects from late timers that the process was stalled (protocol/membership §10, "Stalls"). A stall makes many timers
- * late. A timer that was due before the stall was detected belongs to the same stall.
+ * Detects process stalls from late timers (protocol/membership §10, "Stalls"). One stall delays
+ * many timers, so any timer that was due before the stall was detected is attributed to the same
+ * stall.
  */
 export class Stalls {
   readonly #thresholdMs: number;
@@ -15,7 +16,9 @@ export class Stalls {
     return nowMs - dueMs > this.#thresholdMs;
   }
 
-  /** The delay that this timer adds to what is already known of the stall; 0 for none. */
+  /**
+   * Returns how much delay this timer reveals beyond what is already known about the stall, or 0.
+   */
   notice(dueMs: number, nowMs: number): { readonly delayMs: number; readonly isNew: boolean } {
     if (!this.isStall(dueMs, nowMs)) return { delayMs: 0, isNew: false };
     const isNew = dueMs > this.#noticedMs;

@@ -23,7 +23,9 @@ import type { SwimTimer } from './timer.js';
 
 const nothing: SwimOutput[] = Object.freeze([] as SwimOutput[]) as SwimOutput[];
 
-/** Each kind of report is emitted at most once in this time. Counters have the full numbers. */
+/**
+ * Minimum interval between reports of the same kind. The counters still record every occurrence.
+ */
 const reportIntervalMs = 1_000;
 const staleAnswerIntervalMs = 1_000;
 const rateTableLimit = 1_024;
@@ -32,8 +34,8 @@ const rateTableLimit = 1_024;
 const singlePartBytes = 4;
 
 /**
- * What the parts of the membership layer share: the member list, the queue, this node's own state, and the outputs of
- * the input that is being handled. It holds no rule of the protocol.
+ * State shared by the components of the membership layer: the member list, the broadcast queue,
+ * this node's own state, and the outputs of the current input. It contains no protocol logic.
  */
 export class SwimState {
   readonly options: SwimOptions;
@@ -42,14 +44,14 @@ export class SwimState {
   readonly members: MemberList;
   readonly queue: BroadcastQueue;
   readonly awareness: Awareness;
-  /** The networks that members may have addresses in (protocol/membership §20); `undefined` allows all. */
+  /** The networks allowed for member addresses (protocol/membership §20). Undefined allows all. */
   readonly #networks: Networks | undefined;
   readonly incarnations = new IncarnationCounter();
   readonly openPings: OpenPings;
   readonly stalls: Stalls;
-  /** By the name of the suspect. */
+  /** Running suspicions, by the suspect's name. */
   readonly suspicions = new Map<string, Suspicion>();
-  /** The last claim to the name of a present member, from another address. */
+  /** For each present member, the latest claim to its name from a different address. */
   readonly claims = new Map<string, { readonly alive: Alive; readonly atMs: number }>();
   readonly metrics = new Metrics(nodeMetrics);
   readonly reportRates = new RateTable({ intervalMs: reportIntervalMs, limit: rateTableLimit });
@@ -57,11 +59,11 @@ export class SwimState {
     intervalMs: staleAnswerIntervalMs,
     limit: rateTableLimit,
   });
-  /** The time of the input that is being handled. */
+  /** The time of the current input. */
   nowMs = 0;
-  /** The sender of the message that is being handled. */
+  /** The sender of the current message. */
   origin: Endpoint | undefined;
-  /** This node has left. It keeps running to spread that. */
+  /** Whether this node has left. It keeps running to gossip its departure. */
   hasLeft = false;
   packetOverheadBytes: number;
   #outputs: SwimOutput[] = [];
@@ -81,11 +83,11 @@ export class SwimState {
     this.queue = new BroadcastQueue({
       retransmitMult: options.retransmitMult,
       limit: options.broadcastQueueLimit,
-      maxMessageBytes: this.#longestBroadcastBytes(),
+      maxMessageBytes: this.#maxBroadcastBytes(),
     });
   }
 
-  /** This node's own entry. Throws before the start. */
+  /** This node's own entry. Throws before the `start` input. */
   get self(): Member {
     const self = this.members.get(this.options.name);
     if (self === undefined) throw new Error('the membership layer has not been started');
@@ -106,7 +108,7 @@ export class SwimState {
     return this.#networks === undefined || this.#networks.contains(address);
   }
 
-  /** Whether the message that is being handled came from an allowed network. */
+  /** Whether the current message came from an allowed network. */
   allowsSource(): boolean {
     return this.#networks === undefined || this.#networks.includes(this.origin?.host ?? '');
   }
@@ -150,10 +152,13 @@ export class SwimState {
 
   setPacketOverhead(bytes: number): void {
     this.packetOverheadBytes = bytes;
-    this.queue.setMaxMessageBytes(this.#longestBroadcastBytes());
+    this.queue.setMaxMessageBytes(this.#maxBroadcastBytes());
   }
 
-  /** Makes the Serf layer wait until the broadcast with this token has been sent, or until the timeout. */
+  /**
+   * Starts tracking a broadcast. The Serf layer is notified when it has been sent or the timeout
+   * expires.
+   */
   startWait(token: Token, timeoutMs: number): void {
     this.#waits.add(token);
     if (timeoutMs > 0) {
@@ -161,7 +166,7 @@ export class SwimState {
     }
   }
 
-  /** Ends a wait. Further calls with the same token have no effect. */
+  /** Reports the outcome of a tracked broadcast. Later calls with the same token have no effect. */
   finishWait(
     token: Token,
     outcome: Extract<SwimNotice, { type: 'broadcastFinished' }>['outcome'],
@@ -169,7 +174,7 @@ export class SwimState {
     if (this.#waits.delete(token)) this.emit({ type: 'broadcastFinished', token, outcome });
   }
 
-  #longestBroadcastBytes(): number {
+  #maxBroadcastBytes(): number {
     return this.options.packetBudgetBytes - this.packetOverheadBytes - singlePartBytes;
   }
 }

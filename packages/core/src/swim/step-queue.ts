@@ -1,9 +1,9 @@
 import type { Steps } from '../wire/steps.js';
 
-/** Jobs that wait while another one is done. */
+/** Maximum number of jobs waiting behind the running one. */
 const waitingLimit = 8;
 
-/** Does one job after the other. After each step, packets and timers come first. */
+/** Runs jobs serially, yielding to packets and timers after each step. */
 export class StepQueue {
   readonly #pause: () => void;
   readonly #jobs: Steps<void>[] = [];
@@ -13,7 +13,10 @@ export class StepQueue {
     this.#pause = pause;
   }
 
-  /** Begins the job at once if no other is waiting. Returns false, and does nothing, if too many are. */
+  /**
+   * Queues a job, and starts it immediately if the queue was empty. Returns false if the queue is
+   * full.
+   */
   add(job: Steps<void>): boolean {
     if (this.#jobs.length > waitingLimit) return false;
     this.#jobs.push(job);
@@ -21,7 +24,7 @@ export class StepQueue {
     return true;
   }
 
-  /** Does the next step. */
+  /** Runs the next step. */
   next(): void {
     if (this.#jobs[0]?.next().done) this.#jobs.shift();
     if (this.#jobs.length > 0) this.#pause();

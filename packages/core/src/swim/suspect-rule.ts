@@ -8,7 +8,10 @@ import type { SwimState } from './state.js';
 import { Suspicion, type SuspicionBounds } from './suspicion.js';
 import type { SwimTimer } from './timer.js';
 
-/** Applies a suspicion of another member, or of this node (protocol/membership §5). `reason` is for the log. */
+/**
+ * Applies a suspect message about another member or this node (protocol/membership §5). `reason` is
+ * only used for logging.
+ */
 export function applySuspect(state: SwimState, suspect: Suspect, reason = suspect.from) {
   const member = state.members.get(suspect.node);
   if (member === undefined) return;
@@ -27,15 +30,16 @@ export function applySuspect(state: SwimState, suspect: Suspect, reason = suspec
 }
 
 /**
- * Declares the suspect dead at the end of the suspicion. A suspicion that few others share lasts longer. This node then
- * asks the suspect for its state from time to time, because a refutation may have been lost.
+ * Declares the suspect dead when the suspicion times out. A suspicion with few confirmations lasts
+ * longer. In the meantime, this node periodically does a push/pull with the suspect, in case its
+ * refutation was lost.
  */
 export function suspicionDue(
   state: SwimState,
   { node, dueMs }: Extract<SwimTimer, { type: 'suspicion' }>,
 ) {
-  // Extends the suspicion after a stall, so that this timer has no effect.
-  isAfterStall(state, dueMs);
+  // After a stall, this extends the suspicion, which makes this timer stale.
+  checkForStall(state, dueMs);
   const suspicion = state.suspicions.get(node);
   if (suspicion?.timerMs !== dueMs) return;
   if (suspicion.endMs <= dueMs) return declareDead(state, node, suspicion);
@@ -44,12 +48,14 @@ export function suspicionDue(
   arm(state, node, suspicion);
 }
 
-/** Extends all running suspicions: this node could not receive refutations during the delay. */
-function prolongSuspicions(state: SwimState, delayMs: number): void {
+/**
+ * Extends all running suspicions, because this node couldn't receive refutations during the delay.
+ */
+function extendSuspicions(state: SwimState, delayMs: number): void {
   for (const [node, suspicion] of state.suspicions) {
     const missedMs = Math.min(delayMs, state.nowMs - suspicion.sinceMs);
     if (missedMs <= 0) continue;
-    suspicion.prolong(missedMs);
+    suspicion.extend(missedMs);
     arm(state, node, suspicion);
   }
 }
@@ -107,9 +113,9 @@ function suspicionBounds(state: SwimState): SuspicionBounds {
  * Returns whether a timer is so late that the process must have been stalled. Running suspicions are then extended by
  * the delay, once for each stall, because refutations could not be received (protocol/membership §10, "Stalls").
  */
-export function isAfterStall(state: SwimState, dueMs: number): boolean {
+export function checkForStall(state: SwimState, dueMs: number): boolean {
   const { delayMs, isNew } = state.stalls.notice(dueMs, state.nowMs);
-  if (delayMs > 0) prolongSuspicions(state, delayMs);
+  if (delayMs > 0) extendSuspicions(state, delayMs);
   if (isNew) state.emit({ type: 'report', code: 'stalled', lateMs: delayMs });
   return state.stalls.isStall(dueMs, state.nowMs);
 }

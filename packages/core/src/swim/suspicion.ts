@@ -16,14 +16,16 @@ export function suspicionTimeoutMs(bounds: SuspicionBounds, confirmations: numbe
   return Math.max(minMs, Math.floor(maxMs - share * (maxMs - minMs)));
 }
 
-/** The suspicion of one member: its start, the members that share it, and its current timer. */
+/**
+ * Tracks the suspicion of one member: when it started, who has confirmed it, and its current timer.
+ */
 export class Suspicion {
-  /** When the suspicion began, in monotonic milliseconds. */
+  /** When the suspicion started, in monotonic milliseconds. */
   readonly sinceMs: number;
   /** When the current timer is due. Earlier timers have no effect. */
   timerMs = Number.NaN;
   readonly #bounds: SuspicionBounds;
-  /** At most one more than the wanted number of confirmations. */
+  /** The original accuser, plus at most `confirmationsWanted` others. */
   readonly #accusers = new Set<string>();
   #startMs: number;
 
@@ -38,7 +40,7 @@ export class Suspicion {
     return this.#accusers.size - 1;
   }
 
-  /** Whether the suspicion has the wanted number of confirmations. */
+  /** Whether the suspicion has all the confirmations that it needs. */
   get isConfirmed(): boolean {
     return this.confirmations >= this.#bounds.confirmationsWanted;
   }
@@ -48,12 +50,17 @@ export class Suspicion {
     return this.#startMs + suspicionTimeoutMs(this.#bounds, this.confirmations);
   }
 
-  /** When the timer is due that is started now: at the end, or after the time that is enough for most refutations. */
+  /**
+   * Returns when the next timer should fire: at the timeout, or after `minMs` if that is sooner.
+   * Most refutations arrive within that time.
+   */
   nextMs(nowMs: number): number {
     return Math.min(this.endMs, nowMs + this.#bounds.minMs);
   }
 
-  /** Adds an accuser. Returns false if it is known or there are enough confirmations. */
+  /**
+   * Adds an accuser. Returns false if it is a duplicate or there are already enough confirmations.
+   */
   confirm(accuser: string): boolean {
     if (this.confirmations >= this.#bounds.confirmationsWanted) return false;
     if (this.#accusers.has(accuser)) return false;
@@ -62,7 +69,7 @@ export class Suspicion {
   }
 
   /** Extends the suspicion by a time in which this node could not receive a refutation. */
-  prolong(delayMs: number): void {
+  extend(delayMs: number): void {
     this.#startMs += delayMs;
   }
 }

@@ -13,8 +13,8 @@ import type { NodeMetrics } from './node-metrics.js';
 import {
   isOwnEcho,
   onDemandAcked,
-  onDemandOver,
   onDemandStreamResult,
+  onDemandTimedOut,
   pingOnDemand,
 } from './on-demand-ping.js';
 import type { SwimOptions } from './options.js';
@@ -22,16 +22,28 @@ import type { SwimOutput } from './output.js';
 import { Prober } from './probe.js';
 import { PushPull } from './push-pull.js';
 import type { Random } from './random.js';
-import { answerPing, relayAcked, relayNackDue, relayOver, relayPing } from './received-pings.js';
+import {
+  answerPing,
+  relayAcked,
+  relayNackDue,
+  relayPing,
+  relayTimedOut,
+} from './received-pings.js';
 import { SwimState } from './state.js';
 import { applySuspect, suspicionDue } from './suspect-rule.js';
 import type { SwimTimer } from './timer.js';
 import { sendUser, spread } from './transmit.js';
 
-/** The least that encryption adds to a packet (protocol/wire §4.3). With less overhead, packets are not encrypted. */
+/**
+ * The minimum overhead of encryption (protocol/wire §4.3). A smaller overhead means that packets
+ * aren't encrypted.
+ */
 const encryptionBytes = 29;
 
-/** More new messages than this come from a state exchange, and most members know them. */
+/**
+ * More unsent messages than this indicate a push/pull merge, whose contents most members already
+ * know.
+ */
 const freshLimit = 64;
 
 const nothingFresh: readonly Broadcast[] = Object.freeze([]);
@@ -48,7 +60,7 @@ export class Swim {
   readonly #gossip: Gossip;
   readonly #pushPull: PushPull;
 
-  /** Throws RangeError for an allowed network that cannot be read. */
+  /** Throws a RangeError if one of the allowed networks is invalid. */
   constructor(options: SwimOptions, hooks: SwimHooks, random: Random) {
     this.#state = new SwimState(options, hooks, random);
     this.#prober = new Prober(this.#state);
@@ -85,12 +97,12 @@ export class Swim {
     return this.#state.members.get(name);
   }
 
-  /** This node's own entry. Throws before the start. */
+  /** This node's own entry. Throws before the `start` input. */
   get local(): Member {
     return this.#state.self;
   }
 
-  /** For `adoptMembers`. */
+  /** The member list, to pass to another node's `adoptMembers` input. */
   get memberList(): MemberList {
     return this.#state.members;
   }
@@ -108,7 +120,7 @@ export class Swim {
     return this.#state.members.presentCount;
   }
 
-  /** Some present member has this endpoint. */
+  /** Whether any present member has this endpoint. */
   hasPresentAt(endpoint: Endpoint): boolean {
     return this.#state.members.at(endpoint).some(isPresent);
   }
@@ -122,14 +134,14 @@ export class Swim {
     return this.#state.queue.length;
   }
 
-  /** Broadcasts that were dropped from a full queue before they had been sent often enough. */
+  /** Number of broadcasts dropped from a full queue before reaching their retransmit limit. */
   get droppedBroadcasts(): number {
     return this.#state.queue.dropped;
   }
 
   /**
-   * Alive messages that were never sent, oldest first. These may spread at once. Suspicions must not: members that are alive need
-   * time to refute them.
+   * Returns the unsent alive messages, oldest first. These can be spread immediately. Suspicions
+   * must not be, because live members need time to refute them.
    */
   freshAlive(): readonly Broadcast[] {
     const { queue } = this.#state;
@@ -137,7 +149,7 @@ export class Swim {
     return queue.unsent().filter(({ message }) => message[0] === messageType.alive);
   }
 
-  /** The registry of the whole node: the layers above count in it too. */
+  /** The metrics registry for the whole node, shared with the layers above. */
   get metrics(): NodeMetrics {
     return this.#state.metrics;
   }
@@ -162,7 +174,8 @@ export class Swim {
         return this.#pushPull.merge(input);
       case 'pushPullRequest':
         state.origin = input.from;
-        // The answer is this node's state before the merge, so it does not repeat the request.
+        // Respond with the state from before the merge, so that the response doesn't echo the
+        // request.
         this.#pushPull.send(input.exchange, input.state.join);
         return this.#pushPull.merge(input);
       case 'updateMeta':
@@ -265,9 +278,9 @@ export class Swim {
       case 'relayNack':
         return relayNackDue(state, timer.sequence);
       case 'relayDeadline':
-        return relayOver(state, timer.sequence);
+        return relayTimedOut(state, timer.sequence);
       case 'pingTimeout':
-        return onDemandOver(state, timer.sequence);
+        return onDemandTimedOut(state, timer.sequence);
       case 'suspicion':
         return suspicionDue(state, timer);
       case 'broadcastWait':

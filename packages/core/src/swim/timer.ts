@@ -1,16 +1,16 @@
 import type { Tagged } from './tagged.js';
 
 /**
- * A timer is plain data and is never cancelled. It identifies what it belongs to, and is ignored when that is over. The
- * shell only returns it when it is due.
+ * Timers are plain data and are never canceled. Each identifies the operation that it belongs to,
+ * and is ignored if that has finished. The shell just feeds it back when it is due.
  */
 export type SwimTimer = Tagged<{
   probeTick: object;
   gossipTick: object;
-  /** In this timer and the next, `dueMs` tells it from an earlier one that it replaces. */
+  /** In this timer and the next, `dueMs` distinguishes the current timer from superseded ones. */
   pushPullTick: { dueMs: number };
   suspicion: { node: string; dueMs: number };
-  /** A large state of another member is merged step by step. */
+  /** Continues the incremental merge of a large remote state. */
   merge: object;
   probeTimeout: { sequence: number };
   probeDeadline: { sequence: number };

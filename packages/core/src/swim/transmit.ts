@@ -31,8 +31,9 @@ export function sendParts(
 }
 
 /**
- * Sends a message to an endpoint, and fills the rest of the packet with gossip (protocol/membership §16). The message
- * is sent whatever its size. `probe` is its sequence number if it is a probe.
+ * Sends a message to an endpoint and piggybacks gossip in the remaining space (protocol/membership
+ * §16). The message itself is sent regardless of its size. `probe` is its sequence number if it is
+ * a probe.
  */
 export function sendWithGossip(
   state: SwimState,
@@ -42,7 +43,7 @@ export function sendWithGossip(
 ): void {
   const checksum = speaksChecksum(state, to);
   const { packetBudgetBytes } = state.options;
-  // The message is a part of the compound too, so it is counted with its overhead.
+  // The message is itself a part of the compound, so its overhead counts as well.
   const usedBytes = headerBytes + partBytes + message.length + state.packetOverheadBytes;
   const gossip = collectGossip(state, packetBudgetBytes - usedBytes, true);
   if (gossip.length === 0) {
@@ -54,7 +55,7 @@ export function sendWithGossip(
   if (gossip.length >= maxParts) sendParts(state, to, gossip.slice(maxParts - 1), checksum);
 }
 
-/** Gossip for a packet without any other message. */
+/** Collects gossip for an otherwise empty packet. */
 export function collectForPacket(state: SwimState): Uint8Array[] {
   const usedBytes = headerBytes + state.packetOverheadBytes;
   return collectGossip(state, state.options.packetBudgetBytes - usedBytes, false);
@@ -69,7 +70,7 @@ export function speaksChecksum(state: SwimState, to: Endpoint): boolean {
   return members.length > 0 && members.every(({ versions }) => versions.protocolMax >= 5);
 }
 
-/** Takes membership messages first, then messages of the Serf layer. Each counts as sent. */
+/** Collects membership messages first, then Serf messages. Each one counts as sent. */
 function collectGossip(state: SwimState, limitBytes: number, isProbe: boolean): Uint8Array[] {
   const own = state.queue.collect(partBytes, limitBytes, state.members.length);
   let freeBytes = limitBytes;
@@ -91,7 +92,7 @@ function collectGossip(state: SwimState, limitBytes: number, isProbe: boolean): 
   return gossip;
 }
 
-/** A message of the Serf layer as a part of a packet. */
+/** Wraps a Serf message as a packet part. */
 function userPart(body: Uint8Array): Uint8Array {
   const part = new Uint8Array(body.length + 1);
   part[0] = userByte;
@@ -99,7 +100,10 @@ function userPart(body: Uint8Array): Uint8Array {
   return part;
 }
 
-/** Sends a message of the Serf layer to a node, without gossip in the same packet (protocol/membership §21). It may be lost. */
+/**
+ * Sends a Serf message to a node, best effort and without piggybacked gossip (protocol/membership
+ * §21).
+ */
 export function sendUser(state: SwimState, to: Endpoint, node: string, body: Uint8Array) {
   const part = userPart(body);
   if (part.length + state.packetOverheadBytes > maxPacketBytes)

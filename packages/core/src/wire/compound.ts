@@ -1,13 +1,13 @@
 import { DecodeError } from './decode-error.js';
 import { messageType } from './messages.js';
 
-/** The number of parts has one byte (protocol/wire §5). */
+/** The part count is a single byte (protocol/wire §5). */
 const maxCompoundParts = 255;
 const maxCompoundPartBytes = 0xffff;
 
 /**
- * Joins several messages into one. Raises RangeError for too many or too long parts, and for an empty part, which
- * crashes old agents (protocol/wire §16).
+ * Joins several messages into one. Throws a RangeError if there are too many parts or one is too
+ * long. Empty parts are also rejected, because they crash old agents (protocol/wire §16).
  */
 export function encodeCompound(parts: readonly Uint8Array[]): Uint8Array {
   const count = parts.length;
@@ -16,7 +16,7 @@ export function encodeCompound(parts: readonly Uint8Array[]): Uint8Array {
   let size = 2 + 2 * count;
   for (const part of parts) {
     if (part.length < 1 || part.length > maxCompoundPartBytes) {
-      throw new RangeError(`a part of a compound cannot have ${part.length} bytes`);
+      throw new RangeError(`a compound part cannot be ${part.length} bytes long`);
     }
     size += part.length;
   }
@@ -36,9 +36,9 @@ export function encodeCompound(parts: readonly Uint8Array[]): Uint8Array {
 }
 
 /**
- * Passes each part of a compound, type byte included, to `take` as a view. Empty parts are skipped. If the compound is
- * truncated, the complete parts are still used and the error is returned. Raises BAD_COMPOUND if the lengths are
- * incomplete.
+ * Calls `take` with a view of each part of a compound, including its type byte. Empty parts are
+ * skipped. If the compound is truncated, the complete parts are still delivered and the error is
+ * returned. Throws BAD_COMPOUND if the length table itself is incomplete.
  */
 export function decodeCompound(
   compound: Uint8Array,
@@ -46,10 +46,10 @@ export function decodeCompound(
 ): DecodeError | undefined {
   const count = compound[1];
   if (count === undefined)
-    throw new DecodeError('BAD_COMPOUND', 'truncated compound: no number of parts');
+    throw new DecodeError('BAD_COMPOUND', 'truncated compound: missing part count');
   let partAt = 2 + 2 * count;
   if (partAt > compound.length) {
-    throw new DecodeError('BAD_COMPOUND', `truncated compound: lengths of ${count} parts expected`);
+    throw new DecodeError('BAD_COMPOUND', `truncated compound: expected ${count} part lengths`);
   }
   for (let index = 0; index < count; index += 1) {
     const lengthAt = 2 + 2 * index;

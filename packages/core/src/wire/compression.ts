@@ -5,22 +5,22 @@ import { MsgpackReader } from './msgpack-reader.js';
 import { MsgpackWriter } from './msgpack-writer.js';
 import { bytesView, struct, u8 } from './struct-codec.js';
 
-/** The largest compressed message that the newest memberlist accepts, expanded (protocol/wire §12). */
+/** The maximum decompressed size that the latest memberlist accepts (protocol/wire §12). */
 export const maxDecompressedBytes = 40 * 1024 * 1024;
 
 /** The only algorithm. */
 const lzw = 0;
 const writer = new MsgpackWriter();
 
-/** Compresses a message; the result begins with the type byte. It may be longer than the message. */
+/** Compresses a message. The result includes the type byte and may be longer than the input. */
 export function encodeCompressed(message: Uint8Array): Uint8Array {
   writeCompressed(message);
   return writer.finish();
 }
 
 /**
- * The same, but `undefined` if the result is not shorter. The result is a view that the next call overwrites, because
- * this is tried on every packet.
+ * Like `encodeCompressed`, but returns `undefined` if the result isn't shorter. This runs on every
+ * packet, so the result is a view that the next call overwrites.
  */
 export function compressedIfShorter(message: Uint8Array): Uint8Array | undefined {
   writeCompressed(message);
@@ -39,8 +39,8 @@ const compressed = struct({
 });
 
 /**
- * The content of a compressed message; `body` follows its type byte. Raises DecodeError when it is malformed, of an
- * unknown algorithm, or expands to more than `maxBytes`.
+ * Decompresses a message. `body` excludes the type byte. Throws a DecodeError if it is malformed,
+ * uses an unknown algorithm, or expands to more than `maxBytes`.
  */
 export function decodeCompressed(body: Uint8Array, maxBytes: number): Uint8Array {
   const { algorithm, packed } = compressed.read(new MsgpackReader(body));

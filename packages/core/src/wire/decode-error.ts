@@ -1,13 +1,16 @@
-/** Why bytes were refused. These are also the names of counters. */
+/** Why input was rejected. These codes are also used as counter names. */
 export type DecodeErrorCode =
-  /** Nothing in a place where a message is required. */
+  /** A message was expected, but the input is empty. */
   | 'EMPTY'
-  /** The bytes end too early. A stream may wait for more; a packet is invalid. */
+  /** The input ends prematurely. A stream may wait for more, but a packet is invalid. */
   | 'TRUNCATED'
   | 'UNKNOWN_TYPE'
-  /** Not msgpack, or a value of the wrong kind. */
+  /** Invalid msgpack, or a value of the wrong type. */
   | 'BAD_BODY'
-  /** A body as an array. No agent sends one, but random bytes often look like one (protocol/membership M25). */
+  /**
+   * The body is encoded as an array. No agent does that, but random bytes often look like one
+   * (protocol/membership M25).
+   */
   | 'ARRAY_BODY'
   /** A number outside the range of its field. */
   | 'OUT_OF_RANGE'
@@ -23,7 +26,7 @@ export type DecodeErrorCode =
   | 'BAD_COMPRESSION'
   | 'BAD_COMPOUND'
   | 'BAD_ENCRYPTION'
-  /** Encrypted with an unknown key, or modified on the way. */
+  /** Encrypted with an unknown key, or modified in transit. */
   | 'WRONG_KEY'
   /** Plaintext although encryption is required. */
   | 'NOT_ENCRYPTED'
@@ -34,7 +37,7 @@ export type DecodeErrorCode =
   | 'TOO_LARGE'
   | 'TOO_DEEP';
 
-/** Bytes that cannot be decoded. Drop them, count them, and continue. */
+/** The input can't be decoded. Callers should drop it, count it and continue. */
 export class DecodeError extends Error {
   override readonly name: string = 'DecodeError';
   readonly code: DecodeErrorCode;

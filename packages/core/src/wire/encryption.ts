@@ -17,8 +17,8 @@ const ownVersion = 1;
 /** The overhead of encryption. */
 export const sealOverheadBytes = 1 + nonceBytes + tagBytes;
 const blockBytes = 16;
-/** Version 0 adds padding, so it has at least one block. */
-const smallest: readonly number[] = [sealOverheadBytes + blockBytes, sealOverheadBytes];
+/** The minimum payload size for each version. Version 0 is padded to at least one block. */
+const minPayloadBytes: readonly number[] = [sealOverheadBytes + blockBytes, sealOverheadBytes];
 
 /** Larger buffers cost more in page faults than the encryption does. */
 const pieceBytes = 256 * 1_024;
@@ -28,8 +28,9 @@ const nonces = new Uint8Array(nonceBytes * 256);
 let nonceAt = nonces.length;
 
 /**
- * Encrypts `plain` with the primary key and writes the payload to `target` at `at`. `authenticated` is not part of the
- * payload, but the receiver must use the same bytes.
+ * Encrypts `plain` with the primary key and writes the payload to `target` at offset `at`.
+ * `authenticated` is additional authenticated data, which isn't sent but must match on the
+ * receiver.
  */
 export function sealInto(
   target: Uint8Array,
@@ -48,7 +49,10 @@ export function sealInto(
   target.set(cipher.getAuthTag(), contentAt + plain.length);
 }
 
-/** The same payload for the content that `parts` form, in new buffers of limited size. Each one is encrypted when it is needed. */
+/**
+ * Like `sealInto` for the concatenation of `parts`, but encrypts lazily and yields the payload in
+ * new buffers of bounded size.
+ */
 export function* sealedPieces(
   parts: readonly Uint8Array[],
   keyring: Keyring,
@@ -65,7 +69,7 @@ export function* sealedPieces(
   yield cipher.getAuthTag();
 }
 
-/** The number of bytes in all parts. */
+/** The total length of all parts. */
 export function lengthOf(parts: readonly Uint8Array[]): number {
   return parts.reduce((sum, { length }) => sum + length, 0);
 }
@@ -85,8 +89,8 @@ function openCipher(
 }
 
 /**
- * Decrypts a payload of either version with the first key that fits. Raises WRONG_KEY if none does, and BAD_ENCRYPTION
- * if the payload is malformed.
+ * Decrypts a payload of either version with the first key that works. Throws WRONG_KEY if none
+ * does, or BAD_ENCRYPTION if the payload is malformed.
  */
 export function openSealed(
   payload: Uint8Array,
@@ -94,11 +98,11 @@ export function openSealed(
   authenticated: Uint8Array,
 ): Uint8Array {
   const version = payload[0];
-  const least = version === undefined ? undefined : smallest[version];
-  if (least === undefined) {
+  const minBytes = version === undefined ? undefined : minPayloadBytes[version];
+  if (minBytes === undefined) {
     throw new DecodeError('BAD_ENCRYPTION', `unknown encryption version ${version ?? 'none'}`);
   }
-  if (payload.length < least) {
+  if (payload.length < minBytes) {
     throw new DecodeError('BAD_ENCRYPTION', `encrypted message too short: ${payload.length} bytes`);
   }
   const plain = keyring.firstThatOpens((key) => openWith(key, payload, authenticated));
@@ -123,7 +127,7 @@ function openWith(
   try {
     decipher.final();
   } catch {
-    return undefined; // another key, or bytes that were tampered with: nobody can tell
+    return undefined; // a wrong key is indistinguishable from tampering
   }
   return new Uint8Array(plain.buffer, plain.byteOffset, plain.length);
 }

@@ -1,13 +1,16 @@
 /**
- * The destination of packets and streams. `host` is an IP address in canonical form, with IPv4-mapped IPv6 as plain
- * IPv4. Two endpoints are therefore the same exactly if both fields are equal.
+ * A network address. `host` is an IP address in canonical form, with IPv4-mapped IPv6 written as
+ * plain IPv4, so two endpoints are equal if and only if both fields are.
  */
 export interface Endpoint {
   readonly host: string;
   readonly port: number;
 }
 
-/** The endpoint of an address in bytes; `undefined` unless the address has 4 or 16 bytes. */
+/**
+ * Converts a binary address to an endpoint. Returns `undefined` unless the address is 4 or 16 bytes
+ * long.
+ */
 export function endpointOf(address: Uint8Array, port: number): Endpoint | undefined {
   if (address.length !== 4 && address.length !== 16) return undefined;
   return { host: addressText(address), port };
@@ -17,7 +20,7 @@ export function sameEndpoint(a: Endpoint, b: Endpoint): boolean {
   return a.host === b.host && a.port === b.port;
 }
 
-/** `127.0.0.1:7946`, `[::1]:7946`. */
+/** Formats an endpoint as `127.0.0.1:7946` or `[::1]:7946`. */
 export function formatEndpoint(endpoint: Endpoint): string {
   const { host, port } = endpoint;
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
@@ -38,8 +41,8 @@ export function parseEndpoint(text: string): Endpoint | undefined {
 }
 
 /**
- * An address as canonical text (RFC 5952), with IPv4-mapped IPv6 as plain IPv4. Bytes of another length than 4 and 16
- * are shown as hex digits.
+ * Formats an address canonically (RFC 5952), with IPv4-mapped IPv6 as plain IPv4. Input that isn't
+ * 4 or 16 bytes long is shown in hex.
  */
 export function addressText(address: Uint8Array): string {
   if (address.length === 4) return dotted(address, 0);
@@ -48,8 +51,9 @@ export function addressText(address: Uint8Array): string {
 }
 
 /**
- * The bytes of an address given as text, without its zone. `mapped` returns an IPv4 address in the 16-byte form that an
- * agent bound to 0.0.0.0 advertises (protocol/wire §3). Raises RangeError if `host` is not an address.
+ * Parses an IP address into bytes, dropping any zone. With `mapped`, an IPv4 address is returned in
+ * the 16-byte form that an agent bound to 0.0.0.0 advertises (protocol/wire §3). Throws a
+ * RangeError if `host` isn't an IP address.
  */
 export function addressBytes(host: string, form: 'short' | 'mapped'): Uint8Array {
   const ipv4 = parseIpv4(host);
@@ -59,7 +63,7 @@ export function addressBytes(host: string, form: 'short' | 'mapped'): Uint8Array
   return form === 'short' ? shortForm(ipv6) : ipv6;
 }
 
-/** An IPv4-mapped address as its four bytes of IPv4; any other address unchanged. */
+/** Converts an IPv4-mapped address to 4 bytes. Other addresses are returned unchanged. */
 export function shortForm(address: Uint8Array): Uint8Array {
   return isMapped(address) ? address.subarray(12) : address;
 }
@@ -155,7 +159,10 @@ function parseIpv6(text: string): Uint8Array | undefined {
   return Uint8Array.from([...head, ...new Array<number>(missing).fill(0), ...tail]);
 }
 
-/** The bytes of groups that are joined by colons. The last group of an address may be a dotted IPv4 address. */
+/**
+ * Parses colon-separated groups into bytes. The last group of an address may be a dotted IPv4
+ * address.
+ */
 function parseGroups(text: string, last: boolean): number[] | undefined {
   if (text === '') return [];
   const groups = text.split(':');

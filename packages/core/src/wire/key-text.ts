@@ -1,14 +1,17 @@
-/** A key that is not standard base64 with padding. The message is Serf's. */
+/** The key isn't valid padded base64. The message matches Serf's. */
 export class KeyTextError extends Error {
   override readonly name = 'KeyTextError';
 }
 
-/** What a person can do about an invalid key. */
-export const keyRemedy = 'a key is base64 of 16, 24 or 32 bytes; "tserf keygen" creates a key';
+/** The hint shown for an invalid key. */
+export const keyRemedy = 'a key is 16, 24 or 32 bytes in base64; "tserf keygen" creates a key';
 
 /**
- * Decodes an encryption key from standard base64 with padding; line breaks are allowed. Node's decoder accepts any
- * text, so a key with a typing error would become another key. The keyring checks the length.
+ * Decodes an encryption key from standard padded base64, ignoring line breaks. It validates the
+ * input, because Node.js accepts any string and would turn a typo into a different key. The keyring
+ * checks the length.
+ *
+ * @throws {KeyTextError} If the text isn't valid base64.
  */
 export function decodeKeyText(text: string): Uint8Array {
   const bad = firstBadByte(text);
@@ -36,14 +39,14 @@ function firstBadByte(text: string): number | undefined {
   return inGroup === 0 ? undefined : text.length - inGroup;
 }
 
-function badPadding(text: string, start: number, wanted: number): number | undefined {
+function badPadding(text: string, start: number, expected: number): number | undefined {
   let padding = 0;
   for (let index = start; index < text.length; index += 1) {
     const character = text[index];
     if (isLineBreak(character)) continue;
-    if (padding === wanted) return index;
+    if (padding === expected) return index;
     if (character !== '=') return index;
     padding += 1;
   }
-  return padding === wanted ? undefined : text.length;
+  return padding === expected ? undefined : text.length;
 }

@@ -1,6 +1,6 @@
 /**
- * A change that the keyring refuses. The message is sent to the member that asked for it, so it has Serf's words
- * (protocol/serf §15.1).
+ * The keyring rejected a change. The message is sent to the requesting member, so it uses Serf's
+ * wording (protocol/serf §15.1).
  */
 export class KeyringError extends Error {
   override readonly name = 'KeyringError';
@@ -13,19 +13,22 @@ export class KeyringError extends Error {
 export class Keyring {
   readonly #keys: Uint8Array[] = [];
 
-  /** The primary key comes first; duplicates are dropped. Raises KeyringError. */
+  /**
+   * The primary key comes first, and duplicates are dropped. Throws a KeyringError for an invalid
+   * key.
+   */
   constructor(keys: readonly Uint8Array[] = [], primary?: Uint8Array) {
     if (primary !== undefined) this.add(primary);
     else if (keys.length > 0) throw new KeyringError('a keyring needs a primary key');
     for (const key of keys) this.add(key);
   }
 
-  /** Whether encryption is on, which is the case with any key. */
+  /** Whether encryption is enabled, which it is as soon as there is a key. */
   get enabled(): boolean {
     return this.#keys.length > 0;
   }
 
-  /** Copy of the list of raw keys of 16, 24 or 32 bytes, the primary first. */
+  /** A copy of the list of raw keys (16, 24 or 32 bytes each), primary first. */
   get keys(): readonly Uint8Array[] {
     return [...this.#keys];
   }
@@ -34,7 +37,7 @@ export class Keyring {
     return this.#keys[0];
   }
 
-  /** Adds a key at the end. The first key becomes the primary. A known key changes nothing. */
+  /** Appends a key, unless it is already present. The first key added becomes the primary. */
   add(key: Uint8Array): void {
     if (![16, 24, 32].includes(key.length)) {
       throw new KeyringError('key size must be 16, 24 or 32 bytes');
@@ -42,7 +45,10 @@ export class Keyring {
     if (this.#indexOf(key) < 0) this.#keys.push(new Uint8Array(key));
   }
 
-  /** Replaces all keys; the first one becomes the primary. If it raises KeyringError, nothing has changed. */
+  /**
+   * Atomically replaces all keys, making the first one the primary. Throws a KeyringError for an
+   * invalid key.
+   */
   replace(keys: readonly Uint8Array[]): void {
     const { keys: replaced } = new Keyring(keys, keys[0]);
     this.#keys.splice(0, this.#keys.length, ...replaced);
@@ -59,7 +65,7 @@ export class Keyring {
     this.#keys.unshift(...this.#keys.splice(index, 1));
   }
 
-  /** Removes a key, which must not be the primary. An unknown key changes nothing. */
+  /** Removes a key, which must not be the primary. Unknown keys are ignored. */
   remove(key: Uint8Array): void {
     const index = this.#indexOf(key);
     if (index === 0) throw new KeyringError('removing the primary key is not allowed');

@@ -1,7 +1,7 @@
 import { DecodeError } from './decode-error.js';
 import { messageType } from './messages.js';
 
-/** The length has one byte (protocol/wire §9). */
+/** The label's length is a single byte (protocol/wire §9). */
 const maxLabelBytes = 255;
 
 const encoder = new TextEncoder();
@@ -14,7 +14,7 @@ export function labelBytes(label: string): Uint8Array {
   return encoded(label).bytes;
 }
 
-/** The header of every packet and dialled stream. Empty for the empty label. */
+/** The header that precedes every packet and outbound stream. Empty for the empty label. */
 export function labelHeader(label: string): Uint8Array {
   return encoded(label).header;
 }
@@ -25,33 +25,33 @@ export type LabelStart =
   { readonly complete: false } | { readonly complete: true; readonly headerBytes: number };
 
 /**
- * Compares the label at the start of `bytes` with this node's `label`. Raises BAD_LABEL for an empty label and
- * WRONG_LABEL for a different one.
+ * Compares the label at the start of `bytes` with this node's `label`. Throws BAD_LABEL for an
+ * empty label and WRONG_LABEL for a different one.
  */
 export function readLabel(bytes: Uint8Array, label: string): LabelStart {
-  const wanted = labelBytes(label);
+  const expected = labelBytes(label);
   if (bytes.length === 0) return { complete: false };
   if (bytes[0] !== messageType.label) {
-    if (wanted.length > 0) throw new DecodeError('WRONG_LABEL', 'label missing');
+    if (expected.length > 0) throw new DecodeError('WRONG_LABEL', 'label missing');
     return { complete: true, headerBytes: 0 };
   }
   const length = bytes[1];
   if (length === undefined) return { complete: false };
   if (length === 0) throw new DecodeError('BAD_LABEL', 'label header cannot be empty');
   if (bytes.length < 2 + length) return { complete: false };
-  if (length !== wanted.length || !wanted.every((byte, index) => byte === bytes[2 + index])) {
-    throw new DecodeError('WRONG_LABEL', 'label of another cluster');
+  if (length !== expected.length || !expected.every((byte, index) => byte === bytes[2 + index])) {
+    throw new DecodeError('WRONG_LABEL', 'label belongs to another cluster');
   }
   return { complete: true, headerBytes: 2 + length };
 }
 
-/** The label of a packet of any cluster. Empty if it has none. */
+/** Reads a packet's label without checking it. Returns an empty string if it has none. */
 export function labelOf(packet: Uint8Array): string {
   if (packet[0] !== messageType.label) return '';
   return decoder.decode(packet.subarray(2, 2 + (packet[1] ?? 0)));
 }
 
-/** Keeps the latest label: a process has only one. */
+/** Caches only the most recent label, since a process normally uses just one. */
 function encoded(label: string): { readonly bytes: Uint8Array; readonly header: Uint8Array } {
   if (label !== latest.label) {
     const bytes = encoder.encode(label);

@@ -10,8 +10,9 @@ const maxWidth = 12;
 const lastCode = 4095;
 
 /*
- * The encoder's table is a hash map from (code, byte) to code. Each entry has the number of the run that created it.
- * Entries of earlier runs count as free, so the table is not cleared for each packet.
+ * The encoder's table is a hash map from (code, byte) to code. Each entry is stamped with the run
+ * that created it. Entries from earlier runs count as free, so the table doesn't have to be cleared
+ * for every packet.
  */
 const tableBits = 14;
 const tableMask = (1 << tableBits) - 1;
@@ -22,15 +23,20 @@ let run = 0;
 /** Enough for most packets. */
 const scratch = new Uint8Array(8 * 1024);
 
-/** Compresses to the same bytes as Go. The result may be a view that the next call overwrites. */
+/**
+ * Produces the same bytes as Go's encoder. The result may be a view that the next call overwrites.
+ */
 export function compressLzw(plain: Uint8Array): Uint8Array {
-  const bound = largestResult(plain.length);
+  const bound = maxCompressedBytes(plain.length);
   const out = bound <= scratch.length ? scratch : new Uint8Array(bound);
   return out.subarray(0, compressInto(out, plain));
 }
 
-/** Twelve bits for each byte, a clear code now and then, and the first and last codes. */
-function largestResult(plainBytes: number): number {
+/**
+ * The worst-case output size: twelve bits per byte, periodic clear codes, and the first and last
+ * codes.
+ */
+function maxCompressedBytes(plainBytes: number): number {
   return Math.ceil(plainBytes * 1.5) + Math.ceil(plainBytes / 3000) * 2 + 16;
 }
 
@@ -112,15 +118,16 @@ function nextRun(): void {
 }
 
 /*
- * A code stands for a sequence that is already in the output: the expansion of the previous code and one more byte. The
- * decoder's table therefore has positions in the output, and expanding a code means copying.
+ * Each code stands for a sequence that is already in the output, namely the previous code's
+ * expansion plus one byte. The decoder's table therefore stores output positions, and expanding a
+ * code is just a copy.
  */
 const starts = new Uint32Array(1 << maxWidth);
 const lengths = new Uint32Array(1 << maxWidth);
 
 /**
- * Expands the output of any LZW encoder of this kind up to the end code and ignores the bytes after it. Raises
- * DecodeError: BAD_COMPRESSION for invalid or missing codes, and TOO_LARGE above `maxBytes`.
+ * Decompresses up to the end code and ignores any trailing bytes. Throws a DecodeError with
+ * BAD_COMPRESSION for invalid or missing codes, or TOO_LARGE if the output exceeds `maxBytes`.
  */
 export function decompressLzw(packed: Uint8Array, maxBytes: number): Uint8Array {
   const usual = new Uint8Array(Math.min(maxBytes, Math.max(256, packed.length * 3)));
@@ -131,7 +138,7 @@ export function decompressLzw(packed: Uint8Array, maxBytes: number): Uint8Array 
   return exact;
 }
 
-/** Returns the expanded length. If `out` is shorter, its content is incomplete. */
+/** Returns the decompressed length. If `out` is shorter than that, its contents are incomplete. */
 function expandInto(out: Uint8Array, packed: Uint8Array, maxBytes: number): number {
   let written = 0;
   let next = 0; // in `packed`
@@ -198,7 +205,10 @@ function expandInto(out: Uint8Array, packed: Uint8Array, maxBytes: number): numb
   }
 }
 
-/** Copies a sequence. Its last byte may be the first one that is written, because a sequence can contain itself. */
+/**
+ * Copies a sequence. Source and destination can overlap, so the last byte read may be the first
+ * byte written.
+ */
 function copyWithin(bytes: Uint8Array, from: number, to: number, length: number): void {
   if (length > 64) {
     bytes.copyWithin(to, from, from + length);
@@ -208,7 +218,7 @@ function copyWithin(bytes: Uint8Array, from: number, to: number, length: number)
   for (let index = 0; index < length; index += 1) bytes[to + index] = bytes[from + index] as number;
 }
 
-/** Avoids keeping a buffer that is much larger than its content. */
+/** Trims a buffer, copying the contents if the buffer is much larger than they are. */
 function fitted(bytes: Uint8Array, used: number): Uint8Array {
   return used * 2 < bytes.length ? bytes.slice(0, used) : bytes.subarray(0, used);
 }

@@ -1,12 +1,13 @@
 /**
- * The longest name of a member that is accepted. Some agents use more than Serf's own limit of 128 bytes
+ * The maximum accepted length of a member name. Some agents exceed Serf's own limit of 128 bytes
  * (protocol/wire §12).
  */
-export const longestNameBytes = 512;
+export const maxNameBytes = 512;
 
 /**
- * Why `name` is not valid for a member, in a few words, or `undefined` (protocol/membership M25). Names with TAB or LF
- * exist. Other control characters are a sign of random bytes.
+ * Returns a short reason why `name` isn't a valid member name, or `undefined` (protocol/membership
+ * M25). Tabs and line feeds occur in real names, but other control characters indicate random
+ * bytes.
  */
 export function memberNameProblem(name: string): string | undefined {
   if (name === '') return 'empty';
@@ -21,7 +22,7 @@ export function memberNameProblem(name: string): string | undefined {
       bytes += 4;
     } else bytes += unit < 0x80 ? 1 : unit < 0x800 ? 2 : 3;
   }
-  return bytes > longestNameBytes ? 'too long' : undefined;
+  return bytes > maxNameBytes ? 'too long' : undefined;
 }
 
 function isControl(unit: number): boolean {

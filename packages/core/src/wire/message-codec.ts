@@ -32,8 +32,8 @@ export { memberNameProblem } from './member-name.js';
 const writer = new MsgpackWriter();
 
 /**
- * Encodes a message for a packet, type byte first. Map keys are in byte order, as in Go (protocol/wire §2.1, §3). It
- * creates no objects besides the result.
+ * Encodes a message for a packet, starting with the type byte. As in Go, map keys are in byte order
+ * (protocol/wire §2.1, §3). It allocates nothing but the result.
  */
 export function encodeMessage(message: GossipMessage): Uint8Array {
   writer.reset();
@@ -64,11 +64,12 @@ export function encodeMessage(message: GossipMessage): Uint8Array {
 }
 
 /**
- * Decodes one part of a packet. Payloads, the bodies of user messages and the source addresses of pings are views of
- * `part`; a member's address and metadata are copies.
+ * Decodes one part of a packet. Payloads, user message bodies and the source addresses of pings are
+ * views of `part`. A member's address and metadata are copied.
  *
- * Raises DecodeError for invalid bytes, and for messages that no agent sends: a body as an array, an address with
- * neither 4 nor 16 bytes, and alive messages that break the rules of protocol/membership M25.
+ * @throws {DecodeError} For malformed input, and for messages that no agent sends: an array body,
+ *   an address that isn't 4 or 16 bytes long, or an alive message that violates protocol/membership
+ *   M25.
  */
 export function decodeMessage(part: Uint8Array): GossipMessage {
   const type = part[0];
@@ -97,7 +98,7 @@ export function decodeMessage(part: Uint8Array): GossipMessage {
 
 function encodePing(ping: Ping): Uint8Array {
   const { sourceAddress } = ping;
-  const count = 2 + countOfSource(sourceAddress, ping.sourceNode, ping.sourcePort);
+  const count = 2 + countSourceFields(sourceAddress, ping.sourceNode, ping.sourcePort);
   writer.byte(messageType.ping).mapHeader(count);
   writer.key('Node').text(ping.node).key('SeqNo').uint(ping.sequence);
   encodeSource(sourceAddress, ping.sourceNode, ping.sourcePort);
@@ -106,7 +107,7 @@ function encodePing(ping: Ping): Uint8Array {
 
 function encodeIndirectPing(request: IndirectPing): Uint8Array {
   const { sourceAddress } = request;
-  const count = 5 + countOfSource(sourceAddress, request.sourceNode, request.sourcePort);
+  const count = 5 + countSourceFields(sourceAddress, request.sourceNode, request.sourcePort);
   writer.byte(messageType.indirectPing).mapHeader(count);
   writer.key('Nack').bool(request.nack).key('Node').text(request.node);
   writer.key('Port').uint(request.port).key('SeqNo').uint(request.sequence);
@@ -116,17 +117,17 @@ function encodeIndirectPing(request: IndirectPing): Uint8Array {
 }
 
 /** Empty source fields are left out of the map. */
-function countOfSource(address: Uint8Array | undefined, node: string, port: number): number {
-  return (isGiven(address) ? 1 : 0) + (node === '' ? 0 : 1) + (port === 0 ? 0 : 1);
+function countSourceFields(address: Uint8Array | undefined, node: string, port: number): number {
+  return (isNonEmpty(address) ? 1 : 0) + (node === '' ? 0 : 1) + (port === 0 ? 0 : 1);
 }
 
 function encodeSource(address: Uint8Array | undefined, node: string, port: number): void {
-  if (isGiven(address)) writer.key('SourceAddr').bytes(address);
+  if (isNonEmpty(address)) writer.key('SourceAddr').bytes(address);
   if (node !== '') writer.key('SourceNode').text(node);
   if (port !== 0) writer.key('SourcePort').uint(port);
 }
 
-function isGiven(address: Uint8Array | undefined): boolean {
+function isNonEmpty(address: Uint8Array | undefined): boolean {
   return address !== undefined && address.length > 0;
 }
 
@@ -137,7 +138,7 @@ function encodeUser(message: UserMessage): Uint8Array {
   return part;
 }
 
-/** Where to send the ack. A missing address and an empty one both mean the source of the packet. */
+/** Where to send the ack. If it is missing or empty, the ack goes to the packet's sender. */
 const source: Codec<Uint8Array | undefined> = {
   ...bytes,
   read(reader) {
@@ -161,7 +162,7 @@ const indirectPing = messageStruct('indirectPing', {
   nack: ['Nack', bool],
 });
 
-/** The body of a ping. Streams carry pings too. */
+/** Decodes the body of a ping, from a packet or a stream. */
 export function decodePing(reader: MsgpackReader): Ping {
   return ping.read(reader);
 }
@@ -173,7 +174,7 @@ function decodeIndirectPing(reader: MsgpackReader): IndirectPing {
 
 const ack = messageStruct('ack', { sequence: ['SeqNo', u32], payload: ['Payload', bytesView] });
 
-/** The body of an ack. Streams carry acks too. */
+/** Decodes the body of an ack, from a packet or a stream. */
 export function decodeAck(reader: MsgpackReader): Ack {
   return ack.read(reader);
 }
@@ -202,7 +203,7 @@ function decodeAlive(reader: MsgpackReader): Alive {
   return { ...body, versions: decodeVersions(body.versions) };
 }
 
-/** Checks the rules for new members (protocol/membership M25). */
+/** Validates an alive message (protocol/membership M25). */
 function checkAlive({ node, port, meta, versions, address }: ReturnType<typeof alive.read>): void {
   const problem = memberNameProblem(node);
   if (problem !== undefined) throw new DecodeError('BAD_NAME', `invalid member name: ${problem}`);
@@ -213,7 +214,7 @@ function checkAlive({ node, port, meta, versions, address }: ReturnType<typeof a
   if (meta.length > metaLimitBytes) {
     throw new DecodeError(
       'BAD_META',
-      `metadata has ${meta.length} bytes, more than ${metaLimitBytes}`,
+      `metadata is ${meta.length} bytes, over the limit of ${metaLimitBytes}`,
     );
   }
   if (isUnspecified(checkedAddress(address))) {
@@ -227,7 +228,7 @@ function checkedAddress(address: Uint8Array | undefined): Uint8Array {
   throw new DecodeError('BAD_ADDRESS', `expected an address of 4 or 16 bytes, got ${length}`);
 }
 
-/** A plain Uint8Array, even if `bytes` is a Buffer. */
+/** Returns a plain Uint8Array, even if `bytes` is a Buffer. */
 function viewFrom(bytes: Uint8Array, from: number): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset + from, bytes.length - from);
 }

@@ -40,7 +40,7 @@ export interface IndirectPing {
   readonly target: Uint8Array;
   readonly port: number;
   readonly node: string;
-  /** The requester wants a nack if the target does not answer. */
+  /** Whether the requester wants a nack if the target doesn't respond. */
   readonly nack: boolean;
   readonly sourceAddress: Uint8Array | undefined;
   readonly sourcePort: number;
@@ -67,7 +67,7 @@ export interface Suspect {
   readonly from: string;
 }
 
-/** `node` is dead. If `node` and `from` are the same, it has left. */
+/** Declares `node` dead. If `node` equals `from`, it has left. */
 export interface Dead {
   readonly type: 'dead';
   readonly incarnation: number;
@@ -86,7 +86,7 @@ export interface Alive {
   readonly versions: NodeVersions;
 }
 
-/** A message of the Serf layer; `body` does not include memberlist's type byte 8. */
+/** A Serf message. `body` excludes memberlist's type byte (8). */
 export interface UserMessage {
   readonly type: 'user';
   readonly body: Uint8Array;
@@ -110,7 +110,7 @@ export interface PushPullNode {
 export interface PushPullState {
   readonly join: boolean;
   readonly nodes: readonly PushPullNode[];
-  /** The state of the Serf layer; empty means none. */
+  /** The Serf layer's encoded state, which may be empty. */
   readonly userState: Uint8Array;
 }
 

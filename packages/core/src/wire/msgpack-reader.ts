@@ -4,7 +4,7 @@ import { decodeUtf8 } from './utf8.js';
 const twoTo32 = 2 ** 32;
 const floatScratch = new DataView(new ArrayBuffer(8));
 
-/** The names of a map's fields in the expected order, with their bytes for fast comparison. */
+/** The field names of a map in their expected order, pre-encoded for fast comparison. */
 export class FieldNames<Name extends string> {
   readonly names: readonly Name[];
   readonly encoded: readonly Uint8Array[];
@@ -17,9 +17,10 @@ export class FieldNames<Name extends string> {
 }
 
 /**
- * Reads msgpack values one after another. It accepts what Go's codec accepts: integers of any width, and nil as the zero
- * value of every kind (protocol/wire §2.2). It copies nothing, and never allocates memory by an unchecked length. Raises
- * DecodeError; TRUNCATED if the bytes end too early.
+ * Reads a sequence of msgpack values. It accepts the same input as Go's codec, including integers
+ * of any width and nil as the zero value of any type (protocol/wire §2.2). It avoids copying, and
+ * never allocates based on an unchecked length. Methods throw a DecodeError, with code TRUNCATED if
+ * the input ends early.
  */
 export class MsgpackReader {
   readonly #bytes: Uint8Array;
@@ -48,50 +49,53 @@ export class MsgpackReader {
     return this.#view(this.#take(this.remaining), this.#end);
   }
 
-  /** Reads a nil if it is the next value. */
+  /** Consumes the next value if it is nil, and returns whether it was. */
   tryNil(): boolean {
     if (this.#peek() !== 0xc0) return false;
     this.#offset += 1;
     return true;
   }
 
-  /** The number of entries that follow. Nil is an empty map; an array raises ARRAY_BODY. */
+  /**
+   * Returns the number of entries that follow. Nil counts as an empty map, and an array throws
+   * ARRAY_BODY.
+   */
   mapHeader(): number {
     this.#nextField = 0;
     const head = this.#u8();
-    if ((head & 0xf0) === 0x80) return this.#counted(head & 0x0f, 2);
+    if ((head & 0xf0) === 0x80) return this.#checkCount(head & 0x0f, 2);
     if (head === 0xc0) return 0;
-    if (head === 0xde) return this.#counted(this.#u16(), 2);
-    if (head === 0xdf) return this.#counted(this.#u32(), 2);
+    if (head === 0xde) return this.#checkCount(this.#u16(), 2);
+    if (head === 0xdf) return this.#checkCount(this.#u32(), 2);
     if ((head & 0xf0) === 0x90 || head === 0xdc || head === 0xdd) {
       throw new DecodeError('ARRAY_BODY', 'expected a map, got an array');
     }
-    throw this.#wrongKind('a map', head);
+    throw this.#typeMismatch('a map', head);
   }
 
-  /** The number of elements that follow. Nil is an empty array. */
+  /** Returns the number of elements that follow. Nil counts as an empty array. */
   arrayHeader(): number {
     const head = this.#u8();
-    if ((head & 0xf0) === 0x90) return this.#counted(head & 0x0f, 1);
+    if ((head & 0xf0) === 0x90) return this.#checkCount(head & 0x0f, 1);
     if (head === 0xc0) return 0;
-    if (head === 0xdc) return this.#counted(this.#u16(), 1);
-    if (head === 0xdd) return this.#counted(this.#u32(), 1);
-    throw this.#wrongKind('an array', head);
+    if (head === 0xdc) return this.#checkCount(this.#u16(), 1);
+    if (head === 0xdd) return this.#checkCount(this.#u32(), 1);
+    throw this.#typeMismatch('an array', head);
   }
 
-  /** Reads a map key that should be one of `fields`; `undefined` for any other text. */
+  /** Reads a map key. Returns `undefined` if it isn't one of `fields`. */
   field<Name extends string>(fields: FieldNames<Name>): Name | undefined {
     return fields.names[this.fieldIndex(fields)];
   }
 
   /**
-   * Reads a map key and returns its index in `fields`, or −1. Senders sort their fields, so the field after the last
-   * match is tried first. It creates no string.
+   * Reads a map key without allocating a string, and returns its index in `fields` or −1. Senders
+   * sort their fields, so the one after the previous match is tried first.
    */
   fieldIndex<Name extends string>(fields: FieldNames<Name>): number {
     const head = this.#u8();
     const length = this.#stringLength(head);
-    if (length < 0) throw this.#wrongKind('text as a key', head);
+    if (length < 0) throw this.#typeMismatch('text as a key', head);
     const start = this.#take(length);
     const guess = this.#nextField;
     const count = fields.names.length;
@@ -105,18 +109,20 @@ export class MsgpackReader {
     return -1;
   }
 
-  /** A map key as text. Unlike `text` and `lossyText`, it must not be nil. */
+  /** Reads a map key as a string. Unlike `text` and `lossyText`, this rejects nil. */
   key(mode: 'strict' | 'lossy' = 'strict'): string {
-    if (this.#peek() === 0xc0) throw this.#wrongKind('text as a key', 0xc0);
+    if (this.#peek() === 0xc0) throw this.#typeMismatch('text as a key', 0xc0);
     return this.#text(mode === 'lossy');
   }
 
-  /** Text from raw, str or bin; nil is empty. Raises BAD_TEXT if it is not UTF-8. */
+  /**
+   * Reads a string from raw, str or bin, treating nil as empty. Throws BAD_TEXT for invalid UTF-8.
+   */
   text(): string {
     return this.#text(false);
   }
 
-  /** Like `text`, but `undefined` for bytes that are not UTF-8. */
+  /** Like `text`, but returns `undefined` for invalid UTF-8. */
   readableText(): string | undefined {
     try {
       return this.text();
@@ -126,12 +132,15 @@ export class MsgpackReader {
     }
   }
 
-  /** Like `text`, but with U+FFFD for bytes that are not UTF-8. */
+  /** Like `text`, but replaces invalid UTF-8 with U+FFFD. */
   lossyText(): string {
     return this.#text(true);
   }
 
-  /** Bytes from raw, str, bin or an array of small integers, where possible as a view; nil is `undefined`. */
+  /**
+   * Reads bytes from raw, str, bin or an array of small integers, as a view where possible. Nil
+   * yields `undefined`.
+   */
   bytes(): Uint8Array | undefined {
     const head = this.#u8();
     const length = this.#stringLength(head);
@@ -144,13 +153,13 @@ export class MsgpackReader {
     return this.#byteArray();
   }
 
-  /** Like `bytes`, but does not keep a much larger packet in memory. */
+  /** Like `bytes`, but copies if a view would retain a much larger packet. */
   bytesToKeep(): Uint8Array | undefined {
     const bytes = this.bytes();
-    return bytes && withoutSurroundings(bytes);
+    return bytes && ownedBytes(bytes);
   }
 
-  /** An integer from 0 to `max`, which is at most 2^53 − 1. Raises OUT_OF_RANGE above it. */
+  /** Reads an integer from 0 to `max` (at most 2^53 − 1). Throws OUT_OF_RANGE otherwise. */
   uint(max: number): number {
     const head = this.#u8();
     const value = head < 0x80 ? head : this.#integer(head);
@@ -160,27 +169,27 @@ export class MsgpackReader {
     return value;
   }
 
-  /** An integer within ±(2^53 − 1). */
+  /** Reads an integer within ±(2^53 − 1). */
   int(): number {
     const value = this.integer();
     if (Number.isSafeInteger(value)) return value;
     throw new DecodeError('OUT_OF_RANGE', `${value} is outside ±2^53`);
   }
 
-  /** Any integer. It is not exact outside ±(2^53 − 1). */
+  /** Reads any integer. Values outside ±(2^53 − 1) lose precision. */
   integer(): number {
     return this.#integer(this.#u8());
   }
 
-  /** A boolean, also encoded as 1 or 0. */
+  /** Reads a boolean, also accepting 1 and 0. */
   bool(): boolean {
     const head = this.#u8();
     if (head === 0xc3 || head === 1) return true;
     if (head === 0xc2 || head === 0 || head === 0xc0) return false;
-    throw this.#wrongKind('a boolean', head);
+    throw this.#typeMismatch('a boolean', head);
   }
 
-  /** A float of either width, or an integer. */
+  /** Reads a float of either width, or an integer. */
   float(): number {
     const head = this.#u8();
     if (head === 0xcb) {
@@ -195,7 +204,7 @@ export class MsgpackReader {
     return this.#integer(head);
   }
 
-  /** Skips one value of any kind, with all values in it. */
+  /** Skips one value of any type, including nested values. */
   skip(): void {
     for (let values = 1; values > 0; values -= 1) {
       const extent = extentAt(this.#bytes, this.#offset);
@@ -210,7 +219,7 @@ export class MsgpackReader {
     const length = this.#stringLength(head);
     if (length < 0) {
       if (head === 0xc0) return '';
-      throw this.#wrongKind('text', head);
+      throw this.#typeMismatch('text', head);
     }
     const start = this.#take(length);
     return decodeUtf8(this.#bytes, start, start + length, lenient);
@@ -245,11 +254,13 @@ export class MsgpackReader {
       case 0xd3:
         return (this.#u32() | 0) * twoTo32 + this.#u32();
       default:
-        throw this.#wrongKind('an integer', head);
+        throw this.#typeMismatch('an integer', head);
     }
   }
 
-  /** The length of the raw, str or bin that begins with `head`; −1 for any other kind. */
+  /**
+   * Returns the length of the raw, str or bin that starts with `head`, or −1 for any other type.
+   */
   #stringLength(head: number): number {
     if ((head & 0xe0) === 0xa0) return head & 0x1f;
     switch (head) {
@@ -275,19 +286,19 @@ export class MsgpackReader {
     return true;
   }
 
-  /** A plain Uint8Array, even if the bytes are a Buffer. */
+  /** Returns a plain Uint8Array, even if the input is a Buffer. */
   #view(start: number, end: number): Uint8Array {
     const { buffer, byteOffset } = this.#bytes;
     return new Uint8Array(buffer, byteOffset + start, end - start);
   }
 
-  /** Checks a count against the remaining bytes, with `least` bytes for each entry. */
-  #counted(count: number, least: number): number {
-    if (count * least > this.remaining) throw truncated();
+  /** Checks that the remaining input can hold `count` entries of at least `minBytes` each. */
+  #checkCount(count: number, minBytes: number): number {
+    if (count * minBytes > this.remaining) throw truncated();
     return count;
   }
 
-  /** Skips `length` bytes and returns where they began. */
+  /** Advances by `length` bytes and returns the previous offset. */
   #take(length: number): number {
     const start = this.#offset;
     if (length > this.#end - start) throw truncated();
@@ -320,14 +331,17 @@ export class MsgpackReader {
     return high * 0x1_0000 + low;
   }
 
-  #wrongKind(wanted: string, head: number): DecodeError {
+  #typeMismatch(expected: string, head: number): DecodeError {
     const found = head.toString(16).padStart(2, '0');
-    return new DecodeError('BAD_BODY', `expected ${wanted}, got byte ${found}`);
+    return new DecodeError('BAD_BODY', `expected ${expected}, got byte ${found}`);
   }
 }
 
-/** Copies the bytes if their buffer is more than twice as large. */
-export function withoutSurroundings(bytes: Uint8Array): Uint8Array {
+/**
+ * Copies the bytes if their underlying buffer is more than twice as large, so that they don't
+ * retain it.
+ */
+export function ownedBytes(bytes: Uint8Array): Uint8Array {
   return bytes.buffer.byteLength > 2 * bytes.length ? bytes.slice() : bytes;
 }
 
@@ -337,13 +351,16 @@ function truncated(): DecodeError {
 
 /** The extent of a value. */
 interface Extent {
-  /** The number of bytes of the value without the values in it. */
+  /** The size of the value in bytes, excluding nested values. */
   readonly bytes: number;
   /** The number of values in an array or map. */
   readonly children: number;
 }
 
-/** The extent of the value at `offset`; `undefined` if the bytes end within its length or count. Raises BAD_BODY. */
+/**
+ * Returns the extent of the value at `offset`, or `undefined` if its header is incomplete. Throws
+ * BAD_BODY.
+ */
 export function extentAt(bytes: Uint8Array, offset: number): Extent | undefined {
   const first = bytes[offset];
   if (first === undefined) return undefined;
@@ -355,26 +372,26 @@ export function extentAt(bytes: Uint8Array, offset: number): Extent | undefined 
   let length = 0;
   for (let at = offset + 1; at < end; at += 1) length = length * 0x100 + (bytes[at] as number);
   if (first >= 0xdc) return { bytes: end - offset, children: first < 0xde ? length : length * 2 };
-  // An ext has a byte for its type.
+  // An ext value has an extra type byte.
   const typeBytes = first >= 0xc7 && first <= 0xc9 ? 1 : 0;
   return { bytes: end - offset + typeBytes + length, children: 0 };
 }
 
-/** For the bytes c0 to df: the number of bytes of the length or count that follows. */
+/** For first bytes c0 to df, the size of the length or count field that follows. */
 const lengthBytes: readonly number[] = [
   ...[0, 0, 0, 0, 1, 2, 4, 1, 2, 4], // nil to ext
   ...[0, 0, 0, 0, 0, 0, 0, 0, 0, 0], // floats, integers
   ...[0, 0, 0, 0, 0, 1, 2, 4, 2, 4, 2, 4], // fixed ext, str, array, map
 ];
 
-/** For the bytes c0 to d8 without a length: the number of bytes of the whole value. */
+/** For first bytes c0 to d8, the total size of fixed-size values. */
 const fixedBytes: readonly number[] = [
   ...[1, 0, 1, 1, 0, 0, 0, 0, 0, 0],
   ...[5, 9, 2, 3, 5, 9, 2, 3, 5, 9],
   ...[3, 4, 6, 10, 18],
 ];
 
-/** By first byte: the extents of values without a length or count of their own. */
+/** The extents that the first byte alone determines, indexed by that byte. */
 const fixedExtents: readonly (Extent | undefined)[] = Array.from({ length: 256 }, (_, first) => {
   if (first < 0x80 || first >= 0xe0) return { bytes: 1, children: 0 };
   if (first < 0x90) return { bytes: 1, children: (first & 0x0f) * 2 };

@@ -8,8 +8,9 @@ const noBytes = new Uint8Array(0);
 const floatScratch = new DataView(new ArrayBuffer(8));
 
 /**
- * Writes the same bytes as Serf: msgpack from before 2013, with one raw family for text and bytes (protocol/wire §2). A
- * writer can be reused: it is empty after `finish`. Raises RangeError for values that msgpack cannot represent.
+ * Writes the same bytes as Serf, which uses pre-2013 msgpack with a single raw type for strings and
+ * bytes (protocol/wire §2). A writer can be reused after `finish`. Methods throw a RangeError for
+ * values that msgpack can't represent.
  */
 export class MsgpackWriter {
   readonly #chunkBytes: number;
@@ -18,8 +19,8 @@ export class MsgpackWriter {
   #end = 0;
 
   /**
-   * Small results share buffers of `chunkBytes`, because allocating one for each costs more than writing it. A result that is
-   * kept keeps its whole buffer in memory.
+   * Small results share buffers of `chunkBytes`, because an allocation costs more than the
+   * encoding. Retaining a result retains its whole buffer.
    */
   constructor(chunkBytes = 2_048) {
     this.#chunkBytes = chunkBytes;
@@ -30,7 +31,7 @@ export class MsgpackWriter {
     return this.#end - this.#start;
   }
 
-  /** Drops what was written since the last `finish`. */
+  /** Discards everything written since the last `finish`. */
   reset(): void {
     this.#end = this.#start;
   }
@@ -57,7 +58,7 @@ export class MsgpackWriter {
     return this.#header(count, 0x90, 0xdc);
   }
 
-  /** The key of a map entry. The names of struct fields must be in byte order (protocol/wire §2.1). */
+  /** Writes a map key. Struct fields must be written in byte order (protocol/wire §2.1). */
   key(name: string): this {
     return this.text(name);
   }
@@ -83,7 +84,7 @@ export class MsgpackWriter {
     return this;
   }
 
-  /** A byte string; `undefined` is nil, which Go distinguishes from an empty string. */
+  /** Writes a byte string. `undefined` becomes nil, which Go distinguishes from an empty string. */
   bytes(value: Uint8Array | undefined): this {
     if (value === undefined) return this.nil();
     const length = value.length;
@@ -92,10 +93,11 @@ export class MsgpackWriter {
     return this.raw(value);
   }
 
-  /** An integer from 0 to 2^53 − 1 in its shortest unsigned form. */
+  /** Writes an integer from 0 to 2^53 − 1 in its shortest unsigned form. */
   uint(value: number): this {
     this.#reserve(9);
-    if (!(value >= 0) || !Number.isSafeInteger(value)) throw unfit(value, 'an unsigned integer');
+    if (!(value >= 0) || !Number.isSafeInteger(value))
+      throw unencodable(value, 'an unsigned integer');
     if (value < 0x80) this.#put(value);
     else if (value < 0x100) this.#put2(0xcc, value);
     else if (value < 0x1_0000) this.#put3(0xcd, value);
@@ -104,10 +106,13 @@ export class MsgpackWriter {
     return this;
   }
 
-  /** An integer within ±(2^53 − 1) in the widths that Go uses for signed fields: d1, d2 or d3 above 127. */
+  /**
+   * Writes an integer within ±(2^53 − 1), using the same widths as Go does for signed fields (d1,
+   * d2 or d3 above 127).
+   */
   int(value: number): this {
     this.#reserve(9);
-    if (!Number.isSafeInteger(value)) throw unfit(value, 'a signed integer');
+    if (!Number.isSafeInteger(value)) throw unencodable(value, 'a signed integer');
     if (value >= -0x20 && value < 0x80) this.#put(value & 0xff);
     else if (value >= -0x80 && value < 0) this.#put2(0xd0, value);
     else if (value >= -0x8000 && value < 0x8000) this.#put3(0xd1, value);
@@ -136,14 +141,14 @@ export class MsgpackWriter {
     return this;
   }
 
-  /** A byte outside of msgpack, such as the type of a message. */
+  /** Writes a single raw byte, such as a message type. */
   byte(value: number): this {
     this.#reserve(1);
     this.#put(value);
     return this;
   }
 
-  /** Bytes that are already encoded. */
+  /** Writes bytes that are already encoded. */
   raw(value: Uint8Array): this {
     const length = value.length;
     this.#reserve(length);
@@ -174,8 +179,8 @@ export class MsgpackWriter {
   }
 
   #longText(value: string): this {
-    // A UTF-16 unit takes at most three bytes. The size of the header depends on the length of the text, so the text is
-    // moved afterwards.
+    // A UTF-16 code unit needs at most three bytes. The header size depends on the encoded length,
+    // so encode first and then move the text into place.
     this.#reserve(value.length * 3 + 5);
     const from = this.#end + 5;
     const { written } = encoder.encodeInto(value, this.#buffer.subarray(from));
@@ -212,7 +217,10 @@ export class MsgpackWriter {
     this.#put32(low);
   }
 
-  /** Writes the low 32 bits, also of larger numbers: bit operators work modulo 2^32. */
+  /**
+   * Writes the low 32 bits. This works for larger numbers because bitwise operators work modulo
+   * 2^32.
+   */
   #put32(value: number): void {
     this.#put((value >>> 24) & 0xff);
     this.#put((value >>> 16) & 0xff);
@@ -235,6 +243,6 @@ export class MsgpackWriter {
   }
 }
 
-function unfit(value: number, kind: string): RangeError {
+function unencodable(value: number, kind: string): RangeError {
   return new RangeError(`${value} cannot be encoded as ${kind}`);
 }

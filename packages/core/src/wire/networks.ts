@@ -7,13 +7,13 @@ export interface Network {
 }
 
 /**
- * A set of networks in CIDR notation (`10.0.0.0/8`); a single address is a network of its own. IPv4 and IPv6 are
- * separate; an IPv4-mapped address counts as IPv4.
+ * A set of networks in CIDR notation (`10.0.0.0/8`) or single addresses. IPv4 and IPv6 are
+ * distinct, and an IPv4-mapped address counts as IPv4.
  */
 export class Networks {
   readonly #networks: readonly Network[];
 
-  /** Throws RangeError for text that is not a network. */
+  /** Throws a RangeError for an invalid network. */
   constructor(texts: readonly string[]) {
     this.#networks = texts.map(parseNetwork);
   }
@@ -24,14 +24,14 @@ export class Networks {
     return this.#networks.some((network) => contains(network, short));
   }
 
-  /** The same for an address as text; false for text that is not an IP address. */
+  /** Like `contains`, but takes a string. Returns false if it isn't an IP address. */
   includes(host: string): boolean {
     const address = parseAddress(host);
     return address !== undefined && this.contains(address);
   }
 }
 
-/** Throws RangeError for text that is not a network. */
+/** Throws a RangeError for an invalid network. */
 export function parseNetwork(text: string): Network {
   const [, host = '', prefix] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
   const base = parseAddress(host);
@@ -111,7 +111,7 @@ export const specialPurpose = new Networks([
   'fe80::/10',
 ]);
 
-/** Whether `host` means every address of the machine. */
+/** Whether `host` is the wildcard address. */
 export function isUnspecifiedHost(host: string): boolean {
   return host === '' || host === '0.0.0.0' || host === '::';
 }

@@ -4,24 +4,35 @@ import { extentAt } from './msgpack-reader.js';
 
 const nothing = new Uint8Array(0);
 
-/** Each chunk takes some 200 bytes besides its content, which matters when a peer sends single bytes. */
+/**
+ * Maximum number of buffered chunks. Each has about 200 bytes of overhead, which matters if a peer
+ * sends single bytes.
+ */
 const chunkLimit = 1_000;
 
 /**
- * Finds the end of each msgpack object in a stream without any other framing. It takes chunks as they arrive and looks at
- * each value once, so its work is linear in the received bytes, for any size of the chunks. It only keeps received bytes,
- * and copies those of a long value once, when all of them are here.
+ * Finds the boundaries of msgpack objects in an unframed stream. It takes chunks as they arrive and
+ * visits each value once, so it runs in linear time regardless of chunk size. It only allocates for
+ * bytes that were actually received, and copies a long value once, after all of it has arrived.
  *
- * `next` and `take` return views that stay valid; pushed chunks belong to the scanner, which may free them. After `undefined`, push more and
- * call the same method again. Raises DecodeError: BAD_BODY for an invalid value, TOO_LARGE as soon as an object announces
- * more than `maxBytes`. The stream cannot be read any further then.
+ * `next` and `take` return views that stay valid. If they return `undefined`, push more data and
+ * call the same method again. The scanner takes ownership of pushed chunks and may free them.
+ *
+ * Throws a DecodeError with BAD_BODY for an invalid value, or TOO_LARGE as soon as an object
+ * declares more than `maxBytes`. The stream is unusable after that.
  */
 export class ObjectScanner {
   readonly #maxBytes: number;
-  /** Received bytes in one piece. They are in `store` if they came in several chunks. */
+  /**
+   * The received bytes as one contiguous view. It is backed by `#store` if they arrived in several
+   * chunks.
+   */
   #received: Uint8Array = nothing;
   #store: Uint8Array = nothing;
-  /** The chunks behind them, which are appended when `needed` bytes are pending, or when there are many. */
+  /**
+   * Chunks that arrived later. They are appended once `#needed` bytes are pending or `chunkLimit`
+   * is reached.
+   */
   #chunks: Uint8Array[] = [];
   #pending = 0;
   #needed = 0;
@@ -29,7 +40,7 @@ export class ObjectScanner {
   #start = 0;
   /** The position of the next value. */
   #at = 0;
-  /** How many values the current object still needs, at least. */
+  /** A lower bound on the number of values left in the current object. */
   #missing = 1;
 
   constructor(maxBytes: number) {
@@ -41,12 +52,12 @@ export class ObjectScanner {
     return this.#pending;
   }
 
-  /** How many more bytes are certainly needed for the next result. */
-  get lacking(): number {
+  /** A lower bound on the additional bytes needed for the next result. */
+  get missingBytes(): number {
     return Math.max(0, this.#needed - this.#pending);
   }
 
-  /** All pending bytes as a view. They stay pending. */
+  /** Returns a view of the pending bytes without consuming them. */
   peek(): Uint8Array {
     return this.#received.subarray(this.#start);
   }
@@ -57,7 +68,7 @@ export class ObjectScanner {
     if (this.#pending >= this.#needed || this.#chunks.length >= chunkLimit) this.#append();
   }
 
-  /** The bytes of the next complete object; `undefined` until it has arrived. */
+  /** Returns the next complete object, or `undefined` if it hasn't fully arrived. */
   next(): Uint8Array | undefined {
     while (this.#missing > 0) {
       const extent = extentAt(this.#received, this.#at);
@@ -75,22 +86,25 @@ export class ObjectScanner {
       this.#at = end;
       this.#missing = missing;
     }
-    return this.#giveOut(this.#at);
+    return this.#consume(this.#at);
   }
 
-  /** The next `length` raw bytes between two objects; `undefined` until they have arrived. */
+  /**
+   * Returns the next `length` raw bytes between two objects, or `undefined` if they haven't all
+   * arrived.
+   */
   take(length: number): Uint8Array | undefined {
     if (this.#at > this.#start) throw new Error('cannot take raw bytes inside an object');
     this.#needed = length;
-    return this.#pending < length ? undefined : this.#giveOut(this.#start + length);
+    return this.#pending < length ? undefined : this.#consume(this.#start + length);
   }
 
-  /** Frees what the scanner has copied. Neither it nor its views may be used afterwards. */
+  /** Frees the scanner's own buffer. Neither the scanner nor its views may be used afterward. */
   free(): void {
     freeBytes(this.#store);
   }
 
-  #giveOut(to: number): Uint8Array {
+  #consume(to: number): Uint8Array {
     const { buffer, byteOffset } = this.#received;
     const given = new Uint8Array(buffer, byteOffset + this.#start, to - this.#start);
     this.#pending -= given.length;
@@ -110,7 +124,8 @@ export class ObjectScanner {
     else {
       const end = this.#received.length + this.#pending - kept;
       if (end > this.#store.length) {
-        // The old store must stay as it is, because views of it were returned. Room for as much as was copied keeps the work linear.
+        // The old store can't be reused, because callers hold views of it. Reserving as much space
+        // as was copied keeps the total work linear.
         const store = new Uint8Array(Math.max(1_024, this.#pending + kept));
         store.set(this.peek());
         this.#replace(store.subarray(0, kept), store);
@@ -125,7 +140,7 @@ export class ObjectScanner {
     }
   }
 
-  /** `received` begins with the first pending byte. */
+  /** `received` must start at the first pending byte. */
   #replace(received: Uint8Array, store: Uint8Array): void {
     this.#received = received;
     this.#store = store;

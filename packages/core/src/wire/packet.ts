@@ -7,27 +7,30 @@ import type { Keyring } from './keyring.js';
 import { labelBytes, labelHeader, readLabel } from './label.js';
 import { messageType } from './messages.js';
 
-/** How this node wraps its packets, and what it requires of received ones. */
+/** How this node wraps outgoing packets, and what it requires of incoming ones. */
 export interface PacketSeal {
-  /** Whether sent packets are compressed. Received ones may always be. */
+  /** Whether to compress outgoing packets. Compressed incoming packets are always accepted. */
   readonly compression: boolean;
   /** Without keys, packets are not encrypted. */
   readonly keyring: Keyring | undefined;
   /** Separates clusters on one network. At most 255 bytes; empty means none. */
   readonly label: string;
-  /** Whether packets without encryption are refused while there is a key. */
+  /** Whether to reject unencrypted packets when a key is configured. */
   readonly verifyIncoming: boolean;
   /**
-   * Whether packets are encrypted while there is a key. Switched off only during the introduction of encryption
-   * (protocol/wire §8.5).
+   * Whether to encrypt outgoing packets when a key is configured. Only disabled while encryption is
+   * being rolled out (protocol/wire §8.5).
    */
   readonly verifyOutgoing: boolean;
 }
 
 export interface OpenedPacket {
-  /** The messages in order, type byte first, as views of the packet or of its decrypted or expanded content. */
+  /**
+   * The messages in order, each starting with its type byte. They are views of the packet or of its
+   * decrypted or decompressed contents.
+   */
   readonly parts: readonly Uint8Array[];
-  /** The errors of the other parts. */
+  /** The errors for any invalid parts. */
   readonly rejected: readonly DecodeError[];
 }
 
@@ -35,14 +38,19 @@ const noBytes = new Uint8Array(0);
 
 /** Compounds and compressed messages can contain each other. Go has no limit (protocol/wire §16 W6). */
 const maxNesting = 8;
-/** No agent sends more messages in a packet than fit into one compound, or more content than a few datagrams. */
+/**
+ * No agent sends more messages per packet than fit in one compound, or more data than a few
+ * datagrams' worth.
+ */
 const maxMessagesPerPacket = 1024;
 const maxExpandedBytes = 1024 * 1024;
 
 /**
- * Creates a datagram from messages (protocol/wire §4.1). Several messages form a compound, which is compressed if that
- * makes it shorter; then checksum, encryption and label are added. A message that needs none of these is returned as it
- * is. Raises RangeError for no parts, more than 255 parts, or an empty part.
+ * Builds a datagram from messages (protocol/wire §4.1). Multiple messages form a compound. The
+ * result is compressed if that makes it shorter, and then checksum, encryption and label are
+ * applied. A message that needs none of these is returned as is.
+ *
+ * @throws {RangeError} If there are no parts, more than 255, or one is empty.
  */
 export function sealPacket(
   parts: readonly Uint8Array[],
@@ -65,7 +73,7 @@ export function sealPacket(
   return framed(header, content, checksum);
 }
 
-/** Adds a header, and the wrapper with the checksum. */
+/** Prepends a header and, optionally, the checksum wrapper. */
 function framed(header: Uint8Array, content: Uint8Array, checksum: boolean): Uint8Array {
   const contentAt = header.length + (checksum ? checksumHeaderBytes : 0);
   const bytes = new Uint8Array(contentAt + content.length);
@@ -76,8 +84,10 @@ function framed(header: Uint8Array, content: Uint8Array, checksum: boolean): Uin
 }
 
 /**
- * Extracts the messages of a datagram (protocol/wire §4.2). Complete parts of a compound are returned even if others
- * are invalid. Raises DecodeError if no part is valid.
+ * Extracts the messages from a datagram (protocol/wire §4.2). The valid parts of a compound are
+ * returned even if others are invalid.
+ *
+ * @throws {DecodeError} If no part is valid.
  */
 export function openPacket(packet: Uint8Array, seal: PacketSeal): OpenedPacket {
   const plain = openChecksum(decrypted(withoutLabel(packet, seal.label), seal));
@@ -85,9 +95,9 @@ export function openPacket(packet: Uint8Array, seal: PacketSeal): OpenedPacket {
   if (plain[0] !== messageType.compound && plain[0] !== messageType.compressed) {
     return { parts: [plain], rejected: [] };
   }
-  const unwrapping = new Unwrapping();
-  unwrapping.unwrap(plain, 0);
-  const { parts, rejected } = unwrapping;
+  const unwrapper = new Unwrapper();
+  unwrapper.unwrap(plain, 0);
+  const { parts, rejected } = unwrapper;
   if (parts.length === 0) {
     throw rejected[0] ?? new DecodeError('EMPTY', 'packet without a message');
   }
@@ -95,8 +105,8 @@ export function openPacket(packet: Uint8Array, seal: PacketSeal): OpenedPacket {
 }
 
 /**
- * The largest overhead of a packet: checksum, encryption and label. Encryption is counted whenever there is a key, so
- * that the overhead stays the same when encryption is switched on.
+ * Returns the maximum per-packet overhead of checksum, encryption and label. Encryption is counted
+ * whenever there is a key, so that the overhead doesn't change when outgoing encryption is enabled.
  */
 export function packetOverheadBytes(seal: PacketSeal): number {
   const encryption = seal.keyring?.enabled ? sealOverheadBytes : 0;
@@ -128,20 +138,20 @@ function decrypted(content: Uint8Array, seal: PacketSeal): Uint8Array {
     return openSealed(content, seal.keyring, labelBytes(seal.label));
   } catch (error) {
     if (!(error instanceof DecodeError) || seal.verifyIncoming) throw error;
-    return content; // plaintext is welcome too, while keys are rolled out
+    return content; // plaintext is still accepted while encryption is being rolled out
   }
 }
 
 /**
- * Unpacks compounds and compressed messages. The number of messages, valid or not, and the number of expanded bytes are
- * limited.
+ * Unpacks compounds and compressed messages, with limits on the number of messages (valid or not)
+ * and on the decompressed size.
  */
-class Unwrapping {
+class Unwrapper {
   readonly parts: Uint8Array[] = [];
   readonly rejected: DecodeError[] = [];
   #visited = 0;
   #expandedBytes = 0;
-  /** The rest of this packet is ignored. */
+  /** Set when the rest of this packet should be ignored. */
   #closed = false;
 
   unwrap(message: Uint8Array, depth: number): void {
@@ -175,7 +185,8 @@ class Unwrapping {
   }
 
   #expand(message: Uint8Array): Uint8Array {
-    // A failed expansion may have taken much time, so the rest of the packet is ignored.
+    // A failed decompression may have been expensive, so ignore the rest of the packet if this
+    // throws.
     this.#closed = true;
     const left = maxExpandedBytes - this.#expandedBytes;
     const expanded = decodeCompressed(message.subarray(1), left);
@@ -203,14 +214,14 @@ function writeChecksum(packet: Uint8Array, at: number): void {
   packet[at + 4] = sum & 0xff;
 }
 
-/** Removes the wrapper from a packet that has one. Raises BAD_CHECKSUM if the sum is wrong. */
+/** Verifies and strips the checksum wrapper, if there is one. Throws BAD_CHECKSUM on a mismatch. */
 function openChecksum(packet: Uint8Array): Uint8Array {
   if (packet[0] !== messageType.checksum || packet.length < checksumHeaderBytes) return packet;
   const content = packet.subarray(checksumHeaderBytes);
   const high = ((packet[1] as number) << 8) | (packet[2] as number);
   const low = ((packet[3] as number) << 8) | (packet[4] as number);
   if (crc32(content) !== high * 0x1_0000 + low) {
-    throw new DecodeError('BAD_CHECKSUM', 'wrong checksum');
+    throw new DecodeError('BAD_CHECKSUM', 'checksum mismatch');
   }
   return content;
 }

@@ -13,7 +13,7 @@ const maxUserStateBytes = 20 * 1024 * 1024;
 /** The index of a state is its number on the wire. */
 const states = ['alive', 'suspect', 'dead', 'left'] as const;
 
-/** A signed field whose value is a count, at most `max`. */
+/** A signed field that holds a count of at most `max`. */
 function count(max: number): Codec<number> {
   return { ...int, read: (reader) => reader.uint(max) };
 }
@@ -36,8 +36,11 @@ export function encodePushPull(state: PushPullState): Uint8Array {
 }
 
 /**
- * Decodes a whole state; `body` follows the type byte. `userState` is a view of it. Raises DecodeError; TRUNCATED if
- * there is less than the header announces.
+ * Decodes a complete state. `body` excludes the type byte, and the returned `userState` is a view
+ * of it.
+ *
+ * @throws {DecodeError} If it is malformed. The code is TRUNCATED if it is shorter than its header
+ *   declares.
  */
 export function decodePushPull(body: Uint8Array): PushPullState {
   const reader = new MsgpackReader(body);
@@ -98,8 +101,9 @@ const node = struct({
 });
 
 /**
- * Decodes a member of a push/pull. An invalid entry must not affect the others: an invalid state and a name that is not
- * UTF-8 become `unknown`, and an invalid address is kept for the merge to refuse. The result has no views of the input.
+ * Decodes one member of a push/pull. An invalid entry must not affect the others, so an invalid
+ * state or a non-UTF-8 name yields the state `unknown`, and an invalid address is left for the
+ * merge to reject. The result holds no views of the input.
  */
 export function decodePushPullNode(reader: MsgpackReader): PushPullNode {
   const member = node.read(reader);

@@ -29,7 +29,7 @@ import {
 /** The port is a signed field here, unlike everywhere else (protocol/serf §4.1). */
 const signedPort: Codec<number> = { ...int, read: u16.read };
 
-/** What precedes the message that a relay carries. */
+/** The header that precedes a relayed message. */
 const relayHeader = struct({
   to: [
     'DestAddr',
@@ -40,7 +40,9 @@ const relayHeader = struct({
 
 const writer = new MsgpackWriter();
 
-/** A message of the Serf layer with its type byte, without memberlist's (protocol/serf §3, §4). */
+/**
+ * Encodes a Serf message, including Serf's type byte but not memberlist's (protocol/serf §3, §4).
+ */
 export function encodeSerfMessage(message: SerfMessage): Uint8Array {
   if (message.type === 'state') return atOnce(encodeSerfState(message));
   writer.reset();
@@ -79,11 +81,11 @@ export function encodeSerfMessage(message: SerfMessage): Uint8Array {
 }
 
 /**
- * Reads the message in `body`, which begins with Serf's type byte. Payloads are copies, so that a stored message does
- * not keep its packet in memory; a relay's `inner` is a view.
+ * Decodes a Serf message. `body` starts with Serf's type byte. Payloads are copied so that a stored
+ * message doesn't retain its packet, but a relay's `inner` is a view.
  *
- * Raises DecodeError, also for a Lamport time of 2^53 or more (except in a state), an array as body, a query with an
- * empty filter, and a relay without a valid address.
+ * @throws {DecodeError} For malformed input, a Lamport time of 2^53 or more (except in a state), an
+ *   array body, a query with an empty filter, or a relay without a valid address.
  */
 export function decodeSerfMessage(body: Uint8Array): SerfMessage {
   const type = body[0];
@@ -125,11 +127,17 @@ function readRelay(reader: MsgpackReader): SerfMessage {
   return { type: 'relay', ...to, node, inner: reader.rest() };
 }
 
-/** Selects the members that a query is for; all filters of a query must match (protocol/serf §14.3). */
+/**
+ * Selects the members that a query targets. All of a query's filters must match (protocol/serf
+ * §14.3).
+ */
 export type QueryFilter =
   /** Matches members with one of these names. */
   | { readonly type: 'node'; readonly nodes: readonly string[] }
-  /** Matches members in whose tag `expression`, a pattern of RE2, is found. A missing tag has the value ''. */
+  /**
+   * Matches members whose tag contains a match for the RE2 pattern `expression`. A missing tag
+   * counts as empty.
+   */
   | { readonly type: 'tag'; readonly tag: string; readonly expression: string };
 
 const nodeFilter = 0;
@@ -144,17 +152,22 @@ export function encodeFilter(filter: QueryFilter): Uint8Array {
   return writer.finish();
 }
 
-/** Raises DecodeError for a filter that is empty, malformed or of an unknown type: such a filter matches no member. */
+/**
+ * Decodes a query filter.
+ *
+ * @throws {DecodeError} If the filter is empty, malformed or of an unknown type. Such a filter
+ *   matches no member.
+ */
 export function decodeFilter(bytes: Uint8Array): QueryFilter {
   const type = bytes[0];
   if (type === undefined) throw new DecodeError('BAD_FILTER', 'empty query filter');
   const reader = new MsgpackReader(bytes, 1);
   if (type === nodeFilter) return { type: 'node', nodes: names.read(reader) };
   if (type === tagFilter) return { type: 'tag', ...tagExpression.read(reader) };
-  throw new DecodeError('BAD_FILTER', `unknown type ${type} of a query filter`);
+  throw new DecodeError('BAD_FILTER', `unknown query filter type ${type}`);
 }
 
-/** The message in `body`, or the reason why it cannot be read. */
+/** Like `decodeSerfMessage`, but returns the DecodeError instead of throwing it. */
 export function readMessage(body: Uint8Array): SerfMessage | DecodeError {
   try {
     return decodeSerfMessage(body);

@@ -33,11 +33,14 @@ export const serfMessageType = {
   relay: 9,
 } as const;
 
-/** Lamport times have 64 bits on the wire. Higher ones than this are an attack (protocol/serf §24, 1). */
+/**
+ * Lamport times are 64-bit on the wire, but only an attack produces values above this
+ * (protocol/serf §24, 1).
+ */
 const maxLamportTime = Number.MAX_SAFE_INTEGER;
 
 /*
- * The messages of the Serf layer (protocol/serf §4): each table has the fields, their names on the wire, and their codecs.
+ * The Serf layer's messages (protocol/serf §4). Each table maps a field to its wire name and codec.
  */
 
 const lamportTime = uint(maxLamportTime);
@@ -51,11 +54,14 @@ export const joinIntent = messageStruct('join', {
 export const leaveIntent = messageStruct('leave', {
   ltime: ['LTime', lamportTime],
   node: ['Node', text],
-  /** Whether the member is erased instead of being listed as left. */
+  /** Whether to remove the member instead of listing it as left. */
   prune: ['Prune', bool],
 });
 
-/** The application chose the name: one that is not UTF-8 is delivered with U+FFFD in it. */
+/**
+ * The name comes from an application, so invalid UTF-8 in it is replaced with U+FFFD rather than
+ * rejected.
+ */
 export const userEvent = messageStruct('userEvent', {
   ltime: ['LTime', lamportTime],
   name: ['Name', lossyText],
@@ -63,7 +69,10 @@ export const userEvent = messageStruct('userEvent', {
   coalesce: ['CC', bool],
 });
 
-/** An empty filter ends Go agents: a query that has one must not be passed on (protocol/serf §24, 6). */
+/**
+ * An empty filter crashes Go agents, so a query that contains one must not be rebroadcast
+ * (protocol/serf §24, 6).
+ */
 const filter: Codec<Uint8Array> = {
   ...plainBytes,
   read(reader) {
@@ -73,7 +82,9 @@ const filter: Codec<Uint8Array> = {
   },
 };
 
-/** A signed number of nanoseconds; 2^53 of them (104 days) and more mean "for ever". */
+/**
+ * A signed duration in nanoseconds. Values of 2^53 (104 days) and above effectively mean "forever".
+ */
 const nanoseconds: Codec<number> = {
   ...int,
   read(reader) {
@@ -82,7 +93,10 @@ const nanoseconds: Codec<number> = {
   },
 };
 
-/** The address to answer to is not checked here: a query that cannot be answered is passed on all the same. */
+/**
+ * The reply address isn't validated here, because a query is rebroadcast even if it can't be
+ * answered.
+ */
 export const query = messageStruct('query', {
   ltime: ['LTime', lamportTime],
   id: ['ID', u32],
@@ -91,7 +105,7 @@ export const query = messageStruct('query', {
   sourceNode: ['SourceNode', lossyText],
   /** Encoded filters, one byte string each. */
   filters: ['Filters', optional(listOf(filter))],
-  /** Bit 0: an ack is wanted. Bit 1: the query must not be passed on. */
+  /** Bit 0 requests an ack. Bit 1 disables rebroadcasting. */
   flags: ['Flags', u32],
   relayFactor: ['RelayFactor', u8],
   timeout: ['Timeout', nanoseconds],
@@ -126,13 +140,13 @@ const conflictMember = struct({
 /** What a member knows about a name that two nodes claim; absent if it does not know the name. */
 export const conflictResponse = optional(conflictMember);
 
-/** The raw key; empty for a list of the keys. */
+/** Carries the raw key, which is empty when listing keys. */
 export const keyRequest = messageStruct('keyRequest', { key: ['Key', plainBytes] });
 
 export const keyResponse = messageStruct('keyResponse', {
   result: ['Result', bool],
   message: ['Message', lossyText],
-  /** In standard base64, the primary first. */
+  /** Base64-encoded, primary first. */
   keys: ['Keys', optional(listOf(lossyText))],
   primaryKey: ['PrimaryKey', lossyText],
 });

@@ -6,19 +6,20 @@ import { isNextStep, type Steps } from './steps.js';
 import { bytes, type Codec, listOf, lossyText, optional, struct, uint } from './struct-codec.js';
 
 /*
- * The Serf layer's part of a push/pull. One byte can stand for a whole event or slot, so the number of entries is
- * limited, not only the size of the stream (protocol/serf §24, 22).
+ * The codec for the Serf layer's part of a push/pull. A single byte can encode a whole event or
+ * slot, so the number of entries is limited in addition to the stream size (protocol/serf §24, 22).
  */
 
 /** Serf's ring has 512 slots. */
 const maxEventSlots = 65_536;
 const maxEvents = 65_536;
-/** Twice the members that a node accepts. Reading more would take seconds. */
+/** Twice a node's member limit. Decoding more would take seconds. */
 const maxStatusTimes = 131_072;
 
 /**
- * A time that is out of range reads as Infinity, which no clock accepts, so that the rest of the state stays usable. A
- * forged message puts such a time into the state of every Go agent for as long as it knows the member.
+ * An out-of-range time is decoded as Infinity, which no clock accepts, so that the rest of the
+ * state stays usable. One forged message can plant such a time in every Go agent's state for as
+ * long as it knows the member.
  */
 const lamportTime: Codec<number> = {
   ...uint(Number.MAX_SAFE_INTEGER),
@@ -37,7 +38,10 @@ const eventGroup: Codec<EventGroup> = struct({
 
 const eventGroups = listOf(optional(eventGroup));
 
-/** Encodes a state, type byte first. The status times are in the order of the map: these bytes are never compared. */
+/**
+ * Encodes a state, starting with the type byte. The status times needn't be sorted, because these
+ * bytes are never compared.
+ */
 export function* encodeSerfState(state: SerfState): Steps<Uint8Array> {
   const writer = new MsgpackWriter();
   writer.byte(serfMessageType.state).mapHeader(6).key('EventLTime').uint(state.eventLTime);
@@ -67,7 +71,7 @@ const fields = new FieldNames(
   'StatusLTimes',
 );
 
-/** Decodes a state; `body` starts with the type byte. Raises DecodeError. */
+/** Decodes a state. `body` starts with the type byte. Throws a DecodeError. */
 export function* decodeSerfState(body: Uint8Array): Steps<SerfState> {
   const reader = new MsgpackReader(body, 1);
   let ltime = 0;
@@ -103,7 +107,10 @@ export function* decodeSerfState(body: Uint8Array): Steps<SerfState> {
   return { type: 'state', ltime, statusLTimes, leftMembers, eventLTime, events, queryLTime };
 }
 
-/** Names that are not UTF-8 are left out: Go accepts such members, and the rest of its state must stay readable. */
+/**
+ * Skips names that aren't valid UTF-8. Go accepts such members, and the rest of its state must stay
+ * readable.
+ */
 function* readNames(reader: MsgpackReader): Steps<string[]> {
   const names: string[] = [];
   const count = checked(reader.arrayHeader(), maxStatusTimes);
@@ -138,7 +145,7 @@ function readEvents(reader: MsgpackReader): (EventGroup | undefined)[] {
   return groups;
 }
 
-function checked(count: number, most: number): number {
-  if (count > most) throw new DecodeError('TOO_LARGE', `${count} entries, more than ${most}`);
+function checked(count: number, max: number): number {
+  if (count > max) throw new DecodeError('TOO_LARGE', `${count} entries, more than ${max}`);
   return count;
 }

@@ -1,18 +1,19 @@
 /**
- * Work on something that may be large, such as the state of a cluster. It yields where packets and timers may be handled
- * first, never for small clusters, and returns the result.
+ * An incremental computation over potentially large input, such as a cluster's state. It yields
+ * wherever packets and timers may be handled, and returns the result. It never yields for small
+ * clusters.
  */
 export type Steps<T> = Generator<void, T, void>;
 
-/** At most a few milliseconds of work, even when the code runs for the first time. */
+/** A few milliseconds of work at most, even before the JIT has warmed up. */
 const entriesPerStep = 250;
 
-/** Whether a pause belongs before this entry of a list. */
+/** Whether to yield before this list entry. */
 export function isNextStep(index: number): boolean {
   return index > 0 && index % entriesPerStep === 0;
 }
 
-/** Does all steps without a pause. */
+/** Runs all steps synchronously and returns the result. */
 export function atOnce<T>(steps: Steps<T>): T {
   for (;;) {
     const step = steps.next();

@@ -26,20 +26,25 @@ export type StreamMessage =
   | { readonly type: 'user'; readonly body: Uint8Array }
   | { readonly type: 'error'; readonly error: string };
 
-export type StreamRole = 'accepting' | 'dialling';
+export type StreamRole = 'accepting' | 'dialing';
 
-/** Reads the body of a message; returns `undefined` until it is complete. Raises DecodeError. */
+/**
+ * Reads the body of a message, returning `undefined` until it is complete. Throws a DecodeError.
+ */
 export type ReadBody = (input: ObjectScanner) => StreamMessage | undefined;
 
 const userHeader = struct({ length: ['UserMsgLen', uint(maxStreamPayloadBytes)] });
 const errorReply = struct({ error: ['Error', lossyText] });
 
-/** Limit for the members of a push/pull. Go has no limit without encryption (protocol/wire §16 W11). */
+/**
+ * Maximum total size of the members in a push/pull. Go has no limit without encryption
+ * (protocol/wire §16 W11).
+ */
 const maxNodeStatesBytes = 40 * 1024 * 1024;
 
 /**
- * Returns the function that reads a message of `type`. `whole`: the message has arrived completely. Raises UNKNOWN_TYPE
- * for a type that this side does not expect (protocol/wire §10.2, §10.3).
+ * Returns the reader for a message of `type`. `whole` means that the message has already arrived in
+ * full. Throws UNKNOWN_TYPE for a type that this side doesn't expect (protocol/wire §10.2, §10.3).
  */
 export function bodyOf(type: number, role: StreamRole, whole: boolean): ReadBody {
   if (type === messageType.pushPull) return whole ? wholePushPull : pushPullBody();
@@ -66,7 +71,7 @@ function objectBody(decode: (reader: MsgpackReader) => StreamMessage): ReadBody 
   };
 }
 
-/** A complete push/pull needs no search for the ends of its parts. */
+/** A complete push/pull can be decoded directly, without scanning for object boundaries. */
 function wholePushPull(input: ObjectScanner): StreamMessage | undefined {
   const body = input.take(input.pending);
   return body && { type: 'pushPull', state: decodePushPull(body) };

@@ -10,7 +10,10 @@ import { frameLength, frameLengthBytes, openFrame } from './stream-frame.js';
 /** The stream cannot be read and must be closed. */
 export class StreamDecodeError extends DecodeError {
   override readonly name = 'StreamDecodeError';
-  /** Whether an error reply with this message must be sent first (protocol/wire §10.2). */
+  /**
+   * Whether to send this message to the peer as an error reply before closing (protocol/wire
+   * §10.2).
+   */
   readonly replyDue: boolean;
 
   constructor(cause: DecodeError, replyDue: boolean) {
@@ -23,16 +26,16 @@ export class StreamDecodeError extends DecodeError {
 type Stage = 'label' | 'type' | 'frameLength' | 'frame' | 'compressed' | 'body' | 'ended';
 
 /**
- * Reads the message in one direction of a stream as it arrives (protocol/wire §10). It looks at each byte once for each
- * layer of wrapping, and allocates no memory for announced lengths. Chunks belong to the decoder; byte strings in the
- * message are views.
+ * Incrementally decodes the message in one direction of a stream (protocol/wire §10). It visits
+ * each byte once per layer of wrapping, and never allocates based on declared lengths. The decoder
+ * takes ownership of pushed chunks, and byte strings in the message are views of them.
  */
 export class StreamDecoder {
   readonly #seal: PacketSeal;
   readonly #role: StreamRole;
   #stage: Stage;
   #input = new ObjectScanner(maxDecompressedBytes);
-  /** The input was decrypted or expanded, so it is complete. */
+  /** Set once the input has been decrypted or decompressed, which means that it is complete. */
   #whole = false;
   #decrypted = false;
   #decompressed = false;
@@ -48,13 +51,13 @@ export class StreamDecoder {
   }
 
   /** How many more bytes must arrive before there is anything to decode. */
-  get lacking(): number {
-    return this.#input.lacking;
+  get missingBytes(): number {
+    return this.#input.missingBytes;
   }
 
   /**
-   * Takes the next bytes and returns the message when it is complete. Further bytes are ignored, as in Serf. Raises
-   * StreamDecodeError.
+   * Consumes a chunk and returns the message once it is complete. As in Serf, trailing bytes are
+   * ignored. Throws a StreamDecodeError.
    */
   push(chunk: Uint8Array): StreamMessage | undefined {
     if (chunk.length === 0 || this.#stage === 'ended') return undefined;
@@ -68,7 +71,7 @@ export class StreamDecoder {
     return message;
   }
 
-  /** The stream has ended. Tells whether the message was complete, truncated, or never began. */
+  /** Signals EOF. Returns whether the message was complete, truncated or absent. */
   end(): 'complete' | 'empty' | 'truncated' {
     this.#stop();
     return this.#outcome;

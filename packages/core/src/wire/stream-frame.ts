@@ -14,8 +14,9 @@ export const frameLengthBytes = 4;
 const headerBytes = 1 + frameLengthBytes;
 
 /**
- * Encrypts the parts of a message as the pieces of a frame (protocol/wire §8.4). The label is authenticated in both directions, although only one
- * of them carries it. Raises RangeError if the frame is too large for Serf.
+ * Encrypts the parts of a message and yields the pieces of a frame (protocol/wire §8.4). The label
+ * is authenticated in both directions, although it is only sent in one. Throws a RangeError if the
+ * frame exceeds Serf's limit.
  */
 export function* framePieces(
   parts: readonly Uint8Array[],
@@ -28,12 +29,12 @@ export function* framePieces(
       `frame too large: ${payloadBytes} bytes, more than ${maxStreamPayloadBytes}`,
     );
   }
-  const known = authenticated(payloadBytes, label);
-  yield known.subarray(0, headerBytes);
-  yield* sealedPieces(parts, keyring, known);
+  const aad = authenticated(payloadBytes, label);
+  yield aad.subarray(0, headerBytes);
+  yield* sealedPieces(parts, keyring, aad);
 }
 
-/** The announced length of a frame. Raises TOO_LARGE. */
+/** Reads the declared length of a frame. Throws TOO_LARGE. */
 export function frameLength(bytes: Uint8Array): number {
   const { buffer, byteOffset, length } = bytes;
   const announced = new DataView(buffer, byteOffset, length).getUint32(0);
@@ -43,12 +44,12 @@ export function frameLength(bytes: Uint8Array): number {
   return announced;
 }
 
-/** Decrypts the payload of a frame. Raises WRONG_KEY or BAD_ENCRYPTION. */
+/** Decrypts the payload of a frame. Throws WRONG_KEY or BAD_ENCRYPTION. */
 export function openFrame(payload: Uint8Array, keyring: Keyring, label: string): Uint8Array {
   return openSealed(payload, keyring, authenticated(payload.length, label));
 }
 
-/** The header of a frame, and the label. */
+/** Builds the additional authenticated data, which is the frame header followed by the label. */
 function authenticated(payloadBytes: number, label: string): Uint8Array {
   const name = labelBytes(label);
   const bytes = new Uint8Array(headerBytes + name.length);

@@ -12,44 +12,49 @@ export { StreamDecodeError, StreamDecoder } from './stream-decoder.js';
 const writer = new MsgpackWriter();
 
 /**
- * Wraps a message, type byte first, for a stream (protocol/wire §10.1): with compression if it is on, with encryption,
- * and with the label on a dialled stream. The answer on an accepted stream has no label. Raises RangeError if the
- * message is too large for Serf.
+ * Wraps a message (including its type byte) for a stream, applying compression and encryption if
+ * they are enabled (protocol/wire §10.1). Only the dialing side sends the label.
+ *
+ * @throws {RangeError} If the message exceeds Serf's size limit.
  */
 export function sealStream(
   message: Uint8Array,
   seal: PacketSeal,
-  direction: 'dialled' | 'accepted',
+  direction: 'dialed' | 'accepted',
 ): Uint8Array {
   const content = seal.compression ? encodeCompressed(message) : message;
   return joined([...streamPieces([content], seal, direction)]);
 }
 
-/** As `sealStream`, without compression, and without a copy of the whole message. The pieces may be the given parts. */
+/**
+ * Like `sealStream`, but without compression and without copying the whole message. It may yield
+ * the input parts themselves.
+ */
 export function* streamPieces(
   parts: readonly Uint8Array[],
   seal: PacketSeal,
-  direction: 'dialled' | 'accepted',
+  direction: 'dialed' | 'accepted',
 ): Generator<Uint8Array> {
-  if (direction === 'dialled' && seal.label !== '') yield labelHeader(seal.label);
+  if (direction === 'dialed' && seal.label !== '') yield labelHeader(seal.label);
   yield* isSealing(seal) ? framePieces(parts, seal.keyring, seal.label) : parts;
 }
 
-/** The reply to a stream that could not be read. */
+/** Encodes the error reply for a stream that couldn't be decoded. */
 export function encodeErrorReply(text: string): Uint8Array {
   writer.reset();
   return writer.byte(messageType.error).mapHeader(1).key('Error').text(text).finish();
 }
 
 /**
- * Encodes a message of the Serf layer for a stream; `body` does not include memberlist's type byte. Raises RangeError
- * if it is too large for Serf.
+ * Encodes a Serf message for a stream. `body` excludes memberlist's type byte.
+ *
+ * @throws {RangeError} If the message exceeds Serf's size limit.
  */
 export function encodeStreamUser(body: Uint8Array): Uint8Array {
   return joined(streamUserParts(body));
 }
 
-/** The same message as a header and `body` itself. */
+/** Like `encodeStreamUser`, but returns the header and `body` separately to avoid a copy. */
 export function streamUserParts(body: Uint8Array): readonly Uint8Array[] {
   if (body.length > maxStreamPayloadBytes) {
     throw new RangeError(

@@ -8,11 +8,11 @@ export interface Codec<T> {
   /** The value of a missing field. */
   readonly zero: T;
   write(writer: MsgpackWriter, value: T): void;
-  /** Raises DecodeError. */
+  /** Throws a DecodeError. */
   read(reader: MsgpackReader): T;
 }
 
-/** What a codec writes and reads. */
+/** The value type of a codec. */
 export type ValueOf<C> = C extends Codec<infer T> ? T : never;
 
 /** A field of a struct: its name on the wire, and the codec of its value. */
@@ -25,14 +25,14 @@ type StructOf<Fields> = {
 };
 
 /**
- * A Go struct: a map that is written with all its fields in byte order (protocol/wire §2.1). When it is read, missing
- * fields have their zero value and unknown fields are skipped.
+ * A codec for a Go struct, which is written as a map with all fields in byte order (protocol/wire
+ * §2.1). On reading, missing fields get their zero value and unknown fields are skipped.
  */
 export function struct<const Fields extends FieldTable>(fields: Fields): Codec<StructOf<Fields>> {
   return codecOf(fields, {});
 }
 
-/** A struct that is a message: in our code it has a `type`. */
+/** Like `struct`, but adds a constant `type` discriminant to decoded values. */
 export function messageStruct<const Type extends string, const Fields extends FieldTable>(
   type: Type,
   fields: Fields,
@@ -66,24 +66,27 @@ function codecOf<T extends object>(fields: FieldTable, constants: object): Codec
   };
 }
 
-/** UTF-8 text. Raises BAD_TEXT for anything else. */
+/** UTF-8 text. Throws BAD_TEXT for anything else. */
 export const text: Codec<string> = {
   zero: '',
   write: (writer, value) => void writer.text(value),
   read: (reader) => reader.text(),
 };
 
-/** Text that an application chose: bytes that are not UTF-8 are read as U+FFFD. */
+/** Application-supplied text, in which invalid UTF-8 is replaced with U+FFFD. */
 export const lossyText: Codec<string> = { ...text, read: (reader) => reader.lossyText() };
 
-/** Bytes that may be kept; `undefined` is nil, which Go keeps apart from an empty byte string. */
+/**
+ * Bytes that are safe to retain. `undefined` maps to nil, which Go distinguishes from an empty byte
+ * string.
+ */
 export const bytes: Codec<Uint8Array | undefined> = {
   zero: undefined,
   write: (writer, value) => void writer.bytes(value),
   read: (reader) => reader.bytesToKeep(),
 };
 
-/** The same, but always read as a view: for messages that are handled at once. */
+/** Like `bytes`, but always returns a view. Use it for messages that are handled immediately. */
 export const bytesView: Codec<Uint8Array | undefined> = {
   ...bytes,
   read: (reader) => reader.bytes(),
@@ -91,7 +94,7 @@ export const bytesView: Codec<Uint8Array | undefined> = {
 
 const noBytes = new Uint8Array(0);
 
-/** Bytes of which nil and the empty byte string are the same. */
+/** Bytes where nil is equivalent to an empty byte string. */
 export const plainBytes: Codec<Uint8Array> = {
   zero: noBytes,
   write: (writer, value) => void writer.bytes(value),
@@ -145,7 +148,7 @@ export function listOf<T>(element: Codec<T>): Codec<readonly T[]> {
   };
 }
 
-/** A value that may be absent: `undefined` is nil. */
+/** An optional value. `undefined` maps to nil. */
 export function optional<T>(codec: Codec<T>): Codec<T | undefined> {
   return {
     zero: undefined,

@@ -4,10 +4,10 @@ import { MsgpackWriter } from './msgpack-writer.js';
 import type { Codec } from './struct-codec.js';
 import { decodeUtf8 } from './utf8.js';
 
-/** A member's tags. */
+/** A member's tags, as key/value pairs. They are limited to 512 bytes in total when encoded. */
 export type Tags = Readonly<Record<string, string>>;
 
-/** Changes of some tags; the others stay. A tag in both lists is set. */
+/** A partial update of a member's tags. A tag that appears in both `set` and `delete` is set. */
 export interface TagChanges {
   readonly set?: Tags;
   readonly delete?: readonly string[];
@@ -19,17 +19,21 @@ export function changeTags(tags: Tags, { set = {}, delete: deleted = [] }: TagCh
   return { ...Object.fromEntries(kept), ...set };
 }
 
-/** The largest metadata of a member, magic byte included. */
+/** The maximum size of a member's metadata, including the magic byte. */
 export const metaLimitBytes = 512;
 
-/** The first byte of metadata with tags. Without it, the metadata is the role, as in old agents. */
+/**
+ * The first byte of metadata that contains tags. Without it, the metadata is just the role, as in
+ * old agents.
+ */
 const magic = 0xff;
 const encoder = new TextEncoder();
 const writer = new MsgpackWriter();
 
 /**
- * Encodes tags as metadata (protocol/serf §5). The result does not depend on the order of the tags, because members
- * take different bytes for an update. Below Serf protocol 3 only the role is sent. The caller checks the length.
+ * Encodes tags as metadata (protocol/serf §5). Keys are sorted, because members treat any change in
+ * the bytes as an update. Below Serf protocol 3, only the role is sent. The caller must check the
+ * length.
  */
 export function encodeTags(tags: Tags, protocol: number): Uint8Array {
   if (protocol < 3) return encoder.encode(tags['role'] ?? '');
@@ -39,7 +43,10 @@ export function encodeTags(tags: Tags, protocol: number): Uint8Array {
   return writer.finish();
 }
 
-/** The tags in a member's metadata. Damaged ones are left out, so that the member stays readable. */
+/**
+ * Decodes the tags in a member's metadata. Corrupt tags are skipped so that the member stays
+ * usable.
+ */
 export function decodeTags(meta: Uint8Array): Tags {
   const tags: Record<string, string> = Object.create(null);
   if (meta[0] !== magic) tags['role'] = decodeUtf8(meta, 0, meta.length, true);
@@ -73,7 +80,7 @@ function readTags(reader: MsgpackReader, tags: Record<string, string>): Tags {
   return tags;
 }
 
-/** Compares by UTF-8 bytes, as Go does. The order of UTF-16 units differs for some characters. */
+/** Compares strings by their UTF-8 bytes, as Go does. UTF-16 order differs for some characters. */
 export function byCodePoint(a: string, b: string): number {
   const bytesOfA = encoder.encode(a);
   const bytesOfB = encoder.encode(b);

@@ -2,7 +2,7 @@ import { DecodeError } from './decode-error.js';
 
 const encoder = new TextEncoder();
 
-/** The length of a text in UTF-8 bytes. */
+/** The length of a string in UTF-8 bytes. */
 export function utf8Length(text: string): number {
   for (let index = 0; index < text.length; index += 1) {
     if (text.charCodeAt(index) > 0x7f) return encoder.encode(text).length;
@@ -19,12 +19,15 @@ export function utf8Text(bytes: Uint8Array): string {
   return decodeUtf8(bytes, 0, bytes.length, true);
 }
 
-/** The text as other members receive it: single surrogates, which UTF-8 cannot encode, are replaced by U+FFFD. */
+/**
+ * Returns the string as other members will receive it. Lone surrogates, which UTF-8 can't encode,
+ * become U+FFFD.
+ */
 export function wellFormed(text: string): string {
   return text.replace(/\p{Surrogate}/gu, '\ufffd');
 }
 
-/** Texts up to this length are cached. */
+/** Strings up to this length are interned. */
 const internedBytes = 32;
 const slots = 2048;
 const seen: string[] = new Array<string>(slots).fill('');
@@ -32,9 +35,9 @@ const strict = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 const lossy = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /**
- * Decodes UTF-8. The messages of a cluster repeat a few names, so short ASCII texts come from a small cache of fixed
- * size. That is several times faster, and the strings keep their hash. Raises BAD_TEXT for invalid UTF-8, unless
- * `lenient`: then invalid bytes are replaced by U+FFFD.
+ * Decodes UTF-8. Cluster messages repeat the same few names, so short ASCII strings are interned in
+ * a small fixed-size cache. That is several times faster, and the strings keep their cached hash.
+ * Invalid UTF-8 throws BAD_TEXT, or is replaced with U+FFFD if `lenient` is set.
  */
 export function decodeUtf8(bytes: Uint8Array, start: number, end: number, lenient = false): string {
   const length = end - start;
@@ -47,14 +50,14 @@ export function decodeUtf8(bytes: Uint8Array, start: number, end: number, lenien
   }
   const slot = (hash ^ (hash >>> 15)) & (slots - 1);
   const candidate = seen[slot] as string;
-  if (candidate.length === length && spells(candidate, bytes, start)) return candidate;
+  if (candidate.length === length && equalsBytes(candidate, bytes, start)) return candidate;
   let text = '';
   for (let at = start; at < end; at += 1) text += String.fromCharCode(bytes[at] as number);
   seen[slot] = text;
   return text;
 }
 
-function spells(text: string, bytes: Uint8Array, start: number): boolean {
+function equalsBytes(text: string, bytes: Uint8Array, start: number): boolean {
   for (let index = 0; index < text.length; index += 1) {
     if (text.charCodeAt(index) !== bytes[start + index]) return false;
   }

@@ -1,6 +1,7 @@
 /**
- * The version numbers that every member announces (protocol/wire §11): range and current version of memberlist's
- * protocol, then of Serf's protocol ("delegate"). Six zeros mean that the versions are unknown.
+ * The protocol versions that a member announces (protocol/wire §11). The `protocol*` fields give
+ * the supported range and current version of memberlist's protocol, and the `delegate*` fields
+ * those of Serf's. Six zeros mean that the versions are unknown.
  */
 export interface NodeVersions {
   readonly protocolMin: number;
@@ -29,7 +30,7 @@ export function serfVersions(protocol: number): NodeVersions {
   };
 }
 
-/** In the order on the wire. */
+/** In wire order. */
 const fields = [
   'protocolMin',
   'protocolMax',
@@ -60,8 +61,8 @@ let latestBytes: Uint8Array = new Uint8Array(versionsLength);
 let latest = unknownVersions;
 
 /**
- * Decodes the first six bytes; fewer bytes give zeros. Members of a cluster usually have the same versions, so they
- * share one object.
+ * Decodes the first six bytes. Shorter input yields all zeros. Members usually have identical
+ * versions, so the last result is cached and shared.
  */
 export function decodeVersions(bytes: Uint8Array | undefined): NodeVersions {
   if (bytes === undefined || bytes.length < versionsLength) return unknownVersions;

@@ -3,7 +3,7 @@ import type { Cluster } from '../../src/cluster/cluster.js';
 import { KeysError } from '../../src/cluster/cluster-error.js';
 import { QueryResponse } from '../../src/cluster/cluster-events.js';
 import type { EngineResult } from '../../src/engine/protocol.js';
-import { asked, bytes, deployed, hosts, told, turn, useFakeEngines } from './fake-engine.js';
+import { asked, bytes, deployed, eventNotice, hosts, turn, useFakeEngines } from './fake-engine.js';
 import { logInto } from './log-lines.js';
 import { start } from './started-handle.js';
 
@@ -13,7 +13,7 @@ vi.mock(
 );
 useFakeEngines();
 
-test('user events and queries reach listeners of their type and listeners of all events', async () => {
+test('user events and queries reach typed and catch-all listeners', async () => {
   const { cluster, host } = await start();
   await turn();
   const received: string[] = [];
@@ -24,12 +24,12 @@ test('user events and queries reach listeners of their type and listeners of all
     .on('query', ({ name, from, deadline }) => received.push(`${name} of ${from} by ${deadline}`))
     .on('event', ({ type }) => received.push(type));
 
-  host.tell(told(deployed), told(asked('load')));
+  host.notify(eventNotice(deployed), eventNotice(asked('load')));
 
   expect(received).toEqual(['deploy v1', 'user', 'load of a by 1700000000000', 'query']);
 });
 
-test('the bytes of an event are copied, text is sent as UTF-8, objects as JSON, and coalescing is off by default', async () => {
+test('event payloads are copied, strings are sent as UTF-8 and objects as JSON, and coalescing is off by default', async () => {
   const { cluster, host } = await start();
   const payload = Uint8Array.of(0, 255, 10);
 
@@ -51,7 +51,7 @@ test('the bytes of an event are copied, text is sent as UTF-8, objects as JSON, 
   ]);
 });
 
-test('a query has all defaults, and every reader gets its answers', async () => {
+test('a query gets default options, and every reader sees its responses', async () => {
   const { cluster, host } = await start();
   host.answers = false;
 
@@ -72,10 +72,10 @@ test('a query has all defaults, and every reader gets its answers', async () => 
       endEarly: true,
     },
   });
-  host.tell({ type: 'queryStarted', request, deadline: 1_700_000_000_000 });
+  host.notify({ type: 'queryStarted', request, deadline: 1_700_000_000_000 });
   host.done(request, { type: 'ok' });
   const query = await asking;
-  host.tell(
+  host.notify(
     { type: 'queryAck', request, from: 'a' },
     { type: 'queryResponse', request, from: 'a', payload: bytes('0.5') },
     { type: 'queryDone', request, acks: 1, responses: 1, early: true },
@@ -104,7 +104,8 @@ test("a refused query rejects with Serf's message", async () => {
   });
 });
 
-// Untyped programs can pass invalid arguments. Without this check, they would look like an engine failure.
+// Untyped callers can pass invalid arguments. Without validation, these would look like an engine
+// crash.
 test.each<[string, (cluster: Cluster) => Promise<unknown>]>([
   ['name must be a string, got number', (cluster) => cluster.event(wrong(5))],
   ['name must be a string, got undefined', (cluster) => cluster.query(wrong(undefined))],
@@ -129,7 +130,7 @@ test.each<[string, (cluster: Cluster) => Promise<unknown>]>([
     "unknown option 'timeout', did you mean 'timeoutMs'?",
     (cluster) => cluster.query('x', '', wrong({ timeout: 5 })),
   ],
-])('an invalid argument is refused before the engine gets it: %s', async (message, call) => {
+])('an invalid argument is rejected before it reaches the engine: %s', async (message, call) => {
   const { cluster, host } = await start();
   host.sent.length = 0;
 
@@ -137,12 +138,12 @@ test.each<[string, (cluster: Cluster) => Promise<unknown>]>([
   expect(host.sent).toEqual([]);
 });
 
-/** Allows an argument of the wrong type, which an untyped program may pass. */
+/** Casts a value so that it can be passed with the wrong type, as an untyped caller might. */
 function wrong(value: unknown): never {
   return value as never;
 }
 
-test('the timeout of a query is at most what the protocol can express', async () => {
+test('a query timeout is clamped to what the protocol can express', async () => {
   const { cluster, host } = await start();
 
   await cluster.query('x', '', { timeoutMs: Number.POSITIVE_INFINITY });
@@ -150,7 +151,7 @@ test('the timeout of a query is at most what the protocol can express', async ()
   expect(host.last).toMatchObject({ query: { timeoutMs: 9_007_199_254 } });
 });
 
-test('a running query rejects when the node ends; its readers end, or throw when the engine failed', async () => {
+test('a running query rejects when the node stops; its iterators end, or throw if the engine crashed', async () => {
   const { cluster, host } = await start();
   const query = await cluster.query('load');
   const reading = (async () => {
@@ -169,45 +170,49 @@ test('a running query rejects when the node ends; its readers end, or throw when
   const failing = (async () => {
     for await (const _ of failed) throw new Error('unexpected response');
   })();
-  second.host.tell({ type: 'died', message: 'boom', stack: undefined });
+  second.host.notify({ type: 'died', message: 'boom', stack: undefined });
   await expect(failing).rejects.toMatchObject({ code: 'ENGINE_DIED' });
   await expect(failed.finished).rejects.toMatchObject({ code: 'ENGINE_DIED' });
   expect(host.stopped).toBe(true);
 });
 
-test('a responder answers queries of its name; undefined gives no answer', async () => {
+test('a responder answers queries with its name, and returning undefined sends no response', async () => {
   const { cluster, host } = await start();
   await turn();
   cluster.onQuery('load', async ({ payload }) => `load${new TextDecoder().decode(payload)}`);
   cluster.onQuery('silent', () => undefined);
   host.sent.length = 0;
 
-  host.tell(told(asked('load', 9)), told(asked('silent', 10)), told(asked('other', 11)));
+  host.notify(
+    eventNotice(asked('load', 9)),
+    eventNotice(asked('silent', 10)),
+    eventNotice(asked('other', 11)),
+  );
   await turn();
 
   expect(host.sent).toMatchObject([{ type: 'respond', query: 9, payload: bytes('load?') }]);
-  expect(() => cluster.onQuery('load', () => '2')).toThrow(/'load' has a responder already/);
+  expect(() => cluster.onQuery('load', () => '2')).toThrow(/'load' already has a responder/);
   cluster.offQuery('load');
-  host.tell(told(asked('load', 12)));
+  host.notify(eventNotice(asked('load', 12)));
   await turn();
   expect(host.sent).toHaveLength(1);
 });
 
-test('a query between programs is seen by its responder only', async () => {
+test('a reserved tserf query only reaches its responder', async () => {
   const { cluster, host } = await start();
   await turn();
   const events: string[] = [];
   cluster.on('event', ({ type }) => events.push(type));
   cluster.onQuery('_serf_tserf_state', () => 'fine');
 
-  host.tell(told(asked('_serf_tserf_state', 9)), told(asked('load', 10)));
+  host.notify(eventNotice(asked('_serf_tserf_state', 9)), eventNotice(asked('load', 10)));
   await turn();
 
   expect(host.last).toMatchObject({ type: 'respond', query: 9, payload: bytes('fine') });
   expect(events).toEqual(['query']);
 });
 
-test('an error of a responder, or a refused answer, is logged', async () => {
+test('responder errors and rejected responses are logged', async () => {
   const lines: string[] = [];
   const { cluster, host } = await start({ logger: logInto(lines) });
   await turn();
@@ -217,7 +222,7 @@ test('an error of a responder, or a refused answer, is logged', async () => {
   cluster.onQuery('large', () => new Uint8Array(5));
   host.answers = false;
 
-  host.tell(told(asked('bro\nken')), told(asked('large')));
+  host.notify(eventNotice(asked('bro\nken')), eventNotice(asked('large')));
   await turn();
   const message = 'response exceeds limit of 1048576 bytes';
   host.done(host.last.request, { type: 'error', message });
@@ -229,14 +234,14 @@ test('an error of a responder, or a refused answer, is logged', async () => {
   ]);
 });
 
-test('calls of a responder that hangs are limited, unanswered queries are counted, and other responders still answer', async () => {
+test('calls to a hanging responder are limited, skipped queries are counted, and other responders keep working', async () => {
   const lines: string[] = [];
   const { cluster, host } = await start({ logger: logInto(lines) });
   await turn();
   cluster.onQuery('hang', () => new Promise(() => undefined));
   cluster.onQuery('load', () => 'low');
 
-  for (let index = 0; index < 1_100; index += 1) host.tell(told(asked('hang', index)));
+  for (let index = 0; index < 1_100; index += 1) host.notify(eventNotice(asked('hang', index)));
   host.answers = false;
   const stats = cluster.stats();
   host.done(host.last.request, { type: 'stats', stats: {} });
@@ -246,7 +251,7 @@ test('calls of a responder that hangs are limited, unanswered queries are counte
     expect.stringMatching(/^warn cluster: 1024 calls of the responder for 'hang' are running/),
   ]);
 
-  host.tell(told(asked('load', 2_000)));
+  host.notify(eventNotice(asked('load', 2_000)));
   await turn();
   expect(host.last).toMatchObject({ type: 'respond', query: 2_000 });
 });
@@ -255,13 +260,13 @@ test('a listener can answer a query', async () => {
   const { cluster, host } = await start();
   cluster.on('query', (query) => query.respond('yes'));
 
-  host.tell(told(asked('load', 9)));
+  host.notify(eventNotice(asked('load', 9)));
   await turn();
 
   expect(host.last).toMatchObject({ type: 'respond', query: 9, payload: bytes('yes') });
 });
 
-test('keys are bytes or base64, and a request that failed on some members rejects', async () => {
+test('keys can be bytes or base64, and an operation rejects if it failed on some members', async () => {
   const { cluster, host } = await start();
   host.answers = false;
   const report = (numResponses: number, errors: Record<string, string> = {}): EngineResult => ({

@@ -21,13 +21,13 @@ test('without a payload the text is empty', () => {
   );
 });
 
-test('an error about JSON quotes no payload, and cannot add lines to a log', () => {
+test('a JSON error never quotes the payload and cannot inject log lines', () => {
   const event = new QueryEvent({ name: 'a\nb', payload: 'x\n[ERR] forged' });
 
   expect(() => event.json()).toThrow(/^payload of query 'a\\nb' is not JSON$/);
 });
 
-test('a query event passes answers on, and clones into another thread as plain data', async () => {
+test('a query event forwards responses and can be cloned to another thread as plain data', async () => {
   const answers: unknown[] = [];
   const respond = async (answer: unknown) => void answers.push(answer);
   const query = new QueryEvent({ name: 'load', payload: '15m', from: 'a', respond });

@@ -5,7 +5,7 @@ import { addressOf, shutDownAll, soon, start, startThree } from './nodes.js';
 
 afterEach(shutDownAll);
 
-// On a busy machine, a thread from source starts slowly.
+// A worker thread that runs from source starts slowly on a busy machine.
 vi.setConfig({ testTimeout: 60_000 });
 
 test('an event reaches every member exactly once, including its sender', async () => {
@@ -43,7 +43,7 @@ test('a new member receives earlier events only with replay, and each event once
   const b = await start('b', { thread: false, join: [addressOf(a)] });
   await a.event('first', '1');
   await a.event('second', '2');
-  // Gossip that is still on its way could reach a new member before the state that its join exchanges.
+  // Gossip that is still in flight could reach a new member before its join push/pull does.
   for (const member of [a, b]) {
     const isQuiet = async () => expect(await member.stats()).toMatchObject({ event_queue: '0' });
     await vi.waitFor(isQuiet, soon);
@@ -65,7 +65,7 @@ test('a new member receives earlier events only with replay, and each event once
   expect(received).toEqual([['third'], ['first', 'second', 'third']]);
 });
 
-test('a query brings acks and answers of the members that it asks, and ends when all have answered', async () => {
+test('a query collects acks and responses from its targets, and finishes when all have responded', async () => {
   const members = await startThree();
   const [a, b, c] = members;
   await c.updateTags({ set: { role: 'db' } });
@@ -112,7 +112,7 @@ test('a query brings acks and answers of the members that it asks, and ends when
   expect(await query.finished).toMatchObject({ early: false });
 });
 
-test('an answer of 600 kB arrives whole; one beyond the limit is refused', async () => {
+test('a 600 kB response arrives intact, and one over the limit is rejected', async () => {
   const lines: string[] = [];
   const refused = () => lines.filter((line) => line.includes('cluster:'));
   const [a, b, c] = await startThree(() => ({ logger: logInto(lines) }));

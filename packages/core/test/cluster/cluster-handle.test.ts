@@ -3,12 +3,12 @@ import { Cluster } from '../../src/cluster/cluster.js';
 import { ClusterError, JoinError } from '../../src/cluster/cluster-error.js';
 import {
   deployed,
+  eventNotice,
   hosts,
   joined,
   member,
   startNotices,
   startWith,
-  told,
   turn,
   useFakeEngines,
 } from './fake-engine.js';
@@ -21,9 +21,13 @@ vi.mock(
 );
 useFakeEngines();
 
-test('onEvent and the logger are called from the start on, with a handle that is ready for use', async () => {
+test('onEvent and the logger are called during startup, with a cluster that is ready for use', async () => {
   const received: unknown[] = [];
-  startWith(...startNotices, told(joined('me')), { type: 'log', level: 'INFO', text: 'first' });
+  startWith(...startNotices, eventNotice(joined('me')), {
+    type: 'log',
+    level: 'INFO',
+    text: 'first',
+  });
 
   const cluster = await Cluster.start({
     node: 'me',
@@ -35,7 +39,7 @@ test('onEvent and the logger are called from the start on, with a handle that is
   expect(cluster.name).toBe('me');
 });
 
-test('the logger gets the log of a start that fails', async () => {
+test('the logger receives the log of a failed startup', async () => {
   const failed = { type: 'startFailed', code: 'NO_ADDRESS', message: 'no address' } as const;
   startWith({ type: 'log', level: 'WARN', text: 'why' }, failed);
   const lines: string[] = [];
@@ -46,7 +50,7 @@ test('the logger gets the log of a start that fails', async () => {
   expect(lines).toEqual(['warn why']);
 });
 
-test('an event reaches listeners of its type and of all events until they are removed', async () => {
+test('an event reaches typed and catch-all listeners until they are removed', async () => {
   const { cluster, host } = await start();
   const received: string[] = [];
   const onJoin = () => received.push('member-join');
@@ -54,31 +58,31 @@ test('an event reaches listeners of its type and of all events until they are re
   await turn();
   received.length = 0;
 
-  host.tell(told(joined('a')));
+  host.notify(eventNotice(joined('a')));
   cluster.off('member-join', onJoin);
-  host.tell(told(joined('b')));
+  host.notify(eventNotice(joined('b')));
 
   expect(received).toEqual(['member-join', 'event', 'event']);
 });
 
-test('the list of members follows the engine, and stays the same array until a member changes', async () => {
+test('the member list tracks the engine, and is the same array until a member changes', async () => {
   const { cluster, host } = await start();
 
-  host.tell({ type: 'memberChanged', member: member('a') });
+  host.notify({ type: 'memberChanged', member: member('a') });
   const first = cluster.members;
   expect(first.map(({ name }) => name)).toEqual(['me', 'a']);
   expect(cluster.members).toBe(first);
-  host.tell({ type: 'memberChanged', member: member('a', 'failed') });
-  host.tell({ type: 'memberChanged', member: { ...member('me'), tags: { role: 'web' } } });
+  host.notify({ type: 'memberChanged', member: member('a', 'failed') });
+  host.notify({ type: 'memberChanged', member: { ...member('me'), tags: { role: 'web' } } });
 
   expect(cluster.member('a')?.status).toBe('failed');
   expect(cluster.local.tags).toEqual({ role: 'web' });
-  host.tell({ type: 'memberForgotten', name: 'a' });
+  host.notify({ type: 'memberForgotten', name: 'a' });
   expect(cluster.members.map(({ name }) => name)).toEqual(['me']);
   expect(first).toHaveLength(2);
 });
 
-test('errors of a listener are logged, and the other listeners are still called', async () => {
+test('listener errors are logged, and the other listeners still run', async () => {
   const lines: string[] = [];
   const { cluster, host } = await start({ logger: logInto(lines) });
   let received = 0;
@@ -91,7 +95,7 @@ test('errors of a listener are logged, and the other listeners are still called'
   });
 
   await turn();
-  host.tell(told(joined('a')));
+  host.notify(eventNotice(joined('a')));
   await turn();
 
   expect(received).toBe(1);
@@ -103,14 +107,14 @@ test('errors of a listener are logged, and the other listeners are still called'
   );
 });
 
-test('an error of the logger becomes a process warning', async () => {
+test('an error thrown by the logger becomes a process warning', async () => {
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
   const broken = () => {
     throw new Error('broken');
   };
   const { host } = await start({ logger: { ...console, info: broken } });
 
-  host.tell({ type: 'log', level: 'INFO', text: 'x' });
+  host.notify({ type: 'log', level: 'INFO', text: 'x' });
   await turn();
 
   expect(warn).toHaveBeenCalledTimes(1);
@@ -134,7 +138,7 @@ test('a failed join lists every address as Serf does', async () => {
   });
 });
 
-test('a join succeeds when one address answers, and an empty one always', async () => {
+test('a join succeeds if one address responds or the list is empty', async () => {
   const { cluster, host } = await start();
   host.answers = false;
 
@@ -147,7 +151,7 @@ test('a join succeeds when one address answers, and an empty one always', async 
   expect(await empty).toBe(0);
 });
 
-test('a refused request rejects with the message of the node', async () => {
+test("a refused request rejects with the node's error message", async () => {
   const { cluster, host } = await start();
   host.answers = false;
 
@@ -181,7 +185,7 @@ test('a shutdown happens once, resolves closed and ends all streams', async () =
   await expect(cluster.stats()).rejects.toBeInstanceOf(ClusterError);
 });
 
-test('an engine that does not answer the shutdown is terminated', async () => {
+test('an engine that does not acknowledge the shutdown is terminated', async () => {
   const { cluster, host } = await start();
   host.answers = false;
   vi.useFakeTimers();
@@ -193,7 +197,7 @@ test('an engine that does not answer the shutdown is terminated', async () => {
   expect(host.stopped).toBe(true);
 });
 
-test('when the engine fails, everything that waits rejects with the cause', async () => {
+test('when the engine crashes, all pending operations reject with the cause', async () => {
   const unhandled = vi.fn();
   process.on('unhandledRejection', unhandled);
   const lines: string[] = [];
@@ -222,12 +226,12 @@ test('when the engine fails, everything that waits rejects with the cause', asyn
   process.off('unhandledRejection', unhandled);
 });
 
-test('an engine failure that the application does not handle does not end the process', async () => {
+test('an unhandled engine failure does not crash the process', async () => {
   const unhandled = vi.fn();
   process.on('unhandledRejection', unhandled);
   const { host } = await start();
 
-  host.tell({ type: 'died', message: 'a state that cannot be', stack: 'Error: …\n at x' });
+  host.notify({ type: 'died', message: 'a state that cannot be', stack: 'Error: …\n at x' });
   host.listener.ended(undefined);
   await turn();
   await turn();
@@ -236,7 +240,7 @@ test('an engine failure that the application does not handle does not end the pr
   process.off('unhandledRejection', unhandled);
 });
 
-test('a start that fails rejects with its code, and stops the thread', async () => {
+test('a failed startup rejects with its code and stops the thread', async () => {
   startWith({ type: 'startFailed', code: 'ADDRESS_IN_USE', message: 'in use' });
 
   await expect(Cluster.start({ node: 'me' })).rejects.toMatchObject({
@@ -246,7 +250,7 @@ test('a start that fails rejects with its code, and stops the thread', async () 
   expect(hosts[0]?.stopped).toBe(true);
 });
 
-test('a start whose join fails shuts the node down', async () => {
+test('the node shuts down if the initial join fails', async () => {
   const starting = Cluster.start({ node: 'me', join: ['x'] });
 
   await expect(starting).rejects.toBeInstanceOf(JoinError);
@@ -264,7 +268,7 @@ test('for await reads events until the shutdown', async () => {
       names.push('members' in event ? event.members[0]?.name : event.name);
     }
   })();
-  host.tell(told(joined('a')), told(deployed), told(joined('b')));
+  host.notify(eventNotice(joined('a')), eventNotice(deployed), eventNotice(joined('b')));
   await turn();
   await cluster.shutdown();
   await reading;
@@ -275,7 +279,7 @@ test('for await reads events until the shutdown', async () => {
 test('stats count the events that a slow stream dropped', async () => {
   const { cluster, host } = await start();
   cluster.events();
-  host.tell(...Array.from({ length: 20_000 }, (_, index) => told(joined(`m${index}`))));
+  host.notify(...Array.from({ length: 20_000 }, (_, index) => eventNotice(joined(`m${index}`))));
   host.answers = false;
 
   const asking = cluster.stats();
@@ -286,9 +290,9 @@ test('stats count the events that a slow stream dropped', async () => {
 
 test('a node that lost its name shuts down and rejects with the reason', async () => {
   const { cluster, host } = await start();
-  const lost = { code: 'NAME_CONFLICT', message: /another member is called 'me'/ };
+  const lost = { code: 'NAME_CONFLICT', message: /another member is also named 'me'/ };
 
-  host.tell({ type: 'conflictLost' });
+  host.notify({ type: 'conflictLost' });
 
   await expect(cluster.join(['a'])).rejects.toMatchObject({ code: 'NAME_CONFLICT' });
   await expect(cluster.closed).rejects.toMatchObject({ code: lost.code });

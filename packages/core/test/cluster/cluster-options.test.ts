@@ -5,7 +5,7 @@ import { resolveOptions } from '../../src/cluster/cluster-options.js';
 
 const key = 'HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8=';
 
-test("by default a node listens on every address and Serf's port, and has the host name", async () => {
+test("by default a node listens on Serf's port on all interfaces and is named after the host", async () => {
   expect(await resolveOptions({})).toEqual({
     node: hostname(),
     bind: { host: '0.0.0.0', port: 7946 },
@@ -27,7 +27,7 @@ test("by default a node listens on every address and Serf's port, and has the ho
   });
 });
 
-test('addresses, keys and single values are resolved', async () => {
+test('addresses, keys and overrides are resolved', async () => {
   const options = await resolveOptions({
     bind: 'localhost:0',
     advertise: '10.0.0.1',
@@ -63,10 +63,10 @@ test.each<[ClusterOptions | Record<string, unknown>, string, string | RegExp]>([
   [
     { swim: { gossipIntervalMs: 0.001 } },
     'BAD_OPTION',
-    'swim.gossipIntervalMs must be 0, or a number of milliseconds from 1; got 0.001',
+    'swim.gossipIntervalMs must be 0, or at least 1 millisecond; got 0.001',
   ],
   [{ onEvent: 'log' }, 'BAD_OPTION', 'onEvent must be a function'],
-  [{ logger: { log: () => 0 } }, 'BAD_OPTION', 'logger must have a function debug'],
+  [{ logger: { log: () => 0 } }, 'BAD_OPTION', 'logger.debug must be a function'],
   [null as never, 'BAD_OPTION', 'options must be an object, got null'],
   [{ serf: { tags: {} } }, 'BAD_OPTION', /^unknown option 'serf.tags'/],
   [{ node: '' }, 'BAD_OPTION', /^node: /],
@@ -87,7 +87,7 @@ test.each<[ClusterOptions | Record<string, unknown>, string, string | RegExp]>([
   [{ keyringFile: '/no/file' }, 'BAD_KEYRING_FILE', 'stat /no/file: no such file or directory'],
   [{ profile: 'moon' }, 'BAD_OPTION', 'Unknown profile: moon'],
   [{ profile: 'toString' }, 'BAD_OPTION', 'Unknown profile: toString'],
-  [{ label: 'x'.repeat(256) }, 'BAD_OPTION', 'label must have at most 255 bytes, got 256'],
+  [{ label: 'x'.repeat(256) }, 'BAD_OPTION', 'label must be at most 255 bytes, got 256'],
   [{ allowedNetworks: '10.0.0.0/8' }, 'BAD_OPTION', 'allowedNetworks must be an array, got string'],
   [
     { allowedNetworks: ['10.0.0.0/99'] },
@@ -108,7 +108,7 @@ test.each<[ClusterOptions | Record<string, unknown>, string, string | RegExp]>([
   [
     { serf: { reapIntervalMs: -1 } },
     'BAD_OPTION',
-    'serf.reapIntervalMs must be 0, or a number of milliseconds from 1; got -1',
+    'serf.reapIntervalMs must be 0, or at least 1 millisecond; got -1',
   ],
   [
     { serf: { disableCoordinates: 1 as unknown as boolean } },

@@ -7,7 +7,7 @@ import { addressOf, shutDownAll, soon, start, startThree, statuses } from './nod
 
 afterEach(shutDownAll);
 
-// A thread from source takes a while to start on a busy machine.
+// A worker thread that runs from source starts slowly on a busy machine.
 vi.setConfig({ testTimeout: 60_000 });
 
 const hasIpv6 = await new Promise<boolean>((resolve) => {
@@ -71,7 +71,7 @@ test('a node with another label is refused without an answer', async () => {
   expect(statuses(c)).toEqual({ c: 'alive' });
 });
 
-test('a node that only its own machine can reach does not join others', async () => {
+test('a node bound to loopback does not join remote nodes', async () => {
   const a = await start('a', { thread: false });
 
   await expect(a.join(['192.0.2.1'])).rejects.toThrow(
@@ -100,7 +100,7 @@ test.skipIf(!hasIpv6)('two nodes on IPv6', async () => {
   expect(a.member('b')?.address).toBe('::1');
 });
 
-test('a node that is bound to every address is reachable over IPv4 and IPv6', async () => {
+test('a node bound to all interfaces is reachable over IPv4 and IPv6', async () => {
   const a = await start('a', { bind: '0.0.0.0:0', advertise: '127.0.0.1', thread: false });
   const b = await start('b', { thread: false });
 
@@ -110,7 +110,7 @@ test('a node that is bound to every address is reachable over IPv4 and IPv6', as
   await vi.waitFor(() => expect(statuses(a)).toEqual({ a: 'alive', b: 'alive' }), soon);
 });
 
-test('a start on a port in use names the port and leaves nothing open', async () => {
+test('starting on a port that is in use names the port and leaves nothing open', async () => {
   const a = await start('a');
   const { port } = a.bind;
 
@@ -125,31 +125,34 @@ test('a start on a port in use names the port and leaves nothing open', async ()
   });
 });
 
-test.each([true, false])('a start that fails late frees its port (thread: %j)', async (thread) => {
-  const port = await freePort();
+test.each([true, false])(
+  'a late startup failure releases the port (thread: %j)',
+  async (thread) => {
+    const port = await freePort();
 
-  await expect(
-    Cluster.start({
-      node: 'a',
-      bind: `127.0.0.1:${port}`,
-      thread,
-      join: ['127.0.0.1:1', 'no.such.host.invalid:2'],
-    }),
-  ).rejects.toMatchObject({
-    code: 'JOIN_FAILED',
-    errors: [expect.any(String), expect.any(String)],
-  });
-  await expect(
-    Cluster.start({ node: 'a', bind: `127.0.0.1:${port}`, thread, protocol: 1 }),
-  ).rejects.toMatchObject({
-    code: 'BAD_OPTION',
-    message: "Protocol version '1' too low. Must be in range: [2, 5]",
-  });
+    await expect(
+      Cluster.start({
+        node: 'a',
+        bind: `127.0.0.1:${port}`,
+        thread,
+        join: ['127.0.0.1:1', 'no.such.host.invalid:2'],
+      }),
+    ).rejects.toMatchObject({
+      code: 'JOIN_FAILED',
+      errors: [expect.any(String), expect.any(String)],
+    });
+    await expect(
+      Cluster.start({ node: 'a', bind: `127.0.0.1:${port}`, thread, protocol: 1 }),
+    ).rejects.toMatchObject({
+      code: 'BAD_OPTION',
+      message: "Protocol version '1' too low. Must be in range: [2, 5]",
+    });
 
-  await expect(isFree(port)).resolves.toBe(true);
-});
+    await expect(isFree(port)).resolves.toBe(true);
+  },
+);
 
-test('a shutdown frees the port at once, also with open streams', async () => {
+test('a shutdown releases the port immediately, even with open streams', async () => {
   const a = await start('a', { thread: false });
   const { port } = a.bind;
   const stream = connect(port, '127.0.0.1');
@@ -223,7 +226,7 @@ test('a second node with the same name is shut down; the first one stays', async
 
   await expect(rival.closed).rejects.toMatchObject({
     code: 'NAME_CONFLICT',
-    message: "another member is called 'a', and won the vote of the cluster",
+    message: "another member is also named 'a' and won the cluster's vote",
   });
   await expect(rival.event('x')).rejects.toMatchObject({ code: 'NAME_CONFLICT' });
   await a.event('still there');

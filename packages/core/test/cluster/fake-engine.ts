@@ -15,7 +15,7 @@ import type { MemberEvent, MemberStatus, SerfMember } from '../../src/serf/membe
  * This module must not import the handle: the handle's own imports wait for this one.
  */
 
-/** An engine that records its commands and sends the notices of the test. */
+/** A fake engine that records commands and sends the notices that the test provides. */
 export class FakeHost implements EngineHost {
   readonly sent: EngineCommand[] = [];
   readonly listener: HostListener;
@@ -29,7 +29,7 @@ export class FakeHost implements EngineHost {
   send(command: EngineCommand): void {
     this.sent.push(command);
     if (!this.answers) return;
-    if (command.type === 'start') this.tell(...startNotices);
+    if (command.type === 'start') this.notify(...startNotices);
     else if (command.type === 'join') this.done(command.request, joinFailed);
     else if (command.type !== 'received') this.done(command.request, { type: 'ok' });
   }
@@ -39,12 +39,12 @@ export class FakeHost implements EngineHost {
     return Promise.resolve();
   }
 
-  tell(...notices: EngineNotice[]): void {
+  notify(...notices: EngineNotice[]): void {
     this.listener.notices(notices);
   }
 
   done(request: number, result: EngineResult): void {
-    this.tell({ type: 'done', request, result });
+    this.notify({ type: 'done', request, result });
   }
 
   get last(): EngineCommand & { request: number } {
@@ -56,17 +56,17 @@ export class FakeHost implements EngineHost {
 
 const joinFailed: EngineResult = { type: 'joined', contacted: 0, errors: ['failed to join x: y'] };
 
-/** The engines that were started in this test, in their order. */
+/** The engines started in this test, in order. */
 export const hosts: FakeHost[] = [];
 
-/** The notices of an engine that has started. */
+/** The notices that an engine sends on startup. */
 export let startNotices: EngineNotice[] = [];
 
 export function startWith(...notices: EngineNotice[]): void {
   startNotices = notices;
 }
 
-/** Each test of the calling file begins without engines, and new ones start successfully. */
+/** Resets the engines before each test in the calling file. New engines start successfully. */
 export function useFakeEngines(): void {
   beforeEach(() => {
     hosts.length = 0;
@@ -103,7 +103,9 @@ export const joined = (name: string): MemberEvent => ({
   type: 'member-join',
   members: [member(name)],
 });
-export const told = (event: Extract<EngineNotice, { type: 'event' }>['event']): EngineNotice => ({
+export const eventNotice = (
+  event: Extract<EngineNotice, { type: 'event' }>['event'],
+): EngineNotice => ({
   type: 'event',
   event,
 });

@@ -15,10 +15,10 @@ async function start(node: string, options: ClusterOptions['swim'] = {}): Promis
 
 const soon = { timeout: 15_000, interval: 10 };
 
-// A thread from source takes a while to start on a busy machine.
+// A worker thread that runs from source starts slowly on a busy machine.
 vi.setConfig({ testTimeout: 60_000 });
 
-/** The metrics of a node: totals of counters, values of gauges, and the number of values of samples. */
+/** Reads a node's metrics: counter totals, gauge values and sample counts. */
 async function read(cluster: Cluster): Promise<Record<string, number>> {
   const values = (await cluster.metrics()).map((metric) => {
     const name = metric.label === undefined ? metric.name : `${metric.name}.${metric.label}`;

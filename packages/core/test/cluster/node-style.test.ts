@@ -1,10 +1,10 @@
 import { on, once } from 'node:events';
 import { expect, expectTypeOf, test, vi } from 'vitest';
 import type { ClusterEvent, UserEvent } from '../../src/cluster/cluster-events.js';
-import { deployed, joined, told, turn, useFakeEngines } from './fake-engine.js';
+import { deployed, eventNotice, joined, turn, useFakeEngines } from './fake-engine.js';
 import { start } from './started-handle.js';
 
-// What Node.js programmers expect of every library.
+// The conventions that Node.js developers expect from any library.
 
 vi.mock(
   '../../src/engine/thread/host.js',
@@ -17,7 +17,7 @@ test('`once` and `on` of node:events work with a cluster', async () => {
   const first = once(cluster, 'user');
   const all = on(cluster, 'user');
 
-  host.tell(told(deployed), told(deployed));
+  host.notify(eventNotice(deployed), eventNotice(deployed));
 
   expect(await first).toMatchObject([{ name: 'deploy' }]);
   expect((await all.next()).value).toMatchObject([{ name: 'deploy' }]);
@@ -25,7 +25,7 @@ test('`once` and `on` of node:events work with a cluster', async () => {
   expect(cluster.listenerCount('user')).toBe(0);
 });
 
-test('at an abort, `on` of node:events throws an error that `catch` gets', async () => {
+test('`on` from node:events throws a catchable error when aborted', async () => {
   const { cluster } = await start();
   const read = async () => {
     for await (const _ of on(cluster, 'user', { signal: AbortSignal.timeout(5) }));
@@ -34,7 +34,7 @@ test('at an abort, `on` of node:events throws an error that `catch` gets', async
   await expect(read()).rejects.toMatchObject({ name: 'AbortError' });
 });
 
-test('a failure of the engine reaches those who wait for an event, and needs no listener', async () => {
+test('an engine crash rejects pending `once` calls and needs no error listener', async () => {
   const { cluster, host } = await start();
   const waiting = once(cluster, 'user');
 
@@ -43,7 +43,7 @@ test('a failure of the engine reaches those who wait for an event, and needs no 
   await expect(waiting).rejects.toMatchObject({ code: 'ENGINE_DIED' });
 });
 
-test('unknown events are refused, with the one that was probably meant', async () => {
+test('unknown event names are rejected with a suggestion', async () => {
   const { cluster } = await start();
 
   // @ts-expect-error no such event
@@ -62,7 +62,7 @@ test('listeners know the type of their event', async () => {
   );
 });
 
-test('a signal ends everything that waits, with its reason', async () => {
+test('aborting a signal rejects pending operations with its reason', async () => {
   const { cluster, host } = await start();
   const running = await cluster.query('load');
   const aborting = new AbortController();
@@ -71,7 +71,7 @@ test('a signal ends everything that waits, with its reason', async () => {
   const events = cluster.events({ signal });
   host.answers = false;
   const joining = cluster.join(['10.0.0.5'], { signal });
-  host.tell(told(joined('a')));
+  host.notify(eventNotice(joined('a')));
 
   aborting.abort(new Error('enough'));
 
@@ -92,7 +92,7 @@ test('`close` leaves, shuts down, and may be called twice', async () => {
   expect(host.sent.map(({ type }) => type)).toEqual(['start', 'leave', 'shutdown']);
 });
 
-test('`close` ends after five seconds when the leave takes longer', async () => {
+test('`close` gives up on the leave after five seconds', async () => {
   const { cluster, host } = await start();
   host.answers = false;
   vi.useFakeTimers();

@@ -12,7 +12,7 @@ export async function shutDownAll(): Promise<void> {
 }
 
 export async function start(node: string, options: ClusterOptions = {}): Promise<Cluster> {
-  // With this profile, connections have one second, which can be too short on a busy machine.
+  // This profile has a one-second stream timeout, which can be too short on a busy machine.
   const swim = { streamTimeoutMs: 10_000 };
   const bind = '127.0.0.1:0';
   const cluster = await Cluster.start({ node, bind, profile: 'local', swim, ...options });
@@ -28,7 +28,7 @@ export const statuses = (cluster: Cluster) =>
 
 export const soon = { timeout: 15_000, interval: 10 };
 
-/** Three nodes, one of them with a thread, that know each other. */
+/** Starts three nodes that know each other. One of them uses a worker thread. */
 export async function startThree(
   optionsOf: (name: string) => ClusterOptions = () => ({}),
 ): Promise<[Cluster, Cluster, Cluster]> {

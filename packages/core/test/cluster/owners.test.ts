@@ -19,7 +19,7 @@ describe('rendezvous hashing', () => {
     expect(ownersAmong([...names].reverse()).ownersOf('user:42', 4)).toEqual(ranked);
   });
 
-  test('spreads similar keys evenly, and so the keys of a member that is removed', () => {
+  test('distributes similar keys evenly, including those of a removed member', () => {
     const owners = ownersAmong(names);
     const counts = new Map<string, number>();
     for (const key of keys) {
@@ -48,7 +48,7 @@ describe('rendezvous hashing', () => {
   });
 });
 
-describe('the owners in a cluster', () => {
+describe('key owners in a cluster', () => {
   const tags = { role: 'cache' };
 
   function open(...first: SerfMember[]) {
@@ -63,7 +63,7 @@ describe('the owners in a cluster', () => {
   }
   const settled = () => new Promise(setImmediate);
 
-  test('are the live members with the tags, as they are now', () => {
+  test('are the current live members with the given tags', () => {
     const others = [member('b', { status: 'leaving' }), member('c', { tags: { role: 'cache2' } })];
     const { ownership, change } = open(member('a'), ...others);
     expect(namesOf(ownership.ownersOf('key', { tags }))).toEqual(['a']);
@@ -95,7 +95,7 @@ describe('the owners in a cluster', () => {
     expect(seen).toEqual(['a to a,b,c', 'a,b,c to a,c']);
   });
 
-  test('reach the other listeners when one throws', async () => {
+  test('are still reported to the other listeners when one throws', async () => {
     const { ownership, change, failed } = open();
     const listener = vi.fn();
     ownership.watchOwners({}, () => JSON.parse('{'));
@@ -108,7 +108,7 @@ describe('the owners in a cluster', () => {
     expect(failed).toHaveBeenCalledExactlyOnceWith(expect.any(SyntaxError));
   });
 
-  test('refuse wrong arguments', () => {
+  test('reject invalid arguments', () => {
     const { ownership } = open();
 
     expect(() => ownership.ownerOf('key', { tag: tags } as never)).toThrow("did you mean 'tags'");

@@ -42,7 +42,7 @@ test('a query continues when a reader stops', async () => {
   expect((await query.finished).responses.map(({ from }) => from)).toEqual(['a', 'b']);
 });
 
-test('closing a query ends its readers and ignores further answers', async () => {
+test('closing a query ends its iterators and ignores later responses', async () => {
   let closings = 0;
   const query = new RunningQuery('load', () => (closings += 1));
   const reading = all(query);
@@ -57,7 +57,7 @@ test('closing a query ends its readers and ignores further answers', async () =>
   expect(await query.finished).toEqual({ acks: ['a'], responses: [], early: false, dropped: 0 });
 });
 
-test('answers beyond the limits are dropped and counted', async () => {
+test('responses beyond the limits are dropped and counted', async () => {
   const query = new RunningQuery('load', ignore, { answers: 3, bytes: 4 });
 
   expect(query.add(response('a', 'four'))).toBe(true);

@@ -16,28 +16,28 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(shutDownAll);
 
-/** Longer than a test may take, so a failure that waits for the timeout fails the test. */
-const patient = { timeoutMs: 600_000 };
+/** Longer than the test timeout, so a request that only fails by timing out fails the test. */
+const longTimeout = { timeoutMs: 600_000 };
 const never = () => new Promise(() => {});
 
 describe('a request', { timeout: 30_000 }, () => {
-  test('gets the response of one member, and is no event', async () => {
+  test("gets one member's response and is not emitted as an event", async () => {
     const seen = vi.fn();
     b.on('query', seen);
     b.onRequest('echo', (request) => ({ from: request.from, got: request.json() }));
 
-    const response = await a.request('b', 'echo', { key: 'x'.repeat(58_000) }, patient);
+    const response = await a.request('b', 'echo', { key: 'x'.repeat(58_000) }, longTimeout);
 
     expect(response.json()).toEqual({ from: 'a', got: { key: 'x'.repeat(58_000) } });
     expect(seen).not.toHaveBeenCalled();
   });
 
-  test('may go to this node, and tells an empty response from none', async () => {
+  test('can target this node, and distinguishes an empty response from none', async () => {
     const values = new Map([['empty', '']]);
     a.onRequest('get', ({ text }) => values.get(text));
 
-    expect((await a.request('a', 'get', 'empty', patient)).payload).toHaveLength(0);
-    expect((await b.request('a', 'get', 'missing', patient)).payload).toBeUndefined();
+    expect((await a.request('a', 'get', 'empty', longTimeout)).payload).toHaveLength(0);
+    expect((await b.request('a', 'get', 'missing', longTimeout)).payload).toBeUndefined();
   });
 
   test.each([
@@ -50,13 +50,13 @@ describe('a request', { timeout: 30_000 }, () => {
   ])('rejects promptly with %s: %s, %s', async (code, member, name, reason) => {
     const responders: Record<string, () => unknown> = {
       throw: () => Promise.reject(new Error('disk\nfull')),
-      forward: () => b.request('c', 'missing', undefined, patient),
+      forward: () => b.request('c', 'missing', undefined, longTimeout),
       huge: () => new Uint8Array(2 ** 20),
     };
     if (name === 'removed') b.onRequest(name, never).offRequest(name);
     if (responders[name]) b.onRequest(name, responders[name]);
 
-    const error = await a.request(member, name, undefined, patient).catch((thrown) => thrown);
+    const error = await a.request(member, name, undefined, longTimeout).catch((thrown) => thrown);
 
     expect(error).toBeInstanceOf(RequestError);
     expect(error).toMatchObject({ code, member });
@@ -64,19 +64,19 @@ describe('a request', { timeout: 30_000 }, () => {
   });
 
   test('is refused if it is too large', async () => {
-    const request = a.request('b', 'echo', new Uint8Array(60_000), patient);
+    const request = a.request('b', 'echo', new Uint8Array(60_000), longTimeout);
 
     await expect(request).rejects.toMatchObject({ code: 'REFUSED', member: 'b' });
   });
 
-  test('times out, or ends with its signal', async () => {
+  test('times out, or is aborted by its signal', async () => {
     b.onRequest('hang', never);
     const signal = AbortSignal.timeout(20);
 
     await expect(a.request('b', 'hang', '', { timeoutMs: 20 })).rejects.toMatchObject({
       code: 'TIMEOUT',
     });
-    await expect(a.request('b', 'hang', '', { ...patient, signal })).rejects.toMatchObject({
+    await expect(a.request('b', 'hang', '', { ...longTimeout, signal })).rejects.toMatchObject({
       name: 'TimeoutError',
     });
   });
@@ -96,7 +96,7 @@ describe('a request', { timeout: 30_000 }, () => {
     );
   });
 
-  test("aborts its responder's signal at the deadline, and when the node ends", async () => {
+  test("aborts its responder's signal at the deadline and when the node stops", async () => {
     const requests = new Requests({ member: () => undefined, query: vi.fn(), log() {} });
     const signals: AbortSignal[] = [];
     requests.add('wait', ({ signal }) => signals.push(signal) && once(signal, 'abort'));
@@ -125,27 +125,28 @@ describe('a request', { timeout: 30_000 }, () => {
   });
 
   test('rejects as soon as a member that crashed refuses the connection', async () => {
-    // This node never suspects anybody, so only the connection can tell.
+    // Probes are disabled, so only the connection can reveal the crash.
     const asker = await start('asker', { thread: false, swim: { probeIntervalMs: 600_000 } });
     const victim = await start('victim', { thread: false, join: [addressOf(asker)] });
     await vi.waitFor(() => expect(asker.member('victim')).toBeDefined(), soon);
     await victim.shutdown();
 
-    await expect(asker.request('victim', 'get', '', patient)).rejects.toMatchObject({
+    await expect(asker.request('victim', 'get', '', longTimeout)).rejects.toMatchObject({
       code: 'UNREACHABLE',
       message: expect.stringContaining('refused'),
     });
   });
 
   test('works from and to a member that receives no UDP', async () => {
-    // The member advertises a port at which only TCP is forwarded to it.
+    // The member advertises a port that only forwards TCP to it.
     const forwarder = createServer((socket) => {
       pipeline(socket, connect(deaf.bind.port, '127.0.0.1'), socket, () => {});
     });
     await once(forwarder.listen(0, '127.0.0.1').unref(), 'listening');
     const advertise = `127.0.0.1:${(forwarder.address() as AddressInfo).port}`;
     const options = { thread: false, swim: { probeIntervalMs: 600_000 } };
-    // An advertised port applies only with a fixed port in `bind`, so another node finds a free one.
+    // An advertised port only applies with a fixed `bind` port, so use another node to find a free
+    // one.
     const deaf = await vi.waitFor(async () => {
       const scout = await start('scout', options);
       await scout.shutdown();
@@ -156,8 +157,8 @@ describe('a request', { timeout: 30_000 }, () => {
     await vi.waitFor(() => expect(deaf.member('other')).toBeDefined(), soon);
     for (const member of [deaf, other]) member.onRequest('name', () => member.name);
 
-    expect((await deaf.request('other', 'name', '', patient)).text).toBe('other');
-    expect((await other.request('deaf', 'name', '', patient)).text).toBe('deaf');
+    expect((await deaf.request('other', 'name', '', longTimeout)).text).toBe('other');
+    expect((await other.request('deaf', 'name', '', longTimeout)).text).toBe('deaf');
     forwarder.close();
   });
 
@@ -166,7 +167,7 @@ describe('a request', { timeout: 30_000 }, () => {
     const responder = vi.fn(never);
     leaver.onRequest('hang', responder);
     await vi.waitFor(() => expect(a.member('leaver')).toBeDefined(), soon);
-    const pending = a.request('leaver', 'hang', '', patient).catch((error) => error);
+    const pending = a.request('leaver', 'hang', '', longTimeout).catch((error) => error);
     await vi.waitFor(() => expect(responder).toHaveBeenCalled(), soon);
 
     void leaver.close();
@@ -176,7 +177,7 @@ describe('a request', { timeout: 30_000 }, () => {
   });
 });
 
-describe('an event for some members', { timeout: 30_000 }, () => {
+describe('a targeted event', { timeout: 30_000 }, () => {
   test('reaches only those that the patterns select, and names its sender', async () => {
     const received: string[] = [];
     for (const member of [a, b, c])

@@ -5,21 +5,21 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Cluster, type ClusterOptions } from '../../src/cluster/cluster.js';
 import { logInto } from './log-lines.js';
 
-// Real sockets and files; the application's own thread, which starts faster.
+// Uses real sockets and files, but no worker thread, which makes startup faster.
 
 vi.setConfig({ testTimeout: 60_000 });
 const soon = { timeout: 20_000, interval: 20 };
 
-let folder: string;
+let dir: string;
 let snapshotFile: string;
 const started: Cluster[] = [];
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'snapshot-'));
-  snapshotFile = join(folder, 'serf.snapshot');
+  dir = await mkdtemp(join(tmpdir(), 'snapshot-'));
+  snapshotFile = join(dir, 'serf.snapshot');
 });
 afterEach(async () => {
   await Promise.all(started.splice(0).map((cluster) => cluster.shutdown()));
-  await rm(folder, { recursive: true, force: true });
+  await rm(dir, { recursive: true, force: true });
 });
 
 interface Received {
@@ -121,8 +121,8 @@ test('when no previous member answers, one line is logged', async () => {
   expect(alpha.lines).not.toContain('previously known node: alpha');
 });
 
-test("a snapshot that cannot be opened ends the start with Serf's message", async () => {
-  const nowhere = join(folder, 'none', 'serf.snapshot');
+test("startup fails with Serf's message if the snapshot cannot be opened", async () => {
+  const nowhere = join(dir, 'none', 'serf.snapshot');
 
   await expect(start('alpha', { snapshotFile: nowhere })).rejects.toMatchObject({
     code: 'BAD_SNAPSHOT',

@@ -1,7 +1,7 @@
 import { Cluster, type ClusterOptions } from '../../src/cluster/cluster.js';
 import { type FakeHost, hosts } from './fake-engine.js';
 
-/** A handle and the fake engine that it runs on. */
+/** Starts a cluster on a fake engine and returns both. */
 export async function start(
   options: ClusterOptions = {},
 ): Promise<{ cluster: Cluster; host: FakeHost }> {

@@ -37,25 +37,25 @@ test('a missing tag is an error that says what to do', async () => {
   await expect(readMetadata('tags/instance/role')).rejects.toMatchObject({
     code: 'NOT_FOUND',
     message: 'the instance has no metadata "tags/instance/role"',
-    remedy: 'add the tag, and allow tags in the metadata of the instance',
+    remedy: 'add the tag, and enable tags in the instance metadata options',
   });
 });
 
-test('without a path, there is no value', async () => {
+test('an empty path is rejected', async () => {
   await expect(readMetadata('')).rejects.toMatchObject({ code: 'INVALID' });
 });
 
-test('nothing is asked when the service is switched off', async () => {
+test('no request is sent when the service is disabled', async () => {
   vi.stubEnv('AWS_EC2_METADATA_DISABLED', 'true');
 
   await expect(readMetadata('instance-id')).rejects.toMatchObject({ code: 'UNREACHABLE' });
 });
 
-test('another machine has no metadata', async () => {
+test('a machine outside EC2 has no metadata', async () => {
   vi.stubEnv('AWS_EC2_METADATA_SERVICE_ENDPOINT', 'http://127.0.0.1:1');
 
   await expect(readMetadata('instance-id')).rejects.toMatchObject({
     code: 'UNREACHABLE',
-    remedy: 'it exists on Amazon EC2 only, and in containers with a hop limit of 2',
+    remedy: 'it is only available on Amazon EC2, and containers need a hop limit of 2',
   });
 });

@@ -30,6 +30,6 @@ test.each([
   ['', undefined],
   ['a:b:c', undefined],
   ['[::1', undefined],
-])('the address that was probably meant by %j is %s', (text, address) => {
+])('the suggested correction for %j is %s', (text, address) => {
   expect(suggestHostPort(text, 7373)).toBe(address);
 });

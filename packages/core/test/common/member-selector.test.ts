@@ -34,7 +34,7 @@ test('an invalid pattern is refused with its tag and Go’s message', async () =
   await expect(memberSelector({ role: 'web', dc: 'a[' })).rejects.toThrow(new GoRegexError(words));
 });
 
-test('many costly patterns are refused together', async () => {
+test('many expensive patterns are rejected by their combined cost', async () => {
   const to = { a: '.{1000}'.repeat(3), b: '.{1000}'.repeat(3) };
 
   await memberSelector(to);

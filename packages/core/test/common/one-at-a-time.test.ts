@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { oneAtATime } from '../../src/common/one-at-a-time.js';
 
-test('work waits for earlier work, and runs also when that has failed', async () => {
+test('work waits for earlier work, and runs even if that failed', async () => {
   const inTurn = oneAtATime();
   const steps: string[] = [];
 

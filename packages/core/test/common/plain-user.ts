@@ -4,12 +4,12 @@ import { chown } from 'node:fs/promises';
 const uid = 65_534;
 
 /**
- * Calls `run` as an unprivileged user who owns the folder. Tests in containers run as root, which ignores permission
- * bits.
+ * Calls `run` as an unprivileged user who owns the directory. Tests in containers run as root,
+ * which ignores permission bits.
  */
-export async function asPlainUser(folder: string, run: () => Promise<void>): Promise<void> {
+export async function asUnprivilegedUser(dir: string, run: () => Promise<void>): Promise<void> {
   if (process.geteuid?.() !== 0) return run();
-  await chown(folder, uid, uid);
+  await chown(dir, uid, uid);
   process.seteuid?.(uid);
   try {
     await run();

@@ -4,22 +4,22 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { openToAppend, replaceFile } from '../../src/common/replace-file.js';
 import { failWith } from './failing-files.js';
-import { asPlainUser } from './plain-user.js';
+import { asUnprivilegedUser } from './plain-user.js';
 
 vi.mock('node:fs/promises', async (original) => {
   const { failingFiles } = await import('./failing-files.js');
   return failingFiles(await original());
 });
 
-let folder: string;
+let dir: string;
 let path: string;
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'tserf-replace-'));
-  path = join(folder, 'file');
+  dir = await mkdtemp(join(tmpdir(), 'tserf-replace-'));
+  path = join(dir, 'file');
 });
 afterEach(async () => {
   failWith();
-  await rm(folder, { recursive: true });
+  await rm(dir, { recursive: true });
 });
 
 const isDraft = (at: string) => at.endsWith('.new');
@@ -30,7 +30,7 @@ test.each([
   ['a disk that became read-only', 'open', 'EROFS'],
   ['a disk with an error', 'rename', 'EIO'],
 ] as const)(
-  '%s leaves the old content and no draft, and the next try succeeds',
+  '%s leaves the old contents and no temporary file, and the next attempt succeeds',
   async (_, at, code) => {
     await writeFile(path, 'old');
 
@@ -40,11 +40,11 @@ test.each([
     await expect(replaceFile(path, 'new content', 0o644)).rejects.toMatchObject({ code });
 
     expect(await content()).toBe('old');
-    expect(await readdir(folder)).toEqual(['file']);
+    expect(await readdir(dir)).toEqual(['file']);
     failWith();
     await replaceFile(path, 'new content', 0o644);
     expect(await content()).toBe('new content');
-    expect(await readdir(folder)).toEqual(['file']);
+    expect(await readdir(dir)).toEqual(['file']);
   },
 );
 
@@ -66,15 +66,15 @@ test.each([
   expect(await content()).toBe('new');
   expect(await stat(path)).toMatchObject({ ino });
   expect((await stat(path)).mode & 0o777).toBe(0o640);
-  expect(await readdir(folder)).toEqual(['file']);
+  expect(await readdir(dir)).toEqual(['file']);
 });
 
-test('a new file in a folder without write permission is refused', async () => {
+test('a new file in a directory without write permission is refused', async () => {
   failWith((step, where) => (step === 'open' && isDraft(where) ? 'EACCES' : undefined));
 
   await expect(replaceFile(path, 'new', 0o644)).rejects.toMatchObject({ code: 'EACCES' });
 
-  expect(await readdir(folder)).toEqual([]);
+  expect(await readdir(dir)).toEqual([]);
 });
 
 test('a full disk while writing in place is reported, and the next attempt repairs the file', async () => {
@@ -90,18 +90,18 @@ test('a full disk while writing in place is reported, and the next attempt repai
   expect(await content()).toBe('new content');
 });
 
-test('in a read-only folder, only a writable file can be replaced', async () => {
-  await asPlainUser(folder, async () => {
+test('in a read-only directory, only a writable file can be replaced', async () => {
+  await asUnprivilegedUser(dir, async () => {
     await writeFile(path, 'old');
-    await chmod(folder, 0o555);
+    await chmod(dir, 0o555);
 
     await replaceFile(path, 'new', 0o644);
-    const other = replaceFile(join(folder, 'other'), 'new', 0o644);
+    const other = replaceFile(join(dir, 'other'), 'new', 0o644);
 
     await expect(other).rejects.toMatchObject({ code: 'EACCES' });
     expect(await content()).toBe('new');
-    expect(await readdir(folder)).toEqual(['file']);
-    await chmod(folder, 0o755);
+    expect(await readdir(dir)).toEqual(['file']);
+    await chmod(dir, 0o755);
   });
 });
 
@@ -120,12 +120,12 @@ test.runIf(process.geteuid?.() === 0)(
 );
 
 test.runIf(process.geteuid?.() === 0)(
-  'a file that root creates belongs to the owner of its folder',
+  'a file that root creates belongs to the owner of its directory',
   async () => {
-    await chown(folder, 1_001, 1_002);
+    await chown(dir, 1_001, 1_002);
 
     await replaceFile(path, 'new', 0o600);
-    const appended = join(folder, 'appended');
+    const appended = join(dir, 'appended');
     await (await openToAppend(appended, 0o644)).close();
 
     for (const file of [path, appended]) {
@@ -135,10 +135,10 @@ test.runIf(process.geteuid?.() === 0)(
 );
 
 test.runIf(process.geteuid?.() === 0)(
-  'a file of root in the folder of a service is replaced by the service',
+  'a service can replace a root-owned file in its own directory',
   async () => {
     await writeFile(path, 'old');
-    await asPlainUser(folder, async () => {
+    await asUnprivilegedUser(dir, async () => {
       await replaceFile(path, 'new', 0o600);
     });
 

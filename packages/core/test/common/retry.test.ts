@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { retry } from '../../src/common/retry.js';
 
-test('repeats the work until it succeeds', async () => {
+test('retries the work until it succeeds', async () => {
   let attempts = 0;
   const work = async () => {
     attempts += 1;
@@ -12,7 +12,7 @@ test('repeats the work until it succeeds', async () => {
   expect(await retry(work, { pausesMs: [0, 0, 0] })).toBe(3);
 });
 
-test('ends with the last error when no pause is left, the error is final, or the signal is aborted', async () => {
+test('gives up when the retries are exhausted, the error is not retryable, or the signal is aborted', async () => {
   let attempts = 0;
   const work = async () => {
     attempts += 1;

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { after, longestDelayMs } from '../../src/common/timer.js';
+import { after, maxDelayMs } from '../../src/common/timer.js';
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -20,8 +20,8 @@ test('a delay of a month fires after a month', () => {
   expect(run).toHaveBeenCalledTimes(1);
 });
 
-test.each([longestDelayMs - 1, longestDelayMs, longestDelayMs + 1, 3 * longestDelayMs + 7])(
-  'a delay of %d ms is kept to the millisecond',
+test.each([maxDelayMs - 1, maxDelayMs, maxDelayMs + 1, 3 * maxDelayMs + 7])(
+  'a delay of %d ms is accurate to the millisecond',
   (delayMs) => {
     const run = vi.fn();
 
@@ -34,27 +34,27 @@ test.each([longestDelayMs - 1, longestDelayMs, longestDelayMs + 1, 3 * longestDe
   },
 );
 
-test('an infinite delay never fires, and a negative one fires at once', () => {
+test('an infinite delay never fires, and a negative one fires immediately', () => {
   const never = vi.fn();
   const now = vi.fn();
 
   after(Number.POSITIVE_INFINITY, never);
   after(-5, now);
 
-  vi.advanceTimersByTime(10 * longestDelayMs);
+  vi.advanceTimersByTime(10 * maxDelayMs);
   expect(never).not.toHaveBeenCalled();
   expect(now).toHaveBeenCalledTimes(1);
 });
 
-test('a cancelled long timer never fires', () => {
+test('a canceled long timer never fires', () => {
   const run = vi.fn();
-  const timer = after(2 * longestDelayMs, run);
+  const timer = after(2 * maxDelayMs, run);
 
-  vi.advanceTimersByTime(longestDelayMs + 1);
+  vi.advanceTimersByTime(maxDelayMs + 1);
   timer.cancel();
   timer.cancel();
 
-  vi.advanceTimersByTime(2 * longestDelayMs);
+  vi.advanceTimersByTime(2 * maxDelayMs);
   expect(run).not.toHaveBeenCalled();
 });
 

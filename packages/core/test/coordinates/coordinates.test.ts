@@ -26,8 +26,8 @@ test('an answered ping moves this node and stores both coordinates', () => {
 
   const lesson = coordinates.learn('b', 40, encodePingPayload(there));
 
-  expect(lesson).toMatchObject({ type: 'learnt' });
-  expect(lesson.type === 'learnt' && lesson.movedMs).toBeGreaterThan(0);
+  expect(lesson).toMatchObject({ type: 'learned' });
+  expect(lesson.type === 'learned' && lesson.movedMs).toBeGreaterThan(0);
   expect(coordinates.get('b')).toEqual(there);
   expect(coordinates.get('self')).not.toEqual(origin);
   const own = coordinates.get('self');
@@ -55,7 +55,7 @@ test('a payload of another version cannot be read', () => {
   expect(coordinates.get('self')).toEqual(origin);
 });
 
-test('an erased member is dropped with its round trips; this node never drops itself', () => {
+test("a removed member's coordinate and samples are dropped, but never this node's own", () => {
   const coordinates = new Coordinates('self', half);
   coordinates.learn('b', 40, encodePingPayload(there));
 

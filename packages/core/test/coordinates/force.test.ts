@@ -16,9 +16,9 @@ test('the direction between two points has length 1, and their distance (protoco
 
 test('two nodes at one position move apart in a random direction', () => {
   const draws = [0.1, 0.9, 0.3];
-  const { unit, apart } = direction([1, 2, 3], [1, 2, 3], () => draws.shift() ?? 0);
+  const { unit, distance } = direction([1, 2, 3], [1, 2, 3], () => draws.shift() ?? 0);
 
-  expect(apart).toBe(0);
+  expect(distance).toBe(0);
   expect(magnitude(unit)).toBeCloseTo(1, 12);
   expect(unit[0]).toBeLessThan(0);
 });

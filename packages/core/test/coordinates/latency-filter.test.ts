@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { LatencyFilter } from '../../src/coordinates/vivaldi.js';
 
-test('the median of the last three round trips counts, separately for each peer (protocol/coordinates §9.2)', () => {
+test('the median of the last three samples is used, separately for each peer (protocol/coordinates §9.2)', () => {
   const filter = new LatencyFilter();
 
   const filtered = [0.201, 0.2, 0.207, 1.9, 0.203, 0.199, 0.211].map((rtt) => filter.add('a', rtt));
@@ -10,7 +10,7 @@ test('the median of the last three round trips counts, separately for each peer 
   expect(filter.add('b', 0.31)).toBe(0.31);
 });
 
-test('a dropped peer begins again', () => {
+test('a forgotten peer starts over', () => {
   const filter = new LatencyFilter();
   filter.add('a', 0.2);
 

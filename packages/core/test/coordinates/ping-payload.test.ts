@@ -7,7 +7,7 @@ import { type DecodedVector, newestPackets, packets } from '../wire/vectors.js';
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex');
 const zero = 'cb0000000000000000';
 
-test('the payload of the origin equals that of a Serf agent without measurements', () => {
+test('the payload for the origin matches that of a Serf agent without measurements', () => {
   const expected = [
     '0184',
     `aa41646a7573746d656e74${zero}`,
@@ -36,7 +36,7 @@ function recordedPayloads(): RecordedPayload[] {
     .filter((payload) => payload?.coordinate !== undefined) as RecordedPayload[];
 }
 
-test('every payload recorded from Serf agents is decoded, and encoded again byte for byte', () => {
+test('every payload recorded from Serf agents is decoded, and re-encoded byte for byte', () => {
   const recorded = recordedPayloads().map((payload) => {
     const { Adjustment: adjustment, Error: error, Height: height, Vec: vec } = payload.coordinate;
     return {

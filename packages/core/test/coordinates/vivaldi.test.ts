@@ -150,7 +150,7 @@ test('weakness 1: an invalid coordinate is reset once, with its history', () => 
   expect(client.coordinate.error).toBeLessThan(1.5);
 });
 
-test('weakness 1: no single answer leads to an implausible position', () => {
+test('weakness 1: no single ack leads to an implausible position', () => {
   const client = new Vivaldi(seeded(1));
   const honest = { ...origin, vec: [0.001, 0, 0, 0, 0, 0, 0, 0], error: 0.3 };
   for (let round = 0; round < 50; round += 1) observe(client, 'honest', honest, 2 * ms);
@@ -167,7 +167,7 @@ test('weakness 1: no single answer leads to an implausible position', () => {
   expect(client.resets).toBe(0);
 });
 
-test('weakness 2: no answers move this node’s error out of the range from 0 to 1.5', () => {
+test('weakness 2: no sequence of acks moves this node’s error outside the range 0 to 1.5', () => {
   const random = seeded(1);
   const client = new Vivaldi(random);
   for (let round = 0; round < 2_000; round += 1) {
@@ -185,7 +185,7 @@ test('weakness 2: no answers move this node’s error out of the range from 0 to
   expect(client.resets).toBe(0);
 });
 
-describe('the distances of coordinates approach the round trips (protocol/coordinates §9.5)', () => {
+describe('coordinate distances converge to the round-trip times (protocol/coordinates §9.5)', () => {
   interface Truth {
     readonly what: string;
     readonly count: number;

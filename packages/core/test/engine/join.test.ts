@@ -21,7 +21,7 @@ function parts(overrides: Partial<JoinParts> = {}): JoinParts & { lines: string[
 const refuse = ({ host, port }: Endpoint) =>
   Promise.reject(new ConnectionError(`dial tcp ${host}:${port}: connect: connection refused`));
 
-test("every address is contacted, also after a success, by default with this node's port", async () => {
+test("every address is contacted, even after a success, on this node's port by default", async () => {
   const contacted: string[] = [];
   const pushPull = async ({ host, port }: Endpoint) => {
     contacted.push(`${host} ${port}`);
@@ -45,7 +45,7 @@ test('a name counts once for each of its addresses', async () => {
   });
 });
 
-test('errors have the order of the list', async () => {
+test('errors are in the order of the list', async () => {
   const slow: (() => void)[] = [];
   const pushPull = async (to: Endpoint) => {
     if (to.port === 1) await new Promise<void>((resolve) => slow.push(resolve));
@@ -108,7 +108,7 @@ test('a long list is contacted with limited concurrency', async () => {
   expect(most).toBe(8);
 });
 
-test('joining an empty list succeeds at once', async () => {
+test('joining an empty list succeeds immediately', async () => {
   expect(await joinAll([], parts())).toEqual({ contacted: 0, errors: [] });
 });
 

@@ -18,7 +18,7 @@ function setUp(...keys: number[]) {
   return { watch, lines };
 }
 
-test('an isolated node logs once a minute which keys fail and how to repair it', () => {
+test('an isolated node logs once a minute which keys fail and how to fix it', () => {
   const { watch, lines } = setUp(1, 2);
 
   for (let nowMs = 0; nowMs < 130_000; nowMs += 1_000) {
@@ -29,7 +29,7 @@ test('an isolated node logs once a minute which keys fail and how to repair it',
   // printf AQEBAQEBAQEBAQEBAQEBAQ== | base64 -d | sha256sum
   expect(lines[0]).toBe(
     'ERR serf: cannot decrypt 21 messages from web-2 (10.0.0.5:7946) and 1 more: no matching key ' +
-      '(primary sha256:cc8cd41c, also sha256:292afde3). This node can decrypt no messages: it seems to have missed ' +
+      '(primary sha256:cc8cd41c, also sha256:292afde3). This node cannot decrypt any messages and seems to have missed ' +
       'a key rotation. On this node, install and use the primary key of the other members ' +
       "('tserf keys -install=KEY', then 'tserf keys -use=KEY'), and join again",
   );

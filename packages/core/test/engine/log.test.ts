@@ -14,7 +14,7 @@ test('lines without a limit are all logged', () => {
   expect(world.lines).toHaveLength(5);
 });
 
-test('frequent lines of one kind are dropped, and the next one has their number', () => {
+test('frequent lines of one kind are suppressed, and the next one reports how many', () => {
   const world = new RecorderWorld();
   const log = new Log(world, { lines: 2, windowMs: 1_000 });
   const garbage = { level: 'ERR', text: 'garbage', limit: 'packet' } as const;
@@ -28,11 +28,11 @@ test('frequent lines of one kind are dropped, and the next one has their number'
     'ERR garbage',
     'ERR garbage',
     'WARN of another kind',
-    'ERR garbage (48 more like this were not logged)',
+    'ERR garbage (48 similar lines suppressed)',
   ]);
 });
 
-test('a caller can find out that a line would be dropped before it creates the text', () => {
+test('a caller can check whether a line would be suppressed before formatting it', () => {
   const world = new RecorderWorld();
   const log = new Log(world, { lines: 1, windowMs: 1_000 });
 
@@ -44,10 +44,10 @@ test('a caller can find out that a line would be dropped before it creates the t
   expect(log.drops('packet')).toBe(false);
   log.write({ level: 'ERR', text: 'garbage', limit: 'packet' });
 
-  expect(world.lines).toEqual(['ERR garbage', 'ERR garbage (1 more like this were not logged)']);
+  expect(world.lines).toEqual(['ERR garbage', 'ERR garbage (1 similar lines suppressed)']);
 });
 
-test('a condition that lasts is logged twice a minute', () => {
+test('a persistent condition is logged twice a minute', () => {
   const world = new RecorderWorld();
   const log = new Log(world);
   const report = { type: 'report', code: 'streamProbeOnly', node: 'n2' } as const;
@@ -58,7 +58,7 @@ test('a condition that lasts is logged twice a minute', () => {
   }
 
   expect(world.lines).toHaveLength(4);
-  expect(world.lines[2]).toContain('(58 more like this were not logged)');
+  expect(world.lines[2]).toContain('(58 similar lines suppressed)');
 });
 
 test('a name can neither add a line nor change the text direction', () => {
@@ -77,7 +77,7 @@ test('printable text contains no control characters', () => {
   );
 });
 
-// The texts on the right were recorded from a real Serf's log.
+// The strings on the right were recorded from a real Serf's log.
 test.each([
   [
     { code: 'memberEvent', event: 'member-join', node: 'n2', host: '127.0.0.1' },

@@ -5,7 +5,7 @@ import type { Endpoint } from '../../src/wire/endpoint.js';
 
 export const remote: Endpoint = { host: '10.0.0.9', port: 7946 };
 
-/** A stream to the test, which supplies the input and checks the output. */
+/** A fake stream for which the test supplies the input and checks the output. */
 export class FakeConnection implements Connection {
   readonly remote = remote;
   readonly written: Uint8Array[] = [];
@@ -13,7 +13,10 @@ export class FakeConnection implements Connection {
   ending: 'open' | 'finished' | 'destroyed' = 'open';
   writeFailure: Error | undefined;
 
-  /** `undefined` is the end of the stream, an Error a broken one. After the last chunk, reads never resolve. */
+  /**
+   * `undefined` signals EOF, and an Error breaks the stream. After the last chunk, reads never
+   * resolve.
+   */
   constructor(...chunks: (Uint8Array | Error | undefined)[]) {
     this.#chunks = chunks;
   }
@@ -44,9 +47,9 @@ export class RecorderWorld implements World {
   readonly packets: { packet: Uint8Array; to: Endpoint }[] = [];
   readonly timers: { atMs: number; run: () => void }[] = [];
   readonly notices: EngineNotice[] = [];
-  readonly dialled: { to: Endpoint; timeoutMs: number }[] = [];
+  readonly dialed: { to: Endpoint; timeoutMs: number }[] = [];
   connection: Connection | Error = new Error('no connection was prepared');
-  /** The error of the next datagrams. */
+  /** If set, sending a datagram fails with this error. */
   sendFailure: Error | undefined;
   /** The result of every address lookup. */
   found: readonly Endpoint[] | Error = [];
@@ -70,7 +73,7 @@ export class RecorderWorld implements World {
   }
 
   dial(to: Endpoint, timeoutMs: number): Promise<Connection> {
-    this.dialled.push({ to, timeoutMs });
+    this.dialed.push({ to, timeoutMs });
     return this.connection instanceof Error
       ? Promise.reject(this.connection)
       : Promise.resolve(this.connection);
@@ -80,7 +83,7 @@ export class RecorderWorld implements World {
     return this.found instanceof Error ? Promise.reject(this.found) : Promise.resolve(this.found);
   }
 
-  tell(notice: EngineNotice): void {
+  notify(notice: EngineNotice): void {
     this.notices.push(notice);
   }
 

@@ -73,7 +73,7 @@ function setUp(options: Partial<ShellOptions> = {}) {
   return { world, core, shell, failures, perform };
 }
 
-test('the messages of a packet reach the core in order, with the time of the packet', () => {
+test("a packet's messages reach the core in order, with the packet's timestamp", () => {
   const { shell, core } = setUp();
   const second = { ...ping, sequence: 8 };
 
@@ -128,7 +128,7 @@ test('packets and streams from other networks are dropped unread', () => {
   expect(core.metrics.total('refused_source')).toBe(2);
 });
 
-test('packets of the core are sealed', () => {
+test("the core's packets are sealed", () => {
   const seal = { ...plain, label: 'mine' };
   const { world, perform } = setUp({ seal });
   const part = encodeMessage(ping);
@@ -216,7 +216,7 @@ test('payloads are passed to the other thread without their datagram, and deadli
   }
 });
 
-test('the result of a key change ends its request; a lost name is reported', () => {
+test('the result of a key change completes its request, and a lost name conflict is reported', () => {
   const { world, perform } = setUp();
   const report = {
     numNodes: 2,
@@ -236,10 +236,10 @@ test('the result of a key change ends its request; a lost name is reported', () 
 });
 
 test('changed keys are used from the next message on, and written to the file', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'tserf-shell-'));
+  const dir = await mkdtemp(join(tmpdir(), 'tserf-shell-'));
   const first = new Uint8Array(16).fill(1);
   const second = new Uint8Array(16).fill(2);
-  const keyringFile = join(folder, 'keyring');
+  const keyringFile = join(dir, 'keyring');
   const sealOf = (key: Uint8Array) => ({ ...plain, keyring: new Keyring([], key) });
   const { shell, core, world, perform } = setUp({ seal: sealOf(first), keyringFile });
   const message = encodeMessage(ping);
@@ -258,22 +258,26 @@ test('changed keys are used from the next message on, and written to the file', 
   await vi.waitFor(() => expect(core.inputs).toHaveLength(3), 15_000);
   await shell.close();
 
-  expect(core.inputs.map(({ input }) => input.type)).toEqual(['message', 'message', 'keyringKept']);
-  expect(core.inputs[2]?.input).toEqual({ type: 'keyringKept', change: 4, error: undefined });
+  expect(core.inputs.map(({ input }) => input.type)).toEqual([
+    'message',
+    'message',
+    'keyringSaved',
+  ]);
+  expect(core.inputs[2]?.input).toEqual({ type: 'keyringSaved', change: 4, error: undefined });
   expect(openPacket(world.packets[0]?.packet ?? message, sealOf(second)).parts).toEqual([message]);
   expect((await readKeyringFile(keyringFile)).keys).toEqual([second, first]);
   expect(shell.keyStats()).toEqual({ isolated: 'false' });
   expect(core.metrics.read()).toContainEqual(
     expect.objectContaining({ name: 'encryption_failures', sum: 1 }),
   );
-  await rm(folder, { recursive: true });
+  await rm(dir, { recursive: true });
 });
 
-test('a node without keys has no statistics about them', () => {
+test('a node without keys has no encryption statistics', () => {
   expect(setUp().shell.keyStats()).toEqual({});
 });
 
-test('a request ends with its error', () => {
+test('a failed request completes with its error', () => {
   const { world, perform } = setUp();
 
   perform(
@@ -287,7 +291,7 @@ test('a request ends with its error', () => {
   ]);
 });
 
-test('a failed push/pull in the background is logged, as an error only if it is a surprise', async () => {
+test('a failed background push/pull is logged, as an error only if it is unexpected', async () => {
   const { world, failures, perform } = setUp();
   world.connection = new ConnectionError('dial tcp 10.0.0.9:7946: i/o timeout');
 
@@ -299,7 +303,7 @@ test('a failed push/pull in the background is logged, as an error only if it is 
   await settled();
 
   expect(failures).toEqual([]);
-  expect(world.dialled[0]).toEqual({ to: remote, timeoutMs: 5_000 });
+  expect(world.dialed[0]).toEqual({ to: remote, timeoutMs: 5_000 });
   expect(world.lines).toEqual([
     'DEBUG memberlist: Initiating push/pull sync with: n9 10.0.0.9:7946',
     'DEBUG memberlist: Initiating push/pull sync with: n8 10.0.0.9:7946',
@@ -333,7 +337,7 @@ describe('a seed', () => {
     expect(core.inputs.at(-1)?.input).toEqual({ type: 'seedFound', address, endpoints: [remote] });
   });
 
-  test('that cannot be resolved is reported to the core, and logged at the level DEBUG', async () => {
+  test('that cannot be resolved is reported to the core and logged at DEBUG level', async () => {
     const { world, core, failures, perform } = setUp();
     world.found = new AddressError('lookup seeds.example: no such host');
 
@@ -354,7 +358,7 @@ describe('a seed', () => {
     perform({ type: 'contact', to: remote, replay: true });
     await settled();
 
-    expect(world.dialled).toEqual([{ to: remote, timeoutMs: 5_000 }]);
+    expect(world.dialed).toEqual([{ to: remote, timeoutMs: 5_000 }]);
     expect(core.inputs.map(({ input }) => input.type)).not.toContain('seedReached');
     expect(failures).toEqual([]);
   });

@@ -29,7 +29,7 @@ class FakeLoop implements TimerHost {
     return this.packets;
   }
 
-  /** Lets the armed timer fire, `lateMs` after its time. */
+  /** Fires the armed timer `lateMs` after it is due. */
   fire(lateMs = 0): void {
     const armed = this.armed;
     if (armed === undefined) throw new Error('no timer is armed');
@@ -91,7 +91,7 @@ test('after a blocked event loop, waiting packets are handled before due timers'
   expect(seen).toEqual(['ack', 'timeout']);
 });
 
-test('timers wait while each turn of the event loop brings packets', () => {
+test('timers wait as long as each event loop iteration delivers packets', () => {
   const loop = new FakeLoop();
   const queue = new TimerQueue(loop);
   let ran = 0;
@@ -107,7 +107,7 @@ test('timers wait while each turn of the event loop brings packets', () => {
   expect(ran).toBe(1);
 });
 
-test('a flood of packets delays timers for a limited number of turns', () => {
+test('a packet flood only delays timers for a limited number of iterations', () => {
   const loop = new FakeLoop();
   const queue = new TimerQueue(loop);
   let ran = 0;

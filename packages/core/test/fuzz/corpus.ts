@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 
-/** Inputs of earlier runs, by target, in base64. */
+/** Inputs from earlier runs, by target, in base64. */
 const path = new URL('../vectors/fuzz.json', import.meta.url);
 
 export function readCorpus(): Map<string, Uint8Array[]> {

@@ -10,7 +10,7 @@ describe.each([
   { inputs: 5_000, tags: ['nightly'] },
 ])('$inputs inputs', ({ inputs, tags }) => {
   test.each(targets.map((target) => [target.name, target] as const))(
-    '%s: damaged and random input neither throws nor blocks, and leaves the node intact',
+    '%s: corrupt and random input neither throws nor blocks, and leaves the node intact',
     { tags },
     async (name, target) => {
       const { finding } = await fuzz(target, {
@@ -19,7 +19,7 @@ describe.each([
         corpus: corpus.get(name) ?? [],
       });
 
-      // `npm run fuzz -- --target=NAME --seed=1` keeps the input.
+      // `npm run fuzz -- --target=NAME --seed=1` saves the input.
       expect(finding?.problem).toBeUndefined();
     },
   );

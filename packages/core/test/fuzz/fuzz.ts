@@ -7,7 +7,7 @@ import type { Take, Target } from './targets.js';
 
 export interface FuzzOptions {
   readonly seed: number;
-  /** The run ends after this many inputs, or when `isOver` says so. */
+  /** The run stops after this many inputs, or when `isOver` returns true. */
   readonly inputs: number;
   readonly isOver?: () => boolean;
   /** The corpus of earlier runs. */
@@ -16,29 +16,32 @@ export interface FuzzOptions {
 
 export interface FuzzResult {
   readonly inputs: number;
-  /** The shortest input for each effect that no seed has. */
+  /** The shortest input for each effect that no seed produces. */
   readonly corpus: readonly Uint8Array[];
   readonly finding: Finding | undefined;
 }
 
-/** An input that broke a rule, after the inputs that had to precede it. */
+/** An input that violated an invariant, preceded by the inputs needed to reproduce it. */
 export interface Finding {
   readonly problem: string;
   readonly inputs: readonly Uint8Array[];
 }
 
-/** Inputs for one instance: enough to fill the queues of a node. */
+/** Inputs per instance. This is enough to fill a node's queues. */
 const sessionInputs = 1_000;
-/** An input that takes more CPU time blocks the engine for too long. */
+/** An input that takes more CPU time than this blocks the engine for too long. */
 const stallMs = 50;
-/** The largest state on a stream has 40 MiB, compressed and expanded. */
+/** The largest state on a stream is 40 MiB, and it exists both compressed and decompressed. */
 const memoryLimitBytes = 100 * 1024 * 1024;
-/** Inputs with further effects are not kept. */
+/** Maximum number of distinct effects for which inputs are kept. */
 const effectLimit = 200;
-/** Time for shortening a finding. */
-const shorteningMs = 20_000;
+/** The time budget for minimizing a finding. */
+const minimizeMs = 20_000;
 
-/** Gives inputs to a target until one breaks a rule. The same options give the same inputs. */
+/**
+ * Feeds inputs to a target until one violates an invariant. The same options produce the same
+ * inputs.
+ */
 export async function fuzz(target: Target, options: FuzzOptions): Promise<FuzzResult> {
   const random = seeded(options.seed);
   const known = [...target.seeds, ...(options.corpus ?? [])];
@@ -70,7 +73,7 @@ export async function fuzz(target: Target, options: FuzzOptions): Promise<FuzzRe
   return { inputs, corpus, finding };
 }
 
-/** What goes wrong when a new instance takes these inputs; `undefined` if nothing does. */
+/** Feeds the inputs to a new instance and returns the failure, if any. */
 export async function problemOf(
   target: Target,
   inputs: readonly Uint8Array[],
@@ -102,12 +105,15 @@ async function attempt(
   }
 }
 
-/** The finding with as few inputs and bytes as possible; `undefined` if only the machine was busy. */
+/**
+ * Minimizes a finding. Returns `undefined` if it doesn't reproduce, which means that the machine
+ * was just busy.
+ */
 async function reproduced(
   target: Target,
   session: readonly Uint8Array[],
 ): Promise<Finding | undefined> {
-  const untilMs = performance.now() + shorteningMs;
+  const untilMs = performance.now() + minimizeMs;
   const fails = async (inputs: readonly Uint8Array[]) => {
     for (let attempts = 0; attempts < 3; attempts += 1) {
       if ((await problemOf(target, inputs)) === undefined) return false;
@@ -125,7 +131,7 @@ async function reproduced(
   return { problem: (await problemOf(target, shortest)) ?? 'fails now and then', inputs: shortest };
 }
 
-/** Leaves out pieces of a list, large ones first, as long as it still fails. */
+/** Removes chunks from a list, largest first, for as long as it still fails. */
 async function shortened<T>(
   list: readonly T[],
   untilMs: number,

@@ -1,9 +1,9 @@
 /**
- * `npm run fuzz` gives random and damaged input to every decoder and to whole nodes, for a minute.
+ * `npm run fuzz` feeds random and corrupt input to every decoder and to whole nodes for a minute.
  *
- * `-- --seconds=600`, `--inputs=10000000` and `--target=stream` change what it does; `--seed=1` repeats a run, and
- * `--replay=FILE` a finding. `--save` adds inputs with new effects to the corpus, from which later runs and the tests
- * start.
+ * `-- --seconds=600`, `--inputs=10000000` and `--target=stream` adjust the run. `--seed=1` repeats
+ * a run, and `--replay=FILE` replays a finding. `--save` adds inputs with new effects to the corpus
+ * that later runs and the tests start from.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,14 +13,14 @@ import { fromText, readCorpus, toText, writeCorpus } from './corpus.js';
 import { type Finding, fuzz, problemOf } from './fuzz.js';
 import { type Target, targets } from './targets.js';
 
-/** A finding as it is kept for a replay. */
-interface KeptFinding {
+/** A finding as it is saved for replay. */
+interface SavedFinding {
   readonly target: string;
   readonly problem: string;
   readonly inputs: readonly string[];
 }
 
-/** More memory than the largest input needs, with everything that the garbage collector leaves for later. */
+/** More than the largest input needs, including garbage that hasn't been collected yet. */
 const memoryLimitMiB = 1_024;
 
 const { values } = parseArgs({
@@ -67,7 +67,7 @@ async function fuzzAll(): Promise<void> {
 }
 
 function keep(target: Target, { problem, inputs }: Finding): void {
-  const kept: KeptFinding = { target: target.name, problem, inputs: inputs.map(toText) };
+  const kept: SavedFinding = { target: target.name, problem, inputs: inputs.map(toText) };
   mkdirSync('tmp', { recursive: true });
   const path = join('tmp', `fuzz-${target.name}.json`);
   writeFileSync(path, `${JSON.stringify(kept, null, 1)}\n`);
@@ -84,7 +84,7 @@ function checkMemory(): void {
 }
 
 async function replay(path: string): Promise<void> {
-  const kept: KeptFinding = JSON.parse(readFileSync(path, 'utf8'));
+  const kept: SavedFinding = JSON.parse(readFileSync(path, 'utf8'));
   const problem = await problemOf(targetCalled(kept.target), kept.inputs.map(fromText));
   console.log(problem ?? 'The problem does not occur any more.');
   process.exitCode = problem === undefined ? 0 : 1;

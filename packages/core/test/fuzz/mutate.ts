@@ -1,12 +1,12 @@
 import type { Random } from '../../src/swim/random.js';
 
-/** Limits of numbers, and the first bytes of msgpack values. */
+/** Numeric boundary values and msgpack type bytes. */
 const special = Uint8Array.from([
   0x00, 0x01, 0x7f, 0x80, 0x81, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0, 0xc1, 0xc3, 0xc4, 0xc6, 0xca,
   0xcb, 0xcc, 0xcf, 0xd3, 0xd9, 0xdb, 0xdc, 0xdd, 0xde, 0xdf, 0xff,
 ]);
 
-/** Longer inputs take long and find little more. */
+/** Longer inputs are slow and find little extra. */
 const longestBytes = 4_096;
 
 /** The number of bytes that are replaced, and what replaces them. */
@@ -28,7 +28,7 @@ const changes: readonly ((bytes: Uint8Array, other: Uint8Array, random: Random) 
   },
 ];
 
-/** Changes an input in one to four places. Pieces of `other` may replace its own. */
+/** Mutates an input in one to four places, possibly splicing in pieces of `other`. */
 export function mutate(input: Uint8Array, other: Uint8Array, random: Random): Uint8Array {
   let bytes = input;
   for (let left = 1 + below(4, random); left > 0; left -= 1) {
@@ -39,7 +39,10 @@ export function mutate(input: Uint8Array, other: Uint8Array, random: Random): Ui
   return bytes.slice(0, longestBytes);
 }
 
-/** Random bytes. Every second input begins with a valid type, so that it reaches a decoder. */
+/**
+ * Generates random bytes. Half of the inputs start with a valid type byte, so that they reach a
+ * decoder.
+ */
 export function randomInput(random: Random): Uint8Array {
   const bytes = randomBytes(1 + below(200, random), random);
   if (random() < 0.5) bytes[0] = below(14, random);

@@ -17,7 +17,7 @@ const pauseMs = 1;
 /** More than the limits of pings, members and queries allow. */
 const timerLimit = 20_000;
 
-/** A whole node that takes packets and streams in virtual time. Its other members are b, c and d. */
+/** A complete node that receives packets and streams in virtual time. Its peers are b, c and d. */
 export class NodeIntake {
   readonly #world = new VirtualWorld();
   readonly #node: SerfNode;
@@ -52,13 +52,16 @@ export class NodeIntake {
     this.#effects.clear();
   }
 
-  /** Takes a packet and returns its effects. Like the other methods, it throws when the node breaks a rule. */
+  /**
+   * Feeds a packet and returns its effects. Like the other methods, it throws if the node violates
+   * an invariant.
+   */
   packet(bytes: Uint8Array): string {
     this.#shell.receivePacket(bytes, remote);
     return this.#finish();
   }
 
-  /** Takes a packet that must not change any member. */
+  /** Feeds a packet that must not change any member. */
   harmlessPacket(bytes: Uint8Array): string {
     const before = this.#members();
     this.#shell.receivePacket(bytes, remote);
@@ -69,14 +72,14 @@ export class NodeIntake {
     return this.#finish();
   }
 
-  /** Takes the request of a stream. */
+  /** Feeds a request on an inbound stream. */
   async stream(bytes: Uint8Array): Promise<string> {
     this.#shell.receiveStream(inTwoChunks(bytes));
     await settled();
     return this.#finish();
   }
 
-  /** Takes the answer to a push/pull of this node. */
+  /** Feeds the response to this node's push/pull. */
   async answer(bytes: Uint8Array): Promise<string> {
     const unreachable = this.#world.connection;
     this.#world.connection = inTwoChunks(bytes);

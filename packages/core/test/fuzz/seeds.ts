@@ -14,7 +14,7 @@ import {
   streams,
 } from '../wire/vectors.js';
 
-/* Inputs from which the fuzzer makes others. Most were recorded between agents of Serf. */
+/* Seed inputs that the fuzzer mutates. Most were recorded between Serf agents. */
 
 const isPlain = ({ key }: { readonly key: string | null }) => key === null;
 const bytesOf = ({ hex }: { readonly hex: string }) => fromHex(hex);
@@ -37,12 +37,12 @@ const recorded = [...packets, ...newestPackets].flatMap(
   (vector) => openPacket(bytesOf(vector), sealFor(vector.key)).parts,
 );
 
-/** Single messages, without what packets add to them. */
+/** Single messages, without packet framing. */
 export const messages = [...aboutMembers, ...recorded];
 
 const decoded = messages.map(decodeMessage);
 
-/** Messages of the Serf layer. */
+/** Serf messages. */
 export const serfMessages = decoded.flatMap((message) =>
   message.type === 'user' ? [message.body] : [],
 );
@@ -65,7 +65,7 @@ export const filters = [
 /** Whole packets, many of them malformed. */
 export const plainPackets = [...packets.filter(isPlain).map(bytesOf), ...malformedBy('udp')];
 
-/** What dialling nodes sent. */
+/** Requests sent by dialing nodes. */
 export const requests = [
   ...[...streams, ...newestStreams]
     .flatMap(({ c2s }) => c2s ?? [])
@@ -74,7 +74,7 @@ export const requests = [
   ...malformedBy('tcp'),
 ];
 
-/** What accepting nodes answered. */
+/** Responses sent by accepting nodes. */
 export const answers = [...streams, ...newestStreams]
   .flatMap(({ s2c }) => s2c ?? [])
   .filter(isPlain)

@@ -24,21 +24,24 @@ import {
   snapshotLines,
 } from './seeds.js';
 
-/** Takes an input and describes its effects in a few words. Throws when a rule is broken. */
+/**
+ * Consumes an input and returns a short description of its effects. Throws if an invariant is
+ * violated.
+ */
 export type Take = (input: Uint8Array) => string | Promise<string>;
 
-/** Something that takes bytes from the network or from a file. */
+/** A consumer of bytes from the network or from a file. */
 export interface Target {
   readonly name: string;
-  /** Valid and invalid inputs, which are changed to get new ones. */
+  /** Valid and invalid inputs, which are mutated to produce new ones. */
   readonly seeds: readonly Uint8Array[];
-  /** Creates inputs, where they are not changed seeds. */
+  /** Generates inputs that aren't mutations of the seeds. */
   readonly generate?: (random: Random) => Uint8Array;
-  /** Returns a new instance, which knows of no earlier input. */
+  /** Creates a fresh instance. */
   readonly create: () => Take;
 }
 
-/** Packets of another cluster: this one has other keys, so it must not act on them. */
+/** Seals packets for another cluster with different keys, which this node must ignore. */
 const foreignSeal = sealFor(Buffer.alloc(32, 1).toString('base64'));
 const foreignPackets = messages.map((message) => sealPacket([message], false, foreignSeal));
 
@@ -63,7 +66,7 @@ export const targets: readonly Target[] = [
   },
   node('stream', requests, (intake, input) => intake.stream(input)),
   node('answer', answers, (intake, input) => intake.answer(input)),
-  // What can be decoded can be encoded again.
+  // Anything that decodes must also encode.
   decoder('decode-message', messages, (input) => {
     const message = decodeMessage(input);
     encodeMessage(message);
@@ -71,7 +74,7 @@ export const targets: readonly Target[] = [
   }),
   decoder('decode-serf-message', serfMessages, (input) => {
     const message = decodeSerfMessage(input);
-    // The times in a state may be out of range. No node sends the state of another one.
+    // The times in a state may be out of range, but no node re-encodes another node's state.
     if (message.type !== 'state') encodeSerfMessage(message);
     return message;
   }),
@@ -101,7 +104,7 @@ function node(
   };
 }
 
-/** A decoder may refuse its input with a DecodeError, and in no other way. */
+/** A decoder may only reject its input by throwing a DecodeError. */
 function decoder(
   name: string,
   seeds: readonly Uint8Array[],
@@ -118,7 +121,10 @@ function decoder(
   return { name, seeds, create: () => take };
 }
 
-/** What kind of value it is. Inputs that decode to the same shape have probably run the same code. */
+/**
+ * Describes a value's shape. Inputs that decode to the same shape have probably taken the same code
+ * path.
+ */
 function shapeOf(value: unknown, levels: number): string {
   if (typeof value !== 'object' || value === null) return value ? typeof value : 'zero';
   if (levels === 0 || value instanceof Uint8Array) return 'object';

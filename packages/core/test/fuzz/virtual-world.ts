@@ -22,12 +22,12 @@ export class VirtualWorld extends RecorderWorld {
     this.#queue.at(atMs, run);
   }
 
-  /** The number of timers that are not due yet. */
+  /** The number of pending timers. */
   get waiting(): number {
     return this.#queue.size;
   }
 
-  /** Lets time pass, and forgets what the node has sent. */
+  /** Advances time and discards what the node has sent. */
   pass(ms: number): void {
     const untilMs = this.now + ms;
     while (this.#alarm !== undefined && this.#alarm.atMs <= untilMs) {
@@ -39,6 +39,6 @@ export class VirtualWorld extends RecorderWorld {
     this.now = untilMs;
     this.packets.length = 0;
     this.notices.length = 0;
-    this.dialled.length = 0;
+    this.dialed.length = 0;
   }
 }

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { DurationError, formatGoDuration, parseGoDuration } from '../../src/go/go-duration.js';
 
-describe('reading a Go duration', () => {
+describe('parsing a Go duration', () => {
   test.each([
     ['0', 0],
     ['-0', 0],
@@ -34,7 +34,7 @@ describe('reading a Go duration', () => {
     ['5x', 'time: unknown unit "x" in duration "5x"'],
     ['5S', 'time: unknown unit "S" in duration "5S"'],
     ['3 h', 'time: unknown unit " h" in duration "3 h"'],
-    ['1d', 'time: unknown unit "d" in duration "1d" (there are no days: write 24h)'],
+    ['1d', 'time: unknown unit "d" in duration "1d" (days are not supported; use 24h)'],
     ['1s ', 'time: unknown unit "s " in duration "1s "'],
     ['abc', 'time: invalid duration "abc"'],
     ['', 'time: invalid duration ""'],
@@ -44,11 +44,11 @@ describe('reading a Go duration', () => {
     ['1s-1s', 'time: unknown unit "s-" in duration "1s-1s"'],
     ['9999999h', 'time: invalid duration "9999999h"'],
     ['2562047h47m16.854775808s', 'time: invalid duration "2562047h47m16.854775808s"'],
-  ])("%s is refused in Go's words", (text, message) => {
+  ])("%s is rejected with Go's message", (text, message) => {
     expect(() => parseGoDuration(text)).toThrow(new DurationError(message));
   });
 
-  test('any text is a number of milliseconds or a DurationError', () => {
+  test('any string yields milliseconds or a DurationError', () => {
     const words = fc.constantFrom(
       '1',
       '9',
@@ -80,7 +80,7 @@ describe('reading a Go duration', () => {
   });
 });
 
-describe('writing a Go duration', () => {
+describe('formatting a Go duration', () => {
   test.each([
     [0, '0s'],
     [1_000, '1s'],
@@ -96,7 +96,7 @@ describe('writing a Go duration', () => {
     expect(formatGoDuration(milliseconds)).toBe(text);
   });
 
-  test('what is written reads back as the same time', () => {
+  test('formatting and parsing round-trips', () => {
     fc.assert(
       fc.property(fc.integer({ min: -1e12, max: 1e12 }), (milliseconds) => {
         expect(parseGoDuration(formatGoDuration(milliseconds))).toBe(milliseconds);

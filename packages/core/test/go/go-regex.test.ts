@@ -79,7 +79,7 @@ describe('invalid in Go', () => {
     expect(() => wrapped(pattern)).toThrow(GoRegexError);
   });
 
-  test('is reported in Go’s words', () => {
+  test('is reported with Go’s message', () => {
     expect(() => wrapped('[')).toThrow('error parsing regexp: missing closing ]: `[$`');
   });
 });

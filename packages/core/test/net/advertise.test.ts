@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { AdvertiseError, addressNearer, chooseAdvertise } from '../../src/net/advertise.js';
+import { AdvertiseError, addressInPeerSubnet, chooseAdvertise } from '../../src/net/advertise.js';
 import type { NetworkAddress } from '../../src/net/interfaces.js';
 
 const on = (name: string, address: string, prefixBits: number): NetworkAddress => ({
@@ -20,14 +20,14 @@ function choose(addresses: readonly NetworkAddress[], defaultInterface?: string)
   });
 }
 
-describe('bound to every address', () => {
+describe('bound to all interfaces', () => {
   test('the interface of the default route comes first', () => {
     const choice = choose([on('docker0', '172.17.0.1', 16), on('eth0', '10.0.0.5', 24)], 'eth0');
 
     expect(choice).toMatchObject({ host: '10.0.0.5', port: 7946 });
     expect(choice.reason).toBe(
       'private address of interface eth0, which has the default route; ' +
-        'choose another with -advertise: 172.17.0.1 of docker0',
+        'choose another with -advertise: 172.17.0.1 on docker0',
     );
   });
 
@@ -39,11 +39,11 @@ describe('bound to every address', () => {
     expect(choose([on('eth0', '10.0.0.5', 8)]).reason).toBe('private address of interface eth0');
     expect(choose([on('eth0', '10.0.0.5', 8), ...bridges]).reason).toBe(
       'private address of interface eth0; choose another with -advertise: ' +
-        '172.17.0.1 of br0, 172.17.1.1 of br1, 172.17.2.1 of br2 and 6 more',
+        '172.17.0.1 on br0, 172.17.1.1 on br1, 172.17.2.1 on br2 and 6 more',
     );
   });
 
-  test('then come IPv4 and the larger network', () => {
+  test('IPv4 and larger networks are preferred next', () => {
     const addresses = [on('a', 'fd00::2', 64), on('b', '192.168.1.2', 24), on('c', '10.0.0.2', 8)];
 
     expect(choose(addresses).host).toBe('10.0.0.2');
@@ -95,7 +95,7 @@ test('a bound address is advertised in its short form, with the bound port', () 
   expect([...choice.address]).toEqual([127, 0, 0, 1]);
 });
 
-test.each(['', '::'])('the bind address %j names nothing to dial', (host) => {
+test.each(['', '::'])('the bind address %j cannot be advertised', (host) => {
   const question = {
     bind: { host, port: 1 },
     boundPort: 1,
@@ -162,6 +162,6 @@ describe('on an overlay network', () => {
     ['10.0.1.7', undefined],
     ['127.0.0.2', undefined],
   ])('for the peer %s, the address on a nearer interface is %s', (peer, nearer) => {
-    expect(addressNearer(peer, '172.18.0.3', addresses)?.address).toBe(nearer);
+    expect(addressInPeerSubnet(peer, '172.18.0.3', addresses)?.address).toBe(nearer);
   });
 });

@@ -22,7 +22,7 @@ test.each([
   [':32004', '', 32004],
   ['[]', '', 7946],
   ['[]:32002', '', 32002],
-])('%j is bound at %j, port %j', async (text, host, port) => {
+])('%j binds to %j, port %j', async (text, host, port) => {
   expect(await resolveBindAddress(text)).toEqual({ host, port });
 });
 
@@ -40,7 +40,7 @@ test.each([
   ['[::1]:1:2', 'address [::1]:1:2: too many colons in address'],
   ['x]:1', "address x]:1: unexpected ']' in address"],
   ['x[:1', "address x[:1: unexpected '[' in address"],
-])('%j is refused, by name of the option', async (text, reason) => {
+])('%j is rejected, naming the option', async (text, reason) => {
   await expect(resolveBindAddress(text, 'bind')).rejects.toThrow(
     new AddressError(`Invalid bind address: ${reason}`),
   );

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { AddressError } from '../../src/common/host-port.js';
 import { parseJoinAddress } from '../../src/net/join-address.js';
 
-// Every row was recorded from Serf v0.11.0 with the bind port 31946: the address that it dialled, or its error.
+// Every row was recorded from Serf v0.11.0 with the bind port 31946: the address that it dialed, or its error.
 test.each([
   ['127.0.0.1', '', '127.0.0.1', 31946],
   ['127.0.0.1:1', '', '127.0.0.1', 1],
@@ -45,6 +45,6 @@ test.each([
   ['nohost]:1', "address nohost]:1: unexpected ']' in address"],
   ['x]:1', "address x]:1: unexpected ']' in address"],
   ['[a]b]:1', 'address [a]b]:1: missing port in address'],
-])('%j is refused in Serf’s words', (text, message) => {
+])('%j is rejected with Serf’s message', (text, message) => {
   expect(() => parseJoinAddress(text, 31946)).toThrow(new AddressError(message));
 });

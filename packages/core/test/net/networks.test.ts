@@ -7,7 +7,7 @@ test.each([
   ['10.0.0.1', '10.0.0.1'],
   ['fe80::1%eth0', 'fe80::1'],
   ['::1', '::1'],
-])('a source %s is known as %s', (address, host) => {
+])('the source address %s is normalized to %s', (address, host) => {
   expect(sourceHost(address)).toBe(host);
 });
 
@@ -19,12 +19,12 @@ test.each([
   ['127.1', undefined],
   ['localhost', undefined],
   ['', undefined],
-])('the literal %j has the form %j', (text, host) => {
+])('the literal %j is normalized to %j', (text, host) => {
   expect(canonicalIp(text)).toBe(host);
 });
 
 test.each(['localhost', 'a.b.c', 'a.b.', 'x_y', 'a-b.example', '1.example', '_srv.x'])(
-  '%j can be a host',
+  '%j is a valid host name',
   (text) => expect(isHostName(text)).toBe(true),
 );
 
@@ -44,4 +44,4 @@ test.each([
   '1:2:3',
   '%',
   `${'a'.repeat(64)}.b`,
-])('%j cannot', (text) => expect(isHostName(text)).toBe(false));
+])('%j is not a valid host name', (text) => expect(isHostName(text)).toBe(false));

@@ -43,7 +43,7 @@ test('concurrent requests for a name share one lookup', async () => {
   expect(system).toHaveBeenCalledTimes(1);
 });
 
-test('a lookup ends at its deadline, and a second one for the same name is not started', async () => {
+test('a lookup fails at its deadline, and no second one is started for the same name', async () => {
   const system = vi.fn(never);
   const resolver = new Resolver({ system, nameServer: () => Promise.resolve([]) });
 

@@ -2,7 +2,7 @@ import { createSocket } from 'node:dgram';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { afterEach, expect, test, vi } from 'vitest';
 import { freePort } from '../../../../test/harness/ports.js';
-import { accepted, ConnectionError, Dialler } from '../../src/net/connection.js';
+import { accepted, ConnectionError, Dialer } from '../../src/net/connection.js';
 import { BindError, Transport } from '../../src/net/transport.js';
 import type { Endpoint } from '../../src/wire/endpoint.js';
 
@@ -20,7 +20,7 @@ async function bind(host: string, port = 0): Promise<Transport> {
 const ignore = { packet: () => undefined, stream: () => undefined, error: () => undefined };
 const here = (port: number): Endpoint => ({ host: '127.0.0.1', port });
 
-test('TCP and UDP have the same port, also when the system chooses it', async () => {
+test('TCP and UDP use the same port, even when the system assigns it', async () => {
   const transport = await bind('127.0.0.1');
 
   await expect(Transport.bind(here(transport.port))).rejects.toThrow(/^.*failed to start TCP/);
@@ -91,14 +91,14 @@ test('a refused datagram is counted and reported', async () => {
   expect(failures).toHaveLength(2);
 });
 
-/** A listener that hands each accepted stream to `serve`. */
+/** Starts a listener that passes each accepted stream to `serve`. */
 async function serving(serve: (socket: Socket) => void): Promise<Endpoint> {
   const transport = await bind('127.0.0.1');
   transport.listen({ ...ignore, stream: serve });
   return here(transport.port);
 }
 
-test('a request is answered after the other side has ended its stream', async () => {
+test('a request is answered after the peer has half-closed the stream', async () => {
   const server = await serving(async (socket) => {
     const connection = accepted(socket, 5_000);
     const request = await connection?.read();
@@ -116,7 +116,7 @@ test('a request is answered after the other side has ended its stream', async ()
   await new Promise((resolve) => client.once('close', resolve));
 });
 
-test('a large request is read in pieces, between which other work is done', async () => {
+test('a large request is read in chunks, yielding to other work in between', async () => {
   const sizes: number[] = [];
   let turns = 0;
   const count = () => {
@@ -154,7 +154,7 @@ test('an answer arrives completely while the other side is still sending', async
     await connection?.write(answer);
     connection?.finish();
   });
-  const connection = await new Dialler().dial(server, 5_000);
+  const connection = await new Dialer().dial(server, 5_000);
   for (let sent = 0; sent < 20; sent += 1) await connection.write(new Uint8Array(10_000));
 
   let bytes = 0;
@@ -166,9 +166,9 @@ test('an answer arrives completely while the other side is still sending', async
   connection.destroy();
 });
 
-test('a stream ends at its deadline', async () => {
+test('a stream is closed at its deadline', async () => {
   const server = await serving(() => undefined);
-  const connection = await new Dialler().dial(server, 50);
+  const connection = await new Dialer().dial(server, 50);
 
   await expect(connection.read()).rejects.toThrow(
     new ConnectionError(`read tcp 127.0.0.1:${server.port}: i/o timeout`),
@@ -181,21 +181,21 @@ test('a write fails when the other side reads nothing until the deadline', async
     stubborn.listen(0, '127.0.0.1', () => resolve((stubborn.address() as AddressInfo).port)),
   );
   const tooMuch = new Uint8Array(32 * 1_024 * 1_024);
-  const dialler = new Dialler();
+  const dialer = new Dialer();
 
-  const late = await dialler.dial(here(port), 300);
+  const late = await dialer.dial(here(port), 300);
   await expect(late.write(tooMuch)).rejects.toThrow(/^write tcp .*: i\/o timeout$/);
-  const cut = await dialler.dial(here(port), 60_000);
+  const cut = await dialer.dial(here(port), 60_000);
   const writing = expect(cut.write(tooMuch)).rejects.toThrow(
     /^write tcp .*: operation was canceled$/,
   );
-  dialler.close();
+  dialer.close();
 
   await writing;
   stubborn.close();
 });
 
-test('an accepted stream without data ends at its deadline', async () => {
+test('an idle accepted stream is closed at its deadline', async () => {
   const server = await serving(async (socket) => {
     const connection = accepted(socket, 50);
     await expect(connection?.read()).rejects.toThrow(/i\/o timeout$/);
@@ -207,21 +207,21 @@ test('an accepted stream without data ends at its deadline', async () => {
 });
 
 test("a refused connection has Go's error message", async () => {
-  const dialler = new Dialler();
+  const dialer = new Dialer();
 
-  await expect(dialler.dial(here(1), 5_000)).rejects.toThrow(
+  await expect(dialer.dial(here(1), 5_000)).rejects.toThrow(
     'dial tcp 127.0.0.1:1: connect: connection refused',
   );
-  await expect(dialler.dial(here(0), 5_000)).rejects.toThrow(/^dial tcp 127\.0\.0\.1:0: connect: /);
+  await expect(dialer.dial(here(0), 5_000)).rejects.toThrow(/^dial tcp 127\.0\.0\.1:0: connect: /);
 });
 
-test('closing the dialler closes all its streams', async () => {
+test('closing the dialer closes all its streams', async () => {
   const server = await serving((socket) => socket.resume());
-  const dialler = new Dialler();
-  const connection = await dialler.dial(server, 5_000);
-  const opening = dialler.dial(server, 5_000);
+  const dialer = new Dialer();
+  const connection = await dialer.dial(server, 5_000);
+  const opening = dialer.dial(server, 5_000);
 
-  dialler.close();
+  dialer.close();
 
   await expect(opening).rejects.toThrow(/operation was canceled$/);
   expect(await connection.read()).toBeUndefined();

@@ -42,7 +42,7 @@ test('a message that does not fit waits for the next packet', () => {
 });
 
 test('the retransmit limit grows with the number of members', () => {
-  const sendings = (memberCount: number) => {
+  const transmitLimit = (memberCount: number) => {
     const queues = queuesOf();
     queues.intents.add(message('i', 10));
     let count = 0;
@@ -51,11 +51,11 @@ test('the retransmit limit grows with the number of members', () => {
   };
 
   // The local profile multiplies by 2. Below ten members there is one transmission for each other member.
-  expect(sendings(3)).toBe(2);
-  expect(sendings(4)).toBe(3);
-  expect(sendings(9)).toBe(4);
-  expect(sendings(10)).toBe(4);
-  expect(sendings(100)).toBe(6);
+  expect(transmitLimit(3)).toBe(2);
+  expect(transmitLimit(4)).toBe(3);
+  expect(transmitLimit(9)).toBe(4);
+  expect(transmitLimit(10)).toBe(4);
+  expect(transmitLimit(100)).toBe(6);
 });
 
 test('a queue at its warning depth is reported, a shorter one is not', () => {
@@ -68,7 +68,7 @@ test('a queue at its warning depth is reported, a shorter one is not', () => {
   ]);
 });
 
-test('a queue that is too long loses the most transmitted messages, and the report has their number', () => {
+test('an overlong queue drops its most-transmitted messages and reports how many', () => {
   const queues = queuesOf({ queueDepthWarning: 3, maxQueueDepth: 2 });
   queues.intents.add(message('s', 10), { token: 7 });
   queues.collect(100, all, 100);
@@ -90,7 +90,7 @@ test('dropped messages are reported below the warning depth too', () => {
   ]);
 });
 
-test('between two checks the length of a queue is limited too', () => {
+test('queue length is also bounded between checks', () => {
   const queues = queuesOf({ maxQueueDepth: 10 });
   for (let index = 0; index < 1_000; index += 1) queues.events.add(message('e', 10));
 
@@ -98,7 +98,7 @@ test('between two checks the length of a queue is limited too', () => {
   expect(queues.events.length + queues.events.dropped).toBe(1_000);
 });
 
-test('a message that fits into no packet is refused', () => {
+test('a message that is too large for any packet is rejected', () => {
   const queues = queuesOf();
 
   expect(queues.events.add(message('e', 1_396))).toBe(false);

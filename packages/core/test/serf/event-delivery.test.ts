@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { highestLamportTime } from '../../src/serf/lamport-clock.js';
+import { maxLamportTime } from '../../src/serf/lamport-clock.js';
 import { Network, type NodeUnderTest } from './nodes-under-test.js';
 
 const bytes = (text: string) => new TextEncoder().encode(text);
@@ -38,7 +38,7 @@ test('the next event has the next Lamport time on any member', () => {
   expect(nodes[1]?.userEvents.map(({ ltime }) => ltime)).toEqual([1, 2]);
 });
 
-test('a node that joins with replay gets the earlier events in order, and not for coalescing', () => {
+test('a node that joins with replay gets past events in order, not marked for coalescing', () => {
   const { network, nodes } = clusterOf('alpha', 'beta');
   for (const name of ['one', 'two', 'three']) send(nodes[0], name);
   network.runFor(2_000);
@@ -54,7 +54,7 @@ test('a node that joins with replay gets the earlier events in order, and not fo
   expect(late.node.stats()).toMatchObject({ event_queue: '0' });
 });
 
-test('a node that joins without replay gets only new events, also from later push/pulls', () => {
+test('a node that joins without replay gets only new events, even from later push/pulls', () => {
   const { network, nodes } = clusterOf('alpha', 'beta');
   send(nodes[0], 'old');
   network.runFor(2_000);
@@ -84,8 +84,7 @@ test('a node that joins after a forged time and a thousand events sends and rece
   const { network, nodes } = clusterOf('alpha', 'beta');
   const [alpha, beta] = nodes as [NodeUnderTest, NodeUnderTest];
   const forged = { name: 'forged', payload: undefined, coalesce: false };
-  for (const node of nodes)
-    node.receive({ type: 'userEvent', ltime: highestLamportTime, ...forged });
+  for (const node of nodes) node.receive({ type: 'userEvent', ltime: maxLamportTime, ...forged });
   for (let count = 0; count < 1_100; count += 1) send(alpha, `event ${count}`);
   network.join(beta, alpha);
   const late = network.start('late');
@@ -104,7 +103,7 @@ test('a node that joins after a forged time and a thousand events sends and rece
   expect(late.node.counters.badMessages).toBe(0);
 });
 
-test('an event that fits into no packet of gossip reaches all members by push/pull', () => {
+test('an event that is too large for a gossip packet reaches all members by push/pull', () => {
   const network = new Network();
   const [alpha, beta] = ['alpha', 'beta'].map((name) =>
     network.start(name, { userEventSizeLimit: 9_216 }),

@@ -6,7 +6,7 @@ import { Network, type NodeUnderTest } from './nodes-under-test.js';
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
-/** A message of the Serf layer with any fields. */
+/** A Serf message with any fields. */
 function body(type: number, fields: (writer: MsgpackWriter) => void, count: number): Uint8Array {
   const writer = new MsgpackWriter();
   writer.byte(type).mapHeader(count);
@@ -45,15 +45,15 @@ const notText = Uint8Array.of(0xff, 0xfe);
 describe('an invalid message is refused, reported and counted, and changes nothing else:', () => {
   test.each([
     [
-      'an event at the Lamport time 2^64 - 1',
+      'an event at Lamport time 2^64 - 1',
       body(3, (w) => w.key('LTime').raw(absurd).key('Name').text('x'), 2),
     ],
     [
-      'a query at the Lamport time 2^64 - 1',
+      'a query at Lamport time 2^64 - 1',
       body(4, (w) => w.key('LTime').raw(absurd).key('Name').text('x'), 2),
     ],
     [
-      'a join at the Lamport time 2^64 - 1',
+      'a join at Lamport time 2^64 - 1',
       body(1, (w) => w.key('LTime').raw(absurd).key('Node').text('x'), 2),
     ],
     [
@@ -114,7 +114,7 @@ describe('an invalid message is refused, reported and counted, and changes nothi
 });
 
 test.each(['install', 'use', 'remove'])(
-  'a query to %s a key without a key is refused and not passed on: it would crash agents of Serf 0.9.4 (weakness 6)',
+  'a query to %s a key is rejected and not rebroadcast if the key is missing, because it would crash Serf 0.9.4 (weakness 6)',
   (operation) => {
     const under = new Network().start('alpha');
 
@@ -125,7 +125,7 @@ test.each(['install', 'use', 'remove'])(
   },
 );
 
-test('a query to list keys needs no payload and is passed on', () => {
+test('a query to list keys needs no payload and is rebroadcast', () => {
   const under = new Network().start('alpha');
 
   under.receive({ ...query, name: '_serf_list-keys' });
@@ -133,7 +133,7 @@ test('a query to list keys needs no payload and is passed on', () => {
   expect(under.node.stats()).toMatchObject({ query_queue: '1' });
 });
 
-test('a query for tags that are not UTF-8 matches no member and is passed on', () => {
+test('a query for tags that are not UTF-8 matches no member and is rebroadcast', () => {
   const under = new Network().start('alpha');
   const writer = new MsgpackWriter();
   writer.byte(1).mapHeader(2).key('Expr').text('.*').key('Tag').bytes(notText);
@@ -198,7 +198,7 @@ test('the number of unanswered queries is limited', () => {
   expect(respond(4_999, 2)).toBe('ok');
 });
 
-test('the number of running queries of this node is limited', () => {
+test('the number of running outgoing queries is limited', () => {
   const under = new Network().start('alpha');
   for (let count = 0; count < 1_024; count += 1) under.ask('who', { timeoutMs: 60_000 });
 
@@ -208,7 +208,7 @@ test('the number of running queries of this node is limited', () => {
   expect(under.result(1)).toBe('too many running queries: 1024');
 });
 
-test('queries that were ended by the application do not count as running', () => {
+test('queries that the application closed do not count as running', () => {
   const under = new Network().start('alpha');
   for (let count = 0; count < 1_024; count += 1) under.ask('who', { timeoutMs: 1e12 });
   under.feed({ type: 'endQuery', request: 2, query: 1 });
@@ -220,7 +220,7 @@ test('queries that were ended by the application do not count as running', () =>
   expect(under.result(1)).toBe('ok');
 });
 
-test('queries that ended early do not count as running, whatever their deadlines are', () => {
+test('queries that finished early do not count as running, regardless of their deadlines', () => {
   const under = new Network().start('alpha');
   const early = { endEarly: true, filterNodes: ['nobody'], timeoutMs: 60_000 };
   for (let count = 0; count < 1_030; count += 1) under.ask('who', early);

@@ -35,7 +35,7 @@ describe('intents', () => {
     return alpha;
   }
 
-  test('a newer leave makes a member leaving, moves the clock, and is passed on unchanged', () => {
+  test('a newer leave intent marks a member as leaving, advances the clock, and is rebroadcast unchanged', () => {
     const alpha = acquainted();
     queued(alpha);
     const body = encodeSerfMessage({ type: 'leave', ltime: 14, node: 'beta', prune: false });
@@ -51,7 +51,7 @@ describe('intents', () => {
     expect(queued(alpha)).toContainEqual(body);
   });
 
-  test('unknown fields are passed on too', () => {
+  test('unknown fields are rebroadcast too', () => {
     const under = alone();
     const known = encodeSerfMessage({ type: 'join', ltime: 3, node: 'omega' });
     // One more entry in the map: "Xtra": 1.
@@ -62,7 +62,7 @@ describe('intents', () => {
     expect(queued(under)).toEqual([body]);
   });
 
-  test('a leave about this node is refuted and not passed on', () => {
+  test('a leave about this node is refuted and not rebroadcast', () => {
     const under = alone('beta');
 
     const outputs = under.receive({ type: 'leave', ltime: 50, node: 'beta', prune: false });

@@ -1,10 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import {
-  farthestLamportTime,
-  highestLamportTime,
-  LamportClock,
-} from '../../src/serf/lamport-clock.js';
+import { LamportClock, maxCatchUpTime, maxLamportTime } from '../../src/serf/lamport-clock.js';
 
 test('a clock starts at 0, and increment returns the new time', () => {
   const clock = new LamportClock();
@@ -25,7 +21,7 @@ test('witnessing moves the clock past the received time, and never back', () => 
   expect(clock.time).toBe(43);
 });
 
-test.each([2 ** 53, 2 ** 64, highestLamportTime + 1, -1, 1.5, Number.NaN, Infinity])(
+test.each([2 ** 53, 2 ** 64, maxLamportTime + 1, -1, 1.5, Number.NaN, Infinity])(
   'the time %d is refused and changes nothing',
   (time) => {
     const clock = new LamportClock();
@@ -40,16 +36,16 @@ test.each([2 ** 53, 2 ** 64, highestLamportTime + 1, -1, 1.5, Number.NaN, Infini
 test('a clock at the limit still counts exactly', () => {
   const clock = new LamportClock();
 
-  clock.witness(highestLamportTime);
+  clock.witness(maxLamportTime);
 
-  expect(clock.increment()).toBe(highestLamportTime + 2);
+  expect(clock.increment()).toBe(maxLamportTime + 2);
   expect(Number.isSafeInteger(clock.time + 2 ** 31)).toBe(true);
 });
 
 test('clocks at the limit continue together, and cannot be moved far beyond it (weakness 1)', () => {
   const one = new LamportClock();
   const other = new LamportClock();
-  for (const clock of [one, other]) clock.witness(highestLamportTime);
+  for (const clock of [one, other]) clock.witness(maxLamportTime);
 
   expect(one.witness(other.time)).toBe(true);
   expect(other.witness(one.time)).toBe(true);
@@ -60,14 +56,14 @@ test('clocks at the limit continue together, and cannot be moved far beyond it (
 
 test('a clock catches up with clocks that have continued above the limit, but not with any time', () => {
   const clock = new LamportClock();
-  const far = highestLamportTime + 5_000;
+  const far = maxLamportTime + 5_000;
   expect(clock.witness(far)).toBe(false);
 
   expect(clock.catchUp(far)).toBe(true);
   expect(clock.time).toBe(far + 1);
   expect(clock.witness(far + 1_000)).toBe(true);
   expect(clock.catchUp(7)).toBe(true);
-  for (const absurd of [farthestLamportTime + 1, 2 ** 53, -1, 1.5, Number.NaN, Infinity])
+  for (const absurd of [maxCatchUpTime + 1, 2 ** 53, -1, 1.5, Number.NaN, Infinity])
     expect(clock.catchUp(absurd)).toBe(false);
   expect(clock.time).toBe(far + 1_001);
 });

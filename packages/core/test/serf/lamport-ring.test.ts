@@ -11,7 +11,7 @@ const ringOf = (slots: number, slotWeightLimit = 100, weightLimit = 10_000) =>
     keyOf: (item) => item,
   });
 
-test('a new time replaces an outdated one in its slot', () => {
+test('a new time replaces an stale one in its slot', () => {
   const ring = ringOf(4);
   ring.add(1, 'past', 2);
 
@@ -20,7 +20,7 @@ test('a new time replaces an outdated one in its slot', () => {
   expect(ring.filled()).toEqual([expect.objectContaining({ ltime: 5, items: ['now'] })]);
 });
 
-test('a full slot refuses new items and still recognises known ones', () => {
+test('a full slot rejects new items but still recognizes known ones', () => {
   const ring = ringOf(4, 8);
   ring.add(1, 'four', 2);
   ring.add(1, 'more', 2);
@@ -58,7 +58,7 @@ test('filled slots are returned in the order of their times', () => {
   expect(ring.filled().map((slot) => slot.ltime)).toEqual([3, 5, 6]);
 });
 
-test('no item is new twice while its time is within the window', () => {
+test('no item is accepted twice while its time is within the window', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(40), fc.constantFrom('a', 'b'))), (arrivals) => {
       const ring = ringOf(8);

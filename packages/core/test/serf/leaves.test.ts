@@ -19,7 +19,7 @@ function kill(network: Network, node: NodeUnderTest): void {
 }
 
 describe('a leave', () => {
-  test('sends its intent first, then the message of the membership layer, and ends after the delay', () => {
+  test('sends its intent, then the membership message, and completes after the delay', () => {
     const { network, alpha, beta } = pair();
     network.carried.length = 0;
 
@@ -69,7 +69,7 @@ describe('a leave', () => {
     expect(goodbyes.every(({ parts }) => parts.some(([type]) => type === userByte))).toBe(true);
   });
 
-  test('is done at once when the node is alone', () => {
+  test('completes immediately when the node is alone', () => {
     const network = new Network();
     const alpha = network.start('alpha');
 
@@ -81,7 +81,7 @@ describe('a leave', () => {
     expect(alpha.node.stats()).toMatchObject({ intent_queue: '0', left: '1', failed: '0' });
   });
 
-  test('of both nodes of a cluster at the same time ends for both without a timeout', () => {
+  test('by both nodes of a cluster at once completes for both without a timeout', () => {
     const { network, alpha, beta } = pair();
 
     alpha.feed({ type: 'leave', request: 1 });
@@ -134,7 +134,7 @@ describe('a leave', () => {
     expect(alpha.node.state).toBe('left');
   });
 
-  test('is refused while another one is running, and done at once after it', () => {
+  test('is rejected while another one is in progress, and completes immediately after it', () => {
     const { network, alpha } = pair();
     alpha.feed({ type: 'leave', request: 1 });
 
@@ -163,7 +163,7 @@ describe('a leave', () => {
     expect(alpha.result(1)).toBe('ok');
   });
 
-  test('and a return under the same name are seen as join, leave, join, leave', () => {
+  test('and a rejoin under the same name are seen as join, leave, join, leave', () => {
     const { network, alpha, beta } = pair();
     alpha.feed({ type: 'leave', request: 1 });
     network.runFor(5_000);
@@ -191,7 +191,7 @@ describe('a leave', () => {
 });
 
 describe('a force-leave', () => {
-  test('changes a failed member into one that left, on all members', () => {
+  test('marks a failed member as left on all members', () => {
     const network = new Network();
     const [alpha, beta, gamma] = network.cluster('alpha', 'beta', 'gamma');
     if (alpha === undefined || beta === undefined || gamma === undefined) throw new Error('empty');
@@ -211,7 +211,7 @@ describe('a force-leave', () => {
     }
   });
 
-  test('with prune erases a failed member on all members', () => {
+  test('with prune removes a failed member on all members', () => {
     const network = new Network();
     const [alpha, beta, gamma] = network.cluster('alpha', 'beta', 'gamma');
     if (alpha === undefined || beta === undefined || gamma === undefined) throw new Error('empty');
@@ -228,7 +228,7 @@ describe('a force-leave', () => {
   });
 
   test.each([true, false])(
-    'of a living member is refuted, with prune or without (%s) (weakness 4)',
+    'of a live member is refuted, with prune or without (%s) (weakness 4)',
     (prune) => {
       const network = new Network();
       const nodes = network.cluster('alpha', 'beta', 'gamma');
@@ -256,7 +256,7 @@ describe('a force-leave', () => {
     expect(beta.statuses()).toEqual(['alpha alive', 'beta alive']);
   });
 
-  test('of this node itself is refuted and not passed on', () => {
+  test('of this node itself is refuted and not rebroadcast', () => {
     const { network, alpha } = pair();
     network.carried.length = 0;
 
@@ -269,7 +269,7 @@ describe('a force-leave', () => {
     expect(network.carried.length).toBeGreaterThan(0);
   });
 
-  test('of an unknown name is passed on', () => {
+  test('of an unknown name is rebroadcast', () => {
     const { network, alpha } = pair();
     network.carried.length = 0;
 
@@ -280,7 +280,7 @@ describe('a force-leave', () => {
     expect(network.carried[0]?.message).toMatchObject({ type: 'leave', node: 'nobody' });
   });
 
-  test('is done at once when no other member is alive', () => {
+  test('completes immediately when no other member is alive', () => {
     const network = new Network();
     const alpha = network.start('alpha');
 
@@ -290,7 +290,7 @@ describe('a force-leave', () => {
     expect(alpha.node.stats()['intent_queue']).toBe('0');
   });
 
-  test('ends with an error when its message is not sent in time', () => {
+  test('fails if its message is not sent in time', () => {
     const { network, alpha } = pair();
     alpha.isUp = false;
     alpha.feed({ type: 'forceLeave', request: 1, node: 'nobody', prune: false });
@@ -312,7 +312,7 @@ describe('a force-leave', () => {
   });
 });
 
-test('outdated timers have no effect', () => {
+test('stale timers have no effect', () => {
   const { alpha } = pair();
 
   for (const timer of [
@@ -325,7 +325,7 @@ test('outdated timers have no effect', () => {
   expect(alpha.statuses()).toEqual(['alpha alive', 'beta alive']);
 });
 
-describe('a leave with the same Lamport time as the join of a living member', () => {
+describe('a leave with the same Lamport time as the join of a live member', () => {
   function drawn() {
     const clusters = pair();
     const { alpha, beta } = clusters;

@@ -44,7 +44,7 @@ test('nodes that probe each other learn their distances', () => {
   expect(alpha?.node.stats()['coordinate_resets']).toBe('0');
 });
 
-test('the coordinate of a failed member is kept until the member is erased', () => {
+test('the coordinate of a failed member is kept until the member is removed', () => {
   const network = new Network();
   const alpha = network.start('alpha', { reconnectTimeoutMs: 60_000 });
   const beta = network.start('beta');
@@ -62,7 +62,7 @@ test('the coordinate of a failed member is kept until the member is erased', () 
   expect(alpha.node.coordinate('beta')).toBeUndefined();
 });
 
-test('a node with coordinates disabled sends none, keeps none, and has no counter of resets', () => {
+test('a node with coordinates disabled neither sends nor stores them, and has no reset counter', () => {
   const network = new Network();
   const alpha = network.start('alpha', { disableCoordinates: true });
   const beta = network.start('beta');

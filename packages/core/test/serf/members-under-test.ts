@@ -79,7 +79,7 @@ export class MembersUnderTest {
   }
 
   /** The outputs without their reports, one line each. */
-  takeTold(): string[] {
+  takeNotices(): string[] {
     return this.take()
       .map(inWords)
       .filter((line) => line !== undefined);

@@ -22,7 +22,7 @@ describe('when a member joins the membership layer', () => {
     under.members.joined(participant('x'), 1_000);
 
     expect(under.status).toBe(to);
-    expect(under.takeTold()).toEqual(told);
+    expect(under.takeNotices()).toEqual(told);
     expect(under.members.statusLTime('x')).toBe(from === 'unknown' ? 0 : 12);
     expect([under.members.failedCount, under.members.leftCount]).toEqual([0, 0]);
     expect(under.members.flaps).toBe(from === 'failed' ? 1 : 0);
@@ -43,7 +43,7 @@ describe('when a member dies in the membership layer', () => {
     under.members.departed(participant('x', { state: 'dead' }), 1_000);
 
     expect(under.status).toBe(to);
-    expect(under.takeTold()).toEqual(told);
+    expect(under.takeNotices()).toEqual(told);
     expect(under.members.failedCount).toBe(to === 'failed' ? 1 : 0);
     expect(under.members.leftCount).toBe(to === 'left' ? 1 : 0);
   });
@@ -63,7 +63,7 @@ describe('when a member leaves the membership layer', () => {
     under.members.departed(participant('x', { state: 'left' }), 1_000);
 
     expect(under.status).toBe(to);
-    expect(under.takeTold()).toEqual(told);
+    expect(under.takeNotices()).toEqual(told);
   });
 });
 
@@ -81,7 +81,7 @@ describe('when the metadata of a member changes', () => {
     under.members.updated(participant('x', { tags: { role: 'web' }, port: 8_000 }));
 
     expect(under.status).toBe(to);
-    expect(under.takeTold()).toEqual(told);
+    expect(under.takeNotices()).toEqual(told);
     if (from === 'unknown') return;
     expect(under.members.get('x')).toMatchObject({ tags: { role: 'web' }, port: 8_000 });
   });
@@ -95,14 +95,14 @@ describe('a newer leave intent', () => {
     ['left', 'left', nothing],
     ['failed', 'left', ['x is left', 'member-leave x']],
   ];
-  test.each(row)('is passed on and makes %s %s', (from, to, told) => {
+  test.each(row)('is rebroadcast and changes %s to %s', (from, to, told) => {
     const under = MembersUnderTest.with(from);
 
     const isNews = under.members.applyLeave({ node: 'x', ltime: 14, prune: false }, 1_000);
 
     expect(isNews).toBe(true);
     expect(under.status).toBe(to);
-    expect(under.takeTold()).toEqual(told);
+    expect(under.takeNotices()).toEqual(told);
     expect(under.members.statusLTime('x')).toBe(from === 'unknown' ? undefined : 14);
   });
 });
@@ -115,14 +115,14 @@ describe('a newer join intent', () => {
     ['left', 'left', nothing],
     ['failed', 'failed', nothing],
   ];
-  test.each(row)('is passed on and makes %s %s', (from, to, told) => {
+  test.each(row)('is rebroadcast and changes %s to %s', (from, to, told) => {
     const under = MembersUnderTest.with(from);
 
     const isNews = under.members.applyJoin({ node: 'x', ltime: 14 }, 1_000);
 
     expect(isNews).toBe(true);
     expect(under.status).toBe(to);
-    expect(under.takeTold()).toEqual(told);
+    expect(under.takeNotices()).toEqual(told);
     expect(under.members.statusLTime('x')).toBe(from === 'unknown' ? undefined : 14);
   });
 });
@@ -148,14 +148,14 @@ describe('reaping', () => {
     ['failed', 100_000],
     ['left', 200_000],
   ];
-  test.each(row)('erases a %s member after more than %d ms', (from, timeoutMs) => {
+  test.each(row)('removes a %s member after more than %d ms', (from, timeoutMs) => {
     const under = MembersUnderTest.with(from);
 
     under.members.reap(timeoutMs);
     expect(under.take()).toEqual([]);
     under.members.reap(timeoutMs + 1);
 
-    expect(under.takeTold()).toEqual(['x is forgotten', 'member-reap x']);
+    expect(under.takeNotices()).toEqual(['x is forgotten', 'member-reap x']);
     expect(under.members.size).toBe(0);
   });
 
@@ -167,7 +167,7 @@ describe('reaping', () => {
     expect(under.status).toBe(from);
   });
 
-  test('erases only the failed members whose timeout is over', () => {
+  test('removes only the failed members whose timeout has expired', () => {
     const under = new MembersUnderTest({ reconnectTimeoutMs: 6_000 });
     for (const [name, atMs] of [
       ['a', 10_000],
@@ -183,7 +183,7 @@ describe('reaping', () => {
     expect(under.members.failed().map((member) => member.name)).toEqual(['a', 'b']);
   });
 
-  test('counts the timeout of a failed member that was forced to leave from its failure', () => {
+  test("measures a force-left member's timeout from when it failed", () => {
     const under = MembersUnderTest.with('failed');
     under.members.applyLeave({ node: 'x', ltime: 14, prune: false }, 150_000);
 
@@ -194,7 +194,7 @@ describe('reaping', () => {
     expect(under.status).toBe('unknown');
   });
 
-  test('never erases this node itself', () => {
+  test('never removes this node itself', () => {
     const under = new MembersUnderTest();
     under.members.joined(participant('self'), 0);
     under.members.departed(participant('self', { state: 'left' }), 0);
@@ -213,7 +213,7 @@ describe('a full list', () => {
     return under;
   }
 
-  test('makes room for a new member by erasing the one that left longest ago, before any failed one', () => {
+  test('makes room for a new member by evicting the oldest left member before any failed one', () => {
     const under = fullOf('self', 'failed', 'first', 'second');
     under.members.departed(participant('failed', { state: 'dead' }), 1);
     under.members.departed(participant('first', { state: 'left' }), 2);
@@ -224,7 +224,7 @@ describe('a full list', () => {
     under.members.joined(participant('newer'), 5);
     under.members.joined(participant('newest'), 6);
 
-    expect(under.takeTold()).toEqual([
+    expect(under.takeNotices()).toEqual([
       'first is forgotten',
       'member-reap first',
       'new is alive',
@@ -241,7 +241,7 @@ describe('a full list', () => {
     expect(under.members.size).toBe(4);
   });
 
-  test('erases no live member, and none for a member that comes back', () => {
+  test('evicts no live member, and nobody for a returning member', () => {
     const under = fullOf('self', 'x', 'y');
 
     under.members.departed(participant('x', { state: 'dead' }), 1);
@@ -253,25 +253,25 @@ describe('a full list', () => {
 });
 
 describe('intents that arrive before their member', () => {
-  test('are passed on once', () => {
+  test('are rebroadcast once', () => {
     const { members } = new MembersUnderTest();
 
     expect(members.applyLeave({ node: 'x', ltime: 10, prune: false }, 0)).toBe(true);
     expect(members.applyLeave({ node: 'x', ltime: 10, prune: false }, 0)).toBe(false);
   });
 
-  test('decide its first status: a leave after a join makes it leaving', () => {
+  test('determine its initial status: a leave after a join makes it leaving', () => {
     const under = new MembersUnderTest();
     under.members.applyJoin({ node: 'x', ltime: 5 }, 0);
     under.members.applyLeave({ node: 'x', ltime: 6, prune: false }, 0);
 
     under.members.joined(participant('x'), 0);
 
-    expect(under.takeTold()).toEqual(['x is leaving', 'member-join x']);
+    expect(under.takeNotices()).toEqual(['x is leaving', 'member-join x']);
     expect(under.members.statusLTime('x')).toBe(6);
   });
 
-  test('decide its first status: a join after a leave makes it alive', () => {
+  test('determine its initial status: a join after a leave makes it alive', () => {
     const under = new MembersUnderTest();
     under.members.applyLeave({ node: 'x', ltime: 5, prune: false }, 0);
     under.members.applyJoin({ node: 'x', ltime: 6 }, 0);
@@ -300,7 +300,7 @@ describe('intents that arrive before their member', () => {
     expect(members.applyJoin({ node, ltime: 1 }, 0)).toBe(false);
   });
 
-  test('are limited in number, and the others are counted', () => {
+  test('are limited in number, and the excess is counted', () => {
     const { members } = new MembersUnderTest({ recentIntentLimit: 2 });
     for (const node of ['a', 'b', 'c', 'd']) members.applyJoin({ node, ltime: 1 }, 0);
 
@@ -312,20 +312,20 @@ test('a graceful leave causes one event, when the member is gone', () => {
   const under = MembersUnderTest.with('alive');
 
   under.members.applyLeave({ node: 'x', ltime: 14, prune: false }, 0);
-  expect(under.takeTold()).toEqual(['x is leaving']);
+  expect(under.takeNotices()).toEqual(['x is leaving']);
   under.members.departed(participant('x', { state: 'left' }), 0);
 
-  expect(under.takeTold()).toEqual(['x is left', 'member-leave x']);
+  expect(under.takeNotices()).toEqual(['x is left', 'member-leave x']);
 });
 
 test('a death before the leave intent causes a failure event and then a leave event', () => {
   const under = MembersUnderTest.with('alive');
 
   under.members.departed(participant('x', { state: 'dead' }), 0);
-  expect(under.takeTold()).toEqual(['x is failed', 'member-failed x']);
+  expect(under.takeNotices()).toEqual(['x is failed', 'member-failed x']);
   under.members.applyLeave({ node: 'x', ltime: 14, prune: false }, 0);
 
-  expect(under.takeTold()).toEqual(['x is left', 'member-leave x']);
+  expect(under.takeNotices()).toEqual(['x is left', 'member-leave x']);
 });
 
 test('a failed member that comes back late is not counted as a flap', () => {
@@ -351,7 +351,7 @@ test('an update without a visible difference is an event, but not a change', () 
 
   under.members.updated(participant('x'));
 
-  expect(under.takeTold()).toEqual(['member-update x']);
+  expect(under.takeNotices()).toEqual(['member-update x']);
 });
 
 test('this node does not count as another member', () => {

@@ -108,32 +108,32 @@ export class NodeUnderTest {
     random: Random,
     restored?: RestoredState,
     keys?: readonly Uint8Array[],
-    keepsKeys?: boolean,
+    persistsKeys?: boolean,
   ) {
     this.#network = network;
-    this.node = new SerfNode(options, random, restored, keys, keepsKeys);
+    this.node = new SerfNode(options, random, restored, keys, persistsKeys);
     this.endpoint = { host: '10.0.0.1', port: options.swim.port };
   }
 
-  /** Feeds an input, carries out the outputs, and returns them. */
+  /** Feeds an input, executes the outputs, and returns them. */
   feed(input: SerfInput): SerfOutput[] {
     const outputs = this.node.handle(input, this.#network.nowMs);
     for (const output of outputs) this.#perform(output);
     return outputs;
   }
 
-  /** Sends a query with request 1, with defaults for everything else. */
+  /** Sends a query with request ID 1 and default options. */
   ask(name: string, changes: Partial<QueryRequest> = {}): SerfOutput[] {
     const query = { ...plainQuery, name, ...changes };
     return this.feed({ type: 'query', request: 1, query });
   }
 
-  /** The senders of acks to the query of request 1, sorted. */
+  /** The members that acked the query with request ID 1, sorted. */
   acks(): string[] {
     return this.outputs.flatMap((each) => (each.type === 'queryAck' ? [each.from] : [])).sort();
   }
 
-  /** The responses to the query of request 1 with their senders, sorted. */
+  /** The responses to the query with request ID 1, with their senders, sorted. */
   responses(): string[] {
     return this.outputs
       .flatMap((each) =>
@@ -142,12 +142,12 @@ export class NodeUnderTest {
       .sort();
   }
 
-  /** How the query of request 1 ended; `undefined` while it runs. */
+  /** How the query with request ID 1 finished, or `undefined` while it is running. */
   ended(): Extract<SerfOutput, { type: 'queryDone' }> | undefined {
     return this.outputs.find((each) => each.type === 'queryDone');
   }
 
-  /** Feeds a message of the Serf layer from an unknown node. */
+  /** Feeds a Serf message from an unknown node. */
   receive(message: SerfMessage): SerfOutput[] {
     return this.receiveBytes(encodeSerfMessage(message));
   }
@@ -157,7 +157,7 @@ export class NodeUnderTest {
     return this.feed({ type: 'message', message, from: elsewhere, via: 'packet' });
   }
 
-  /** The messages that this node sends to a new member in the next moment. */
+  /** The messages that this node would send to a new member right now. */
   sends(): Uint8Array[] {
     const before = this.outputs.length;
     const message = aliveOf('newcomer', 99);
@@ -244,14 +244,14 @@ export class Network {
   nowMs = 0;
   /** The encryption keys of nodes that are started from now on. Packets are not encrypted here. */
   keys: readonly Uint8Array[] = [];
-  /** Whether nodes wait for `keyringKept`, which the test feeds. */
-  keepsKeys = false;
+  /** Whether nodes wait for `keyringSaved`, which the test feeds. */
+  persistsKeys = false;
   readonly #random = seededRandom(42);
   readonly #byEndpoint = new Map<string, NodeUnderTest>();
   #due: { readonly atMs: number; readonly order: number; readonly run: () => void }[] = [];
   #order = 0;
   #exchange = 0;
-  /** All messages of the Serf layer in the packets. */
+  /** All Serf messages in the packets. */
   readonly carried: { readonly from: Endpoint; readonly message: SerfMessage }[] = [];
 
   /** Adds and starts a node. A known name can be started again at its old `port`. */
@@ -262,8 +262,8 @@ export class Network {
     restored?: RestoredState,
   ) {
     const options = serfOptions(name, port, changes);
-    const { keys, keepsKeys } = this;
-    const node = new NodeUnderTest(this, options, this.#random, restored, keys, keepsKeys);
+    const { keys, persistsKeys } = this;
+    const node = new NodeUnderTest(this, options, this.#random, restored, keys, persistsKeys);
     this.#byEndpoint.set(formatEndpoint(node.endpoint), node);
     node.feed({ type: 'start' });
     return node;
@@ -350,12 +350,12 @@ export class Network {
   }
 
   #exchangeStates(
-    dialler: NodeUnderTest,
+    dialer: NodeUnderTest,
     answerer: NodeUnderTest,
     join: boolean,
     ignoreOld = false,
   ): void {
-    if (!dialler.isUp || !answerer.isUp) return;
+    if (!dialer.isUp || !answerer.isUp) return;
     this.#exchange += 1;
     const exchange = this.#exchange;
     const sent = (outputs: SerfOutput[]): PushPullState => {
@@ -363,10 +363,10 @@ export class Network {
       if (output === undefined) throw new Error('a push/pull without a state');
       return { ...output.state, userState: atOnce(output.state.userState) };
     };
-    const request = sent(dialler.feed({ type: 'pushPullReady', exchange, join }));
-    const from = dialler.endpoint;
+    const request = sent(dialer.feed({ type: 'pushPullReady', exchange, join }));
+    const from = dialer.endpoint;
     const state = sent(answerer.feed({ type: 'pushPullRequest', exchange, state: request, from }));
-    dialler.feed({ type: 'pushPullAnswer', exchange, join, state, ignoreOld });
+    dialer.feed({ type: 'pushPullAnswer', exchange, join, state, ignoreOld });
   }
 
   #find(endpoint: Endpoint): NodeUnderTest | undefined {

@@ -10,7 +10,7 @@ test.each(Object.values(profiles))('the defaults of every profile are valid', (s
   expect(problemOf({ swim })).toBeUndefined();
 });
 
-test('an interval of 0 switches a loop off', () => {
+test('an interval of 0 disables a loop', () => {
   const off = { probeIntervalMs: 0, gossipIntervalMs: 0, pushPullIntervalMs: 0 };
 
   expect(problemOf({}, off)).toBeUndefined();
@@ -20,7 +20,7 @@ test.each([2, 3, 4, 5])('protocol version %d is valid', (protocol) => {
   expect(problemOf({ protocol })).toBeUndefined();
 });
 
-test('a protocol version out of range is refused with the range', () => {
+test('an out-of-range protocol version is rejected with the valid range', () => {
   expect(problemOf({ protocol: 1 })).toBe("Protocol version '1' too low. Must be in range: [2, 5]");
   expect(problemOf({ protocol: 6 })).toBe(
     "Protocol version '6' too high. Must be in range: [2, 5]",
@@ -28,7 +28,8 @@ test('a protocol version out of range is refused with the range', () => {
 });
 
 test('tags may take 512 bytes of metadata', () => {
-  // 0xff, map of one, "k" (2 bytes), and a text of over 255 bytes with its three bytes of length.
+  // The overhead is 0xff, a one-entry map header, "k" (2 bytes), and the three-byte header of a
+  // string longer than 255 bytes.
   const overhead = 1 + 1 + 2 + 3;
   const tagsOf = (bytes: number) => ({ k: 'x'.repeat(bytes - overhead) });
 
@@ -42,14 +43,14 @@ test('below protocol version 3 only the role is sent, so only its length counts'
   expect(problemOf({ protocol: 2, tags: { role: 'web', note: 'x'.repeat(600) } })).toBeUndefined();
 });
 
-test('a limit for user events above what members accept is refused', () => {
+test('a user event limit above what members accept is rejected', () => {
   expect(problemOf({ userEventSizeLimit: 9_216 })).toBeUndefined();
   expect(problemOf({ userEventSizeLimit: 9_217 })).toBe(
     'user event size limit exceeds limit of 9216 bytes',
   );
 });
 
-describe('an invalid option is refused by its name:', () => {
+describe('the error for an invalid option names it:', () => {
   test.each<[string, Partial<SwimProfile>]>([
     ['retransmitMult', { retransmitMult: 0 }],
     ['retransmitMult', { retransmitMult: 1.5 }],

@@ -51,7 +51,7 @@ describe('tags', () => {
     expect(under.node.local.tags).toEqual({ role: 'web' });
   });
 
-  test('are set at once when there is no other member', () => {
+  test('are set immediately when there is no other member', () => {
     const under = alone();
 
     under.feed({ type: 'updateTags', request: 1, changes: { set: { role: 'db' } } });
@@ -60,10 +60,10 @@ describe('tags', () => {
     expect(under.node.local.tags).toEqual({ role: 'db' });
   });
 
-  test('that are never sent end the request with an error', () => {
+  test('fail the request if they are never sent', () => {
     const network = new Network();
     const [alpha] = network.cluster('alpha', 'beta');
-    // No more packets are sent, and only the timer that ends the wait runs.
+    // No more packets are sent, and only the broadcast timeout fires.
     if (alpha === undefined) throw new Error('the cluster is empty');
     alpha.isUp = false;
     alpha.feed({ type: 'updateTags', request: 1, changes: { set: { role: 'db' } } });

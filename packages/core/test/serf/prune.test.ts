@@ -4,20 +4,20 @@ import { MembersUnderTest, participant } from './members-under-test.js';
 describe('a prune', () => {
   const prune = { node: 'x', ltime: 14, prune: true };
 
-  test('erases a left member at once', () => {
+  test('removes a left member immediately', () => {
     const under = MembersUnderTest.with('left');
 
     expect(under.members.applyLeave(prune, 1_000)).toBe(true);
 
-    expect(under.takeTold()).toEqual(['x is forgotten', 'member-reap x']);
+    expect(under.takeNotices()).toEqual(['x is forgotten', 'member-reap x']);
   });
 
-  test('erases a failed member at once, after its leave', () => {
+  test('removes a failed member immediately, after its leave', () => {
     const under = MembersUnderTest.with('failed');
 
     expect(under.members.applyLeave(prune, 1_000)).toBe(true);
 
-    expect(under.takeTold()).toEqual([
+    expect(under.takeNotices()).toEqual([
       'x is left',
       'member-leave x',
       'x is forgotten',
@@ -28,22 +28,25 @@ describe('a prune', () => {
     ]);
   });
 
-  test.each(['alive', 'leaving'] as const)('erases a member that is %s when it goes', (from) => {
-    const under = MembersUnderTest.with(from);
-    under.members.applyLeave(prune, 1_000);
-    under.take();
+  test.each(['alive', 'leaving'] as const)(
+    'removes a member that is %s once it departs',
+    (from) => {
+      const under = MembersUnderTest.with(from);
+      under.members.applyLeave(prune, 1_000);
+      under.take();
 
-    under.members.departed(participant('x', { state: 'dead' }), 2_000);
+      under.members.departed(participant('x', { state: 'dead' }), 2_000);
 
-    expect(under.takeTold()).toEqual([
-      'x is left',
-      'member-leave x',
-      'x is forgotten',
-      'member-reap x',
-    ]);
-  });
+      expect(under.takeNotices()).toEqual([
+        'x is left',
+        'member-leave x',
+        'x is forgotten',
+        'member-reap x',
+      ]);
+    },
+  );
 
-  test('keeps a member that refutes it, and erases it when it goes later (weakness 4)', () => {
+  test('keeps a member that refutes it, and removes it when it departs later (weakness 4)', () => {
     const under = MembersUnderTest.with('alive');
     under.members.applyLeave(prune, 1_000);
     under.members.applyJoin({ node: 'x', ltime: 15 }, 2_000);
@@ -52,11 +55,11 @@ describe('a prune', () => {
 
     under.members.departed(participant('x', { state: 'dead' }), 150_000);
 
-    expect(under.takeTold()).toContain('member-reap x');
+    expect(under.takeNotices()).toContain('member-reap x');
     expect(under.members.failedCount).toBe(0);
   });
 
-  test('has no effect after the time for which a left member is kept', () => {
+  test('expires after the tombstone timeout', () => {
     const under = MembersUnderTest.with('alive');
     under.members.applyLeave(prune, 1_000);
     under.members.applyJoin({ node: 'x', ltime: 15 }, 2_000);
@@ -77,7 +80,7 @@ describe('a prune', () => {
     expect(under.status).toBe('failed');
   });
 
-  test('never erases this node itself', () => {
+  test('never removes this node itself', () => {
     const under = new MembersUnderTest();
     under.members.joined(participant('self'), 0);
     under.members.applyLeave({ node: 'self', ltime: 1, prune: true }, 0);

@@ -10,7 +10,7 @@ function reconnects(node: NodeUnderTest): string[] {
 }
 
 describe('a failed member', () => {
-  test('is dialled in every interval if there are more failed members than others', () => {
+  test('is dialed in every interval if there are more failed members than others', () => {
     const network = new Network();
     const [alpha, beta] = network.cluster('alpha', 'beta');
     if (alpha === undefined || beta === undefined) throw new Error('the cluster is empty');
@@ -28,7 +28,7 @@ describe('a failed member', () => {
     });
   });
 
-  test('comes back after a longer time than gossip remembers', () => {
+  test('comes back even after the membership layer has forgotten it', () => {
     const network = new Network();
     const [alpha, beta] = network.cluster('alpha', 'beta');
     if (alpha === undefined || beta === undefined) throw new Error('the cluster is empty');
@@ -44,7 +44,7 @@ describe('a failed member', () => {
     expect(alpha.node.counters.flaps).toBe(0);
   });
 
-  test('is erased after the reconnect timeout, and no longer dialled', () => {
+  test('is removed after the reconnect timeout, and no longer dialed', () => {
     const network = new Network();
     const alpha = network.start('alpha', { reconnectTimeoutMs: 60_000 });
     const beta = network.start('beta');
@@ -62,7 +62,7 @@ describe('a failed member', () => {
   });
 });
 
-test('a member that left is never dialled', () => {
+test('a member that left is never dialed', () => {
   const network = new Network();
   const [alpha, beta] = network.cluster('alpha', 'beta');
   if (alpha === undefined || beta === undefined) throw new Error('the cluster is empty');
@@ -105,7 +105,7 @@ test('a node that is leaving dials no failed members', () => {
   expect(reconnects(alpha).length).toBe(tries);
 });
 
-test('an interval of 0 switches its tick off', () => {
+test('an interval of 0 disables its tick', () => {
   const network = new Network();
 
   const alpha = network.start('alpha', {

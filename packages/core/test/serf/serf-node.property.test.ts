@@ -59,7 +59,7 @@ function walk(
   }
 }
 
-test('the notices of changes add up to the member list of the node, after every step', () => {
+test("after every step, the change notices add up to the node's member list", () => {
   fc.assert(
     fc.property(steps, (path) => {
       const followed = new Map<string, SerfMember>();

@@ -140,7 +140,7 @@ describe('two new nodes join', () => {
 });
 
 describe('user events and queries of other members', () => {
-  test('an event is delivered and passed on once, unchanged, and kept for nodes that join later', () => {
+  test('an event is delivered and rebroadcast once, unchanged, and kept for nodes that join later', () => {
     const under = alone();
     const body = encodeSerfMessage(userEvent);
 
@@ -155,7 +155,7 @@ describe('user events and queries of other members', () => {
     ]);
   });
 
-  test('a query is passed on once for each id, unchanged', () => {
+  test('a query is rebroadcast once per ID, unchanged', () => {
     const under = alone();
 
     for (const id of [1, 1, 2, 3]) under.receive({ ...query, id });
@@ -242,7 +242,7 @@ test('encryption that reduces the free space of packets drops messages that no l
   expect(under.node.stats()['event_queue']).toBe('0');
 });
 
-test('an event or query that fits into no packet of gossip is reported', () => {
+test('an event or query that is too large for a gossip packet is reported', () => {
   const network = new Network();
   const changes = { userEventSizeLimit: 9_216, querySizeLimit: 9_216 };
   const alpha = network.start('alpha', changes);

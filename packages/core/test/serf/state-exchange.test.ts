@@ -67,7 +67,7 @@ describe('the state that a node sends', () => {
     expect(under.state().events.map((group) => group?.ltime)).toEqual([2, 511, 513]);
   });
 
-  test('leaves out events with a damaged name, which would be new events to Serf’s members', () => {
+  test('omits events with a corrupt name, which Serf members would mistake for new events', () => {
     const under = alone();
     const event = (name: Uint8Array) =>
       new MsgpackWriter()
@@ -88,7 +88,7 @@ describe('the state that a node sends', () => {
     ]);
   });
 
-  test('is the one from before the merge when it is the answer', () => {
+  test('is the state from before the merge when it is a response', () => {
     const under = alone();
 
     const sent = under.mergeState({ ltime: 100 }).find(({ type }) => type === 'pushPullSend');
@@ -101,7 +101,7 @@ describe('the state that a node sends', () => {
 describe('the state of a large cluster', () => {
   const times = new Map(Array.from({ length: 600 }, (_, index) => [`m${index}`, 5]));
 
-  test('is merged in steps, and packets and timers come between', () => {
+  test('is merged in steps, yielding to packets and timers', () => {
     const under = alone();
 
     const first = under.mergeState({ ltime: 40, statusLTimes: times });
@@ -119,7 +119,7 @@ describe('the state of a large cluster', () => {
     expect(under.node.stats()).toMatchObject({ member_time: '40' });
   });
 
-  test('makes others wait, and is refused if many wait', () => {
+  test('queues other merges, which are rejected if too many are waiting', () => {
     const under = alone();
 
     const outputs = Array.from({ length: 10 }, () =>
@@ -127,10 +127,10 @@ describe('the state of a large cluster', () => {
     );
 
     expect(outputs.slice(0, 9)).toEqual(Array(9).fill(undefined));
-    expect(outputs[9]).toMatchObject({ refusal: 'too many other states' });
+    expect(outputs[9]).toMatchObject({ refusal: 'too many pending state merges' });
   });
 
-  test('is encoded in steps, as it was when the exchange began', () => {
+  test('is encoded in steps, as it was when the exchange started', () => {
     const under = alone();
     for (const [node, ltime] of times) under.receive({ type: 'leave', ltime, node, prune: false });
     const outputs = under.feed({ type: 'pushPullReady', exchange: 1, join: false });
@@ -145,7 +145,7 @@ describe('the state of a large cluster', () => {
 });
 
 describe('a received state', () => {
-  test('moves each clock to the time of the sender, not past it', () => {
+  test("advances each clock to the sender's time, but not past it", () => {
     const under = alone();
 
     under.mergeState({ ltime: 42, eventLTime: 50, queryLTime: 100 });
@@ -237,7 +237,7 @@ describe('a received state', () => {
     ]);
   });
 
-  test('makes members leave one above their status time, and is not passed on', () => {
+  test("applies leaves at one above each member's status time, and is not rebroadcast", () => {
     const { alpha } = withFailed('beta');
     const queue = alpha.node.stats()['intent_queue'];
 

@@ -176,7 +176,7 @@ describe('sending', () => {
     [512, 512, 'encoded user event exceeds configured limit of 512 bytes after encoding'],
     [9_216, 9_217, 'user event exceeds configured limit of 9216 bytes before encoding'],
     [9_216, 9_216, 'encoded user event exceeds configured limit of 9216 bytes after encoding'],
-  ])('with a limit of %d bytes refuses %d in Serf’s words', (sizeLimit, size, error) => {
+  ])('with a limit of %d bytes rejects %d with Serf’s message', (sizeLimit, size, error) => {
     const { known, done, told, queued } = sent('name', new Uint8Array(size - 4), sizeLimit);
 
     expect(done).toEqual({ type: 'done', request: 7, error });

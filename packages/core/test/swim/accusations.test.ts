@@ -11,7 +11,7 @@ import {
 const noProbes = { probeIntervalMs: 1_000, indirectChecks: 0 };
 
 describe('a suspicion', () => {
-  test('makes a member suspect, is passed on and schedules a timer', () => {
+  test('makes a member suspect, is rebroadcast and schedules a timer', () => {
     const engine = quietEngineWith(['b', 'c', 'd']);
 
     const outputs = engine.receive(suspectOf('b', 3, 'c'));
@@ -67,7 +67,7 @@ describe('a suspicion', () => {
 });
 
 describe('confirmations', () => {
-  test('from other members shorten the suspicion and are passed on, up to the wanted number', () => {
+  test('from other members shorten the suspicion and are rebroadcast, up to the required number', () => {
     const engine = quietEngineWith(['b', 'c', 'd'], noProbes);
     engine.receive(suspectOf('b', 1, 'c'));
 
@@ -89,7 +89,7 @@ describe('confirmations', () => {
     expect(engine.receive(suspectOf('b', 1, 'c'))).toEqual([]);
   });
 
-  test('that arrive after the shortened time end the suspicion at once', () => {
+  test('that arrive after the shortened timeout expire the suspicion immediately', () => {
     const engine = quietEngineWith(['b', 'c', 'd', 'e'], noProbes);
     engine.receive(suspectOf('b', 1, 'c'));
     engine.nowMs = 20_000;
@@ -103,14 +103,14 @@ describe('confirmations', () => {
   });
 });
 
-describe('the end of a suspicion', () => {
-  // As measured with agents of Serf: four members, LAN timing.
+describe('the expiry of a suspicion', () => {
+  // As measured with Serf agents: four members, LAN timing.
   test.each([
     [['self'], 24_000],
     [['self', 'c'], 11_381],
     [['self', 'c', 'd'], 4_000],
-  ])('by %j comes after %i ms, however bad the own health is', (accusers, endMs) => {
-    // The probes of this node get no answer, so its health score rises.
+  ])("by %j comes after %i ms, regardless of this node's health", (accusers, endMs) => {
+    // This node's probes go unanswered, so its health score rises.
     const engine = quietEngineWith(['b', 'c', 'd'], noProbes);
     for (const from of accusers) engine.receive(suspectOf('b', 1, from));
 
@@ -120,7 +120,7 @@ describe('the end of a suspicion', () => {
     expect(engine.swim.member('b')?.state).toBe('dead');
   });
 
-  test('comes after the suspect was asked for its state several times, if few others share it', () => {
+  test('comes after several push/pulls with the suspect if there are few confirmations', () => {
     const engine = quietEngineWith(['b', 'c', 'd'], noProbes);
     engine.receive(suspectOf('b', 1, 'self'));
 
@@ -130,7 +130,7 @@ describe('the end of a suspicion', () => {
     expect(asked).toHaveLength(5);
   });
 
-  test('declares the suspect dead, in the name of this node', () => {
+  test('declares the suspect dead, with this node as the accuser', () => {
     const engine = quietEngineWith(['b', 'c'], noProbes);
     engine.receive(suspectOf('b', 2, 'c'));
     engine.nowMs = 4_000;
@@ -161,7 +161,7 @@ describe('the end of a suspicion', () => {
     expect(engine.swim.member('b')?.state).toBe('suspect');
   });
 
-  test('does not follow a timer from before a confirmation', () => {
+  test('is not triggered by a timer from before a confirmation', () => {
     const engine = quietEngineWith(['b', 'c', 'd'], noProbes);
     engine.receive(suspectOf('b', 1, 'c'));
     engine.nowMs = 1_000;
@@ -173,8 +173,8 @@ describe('the end of a suspicion', () => {
   });
 });
 
-describe('a message that a member is dead', () => {
-  test('is applied, passed on and reported to the Serf layer', () => {
+describe('a dead message', () => {
+  test('is applied, rebroadcast and reported to the Serf layer', () => {
     const engine = quietEngineWith(['b', 'c']);
 
     const outputs = engine.receive(deadOf('b', 4, 'c'));
@@ -184,7 +184,7 @@ describe('a message that a member is dead', () => {
     expect(drainGossip(engine)).toContainEqual(deadOf('b', 4, 'c'));
   });
 
-  test('means that the member left if the message is its own', () => {
+  test('means that the member left if it sent the message itself', () => {
     const engine = quietEngineWith(['b', 'c']);
 
     engine.receive(deadOf('b', 1, 'b'));
@@ -205,7 +205,7 @@ describe('a message that a member is dead', () => {
     expect(engine.swim.member('c')?.state).toBe('left');
   });
 
-  test('ends a running suspicion', () => {
+  test('cancels a running suspicion', () => {
     const engine = quietEngineWith(['b', 'c'], noProbes);
     engine.receive(suspectOf('b', 1, 'c'));
     engine.receive(deadOf('b', 1, 'c'));
@@ -215,10 +215,13 @@ describe('a message that a member is dead', () => {
     expect(engine.feed({ type: 'timer', timer })).toEqual([]);
   });
 
-  test.each(['b', 'self'])('of this node, from %s, is refuted while it isn’t leaving', (from) => {
-    const engine = quietEngineWith(['b']);
+  test.each(['b', 'self'])(
+    'about this node, from %s, is refuted unless the node is leaving',
+    (from) => {
+      const engine = quietEngineWith(['b']);
 
-    expect(codesIn(engine.receive(deadOf('self', 50, from)))).toEqual(['refuting']);
-    expect(engine.swim.local).toMatchObject({ state: 'alive', incarnation: 51 });
-  });
+      expect(codesIn(engine.receive(deadOf('self', 50, from)))).toEqual(['refuting']);
+      expect(engine.swim.local).toMatchObject({ state: 'alive', incarnation: 51 });
+    },
+  );
 });

@@ -16,7 +16,7 @@ import {
 } from './engine-under-test.js';
 
 describe('an alive message about a new member', () => {
-  test('adds it, notifies the Serf layer and is passed on', () => {
+  test('adds it, notifies the Serf layer and is rebroadcast', () => {
     const engine = quietEngineWith([]);
     const alive = aliveOf('b', 2, { meta: bytes('m'), incarnation: 7 });
 
@@ -136,7 +136,7 @@ describe('an alive message with another address', () => {
     expect(noticesIn(outputs).map(({ type }) => type)).toEqual(['conflict']);
   });
 
-  test.each(['b', 'c'])('is applied to a member that is gone, as %s has said', (from) => {
+  test.each(['b', 'c'])('is applied to a member that %s has reported as gone', (from) => {
     const engine = quietEngineWith(['b', 'c']);
     engine.receive(deadOf('b', 1, from));
 
@@ -235,7 +235,7 @@ describe('the two forms of an IPv4 address', () => {
   });
 });
 
-describe('the answer to an outdated alive message', () => {
+describe('the answer to an stale alive message', () => {
   test('is sent to the address in the message, with the known incarnation', () => {
     const engine = quietEngineWith(['b', 'c']);
     engine.receive(deadOf('b', 5, 'c'));

@@ -74,7 +74,7 @@ describe('collecting', () => {
 });
 
 describe('a name', () => {
-  test('is used by one message: the newest replaces the others', () => {
+  test('identifies one message, so the newest replaces the others', () => {
     const queue = queueOf([]);
     queue.add(bytes('older and longer'), { name: 'node', token: 1 });
     queue.add(bytes('newer'), { name: 'node' });
@@ -121,7 +121,7 @@ describe('a token', () => {
   });
 });
 
-describe('at its bounds', () => {
+describe('at its limits', () => {
   test('pruning drops the most transmitted, then the shortest, then the oldest messages', () => {
     const queue = queueOf(['sent before']);
     queue.collect(2, everything, 10);
@@ -141,7 +141,7 @@ describe('at its bounds', () => {
     expect(text(queue.collect(2, everything, 10))).toEqual(['c', 'b']);
   });
 
-  test('an empty message is refused, and one that fits into no packet', () => {
+  test('empty and oversized messages are rejected', () => {
     const queue = new BroadcastQueue({ retransmitMult: 1, limit: 10, maxMessageBytes: 5 });
 
     expect(queue.add(bytes('12345'))).toBe(true);
@@ -166,7 +166,7 @@ describe('at its bounds', () => {
   });
 });
 
-describe('for every history', () => {
+describe('for any sequence of operations', () => {
   const step = fc.oneof(
     fc.record({
       add: fc.integer({ min: 1, max: 40 }),

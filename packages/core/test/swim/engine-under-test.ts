@@ -120,7 +120,7 @@ export class Engine {
     return this.feed({ type: 'message', message: message as SwimMessage, from, via: 'packet' });
   }
 
-  /** Runs the timers until then, each at its time, and returns all outputs. */
+  /** Runs the timers up to `untilMs`, each at its due time, and returns all outputs. */
   runUntil(untilMs: number): SwimOutput[] {
     const outputs: SwimOutput[] = [];
     for (;;) {
@@ -133,8 +133,8 @@ export class Engine {
     return outputs;
   }
 
-  /** Stalls the process until then; afterwards all due timers run at once. */
-  standStillUntil(untilMs: number): SwimOutput[] {
+  /** Stalls the process until `untilMs`, then runs all due timers at once. */
+  stallUntil(untilMs: number): SwimOutput[] {
     this.nowMs = untilMs;
     const outputs: SwimOutput[] = [];
     for (;;) {
@@ -169,7 +169,7 @@ export function engineWith(
   return engine;
 }
 
-/** The same without loops, for testing single rules. */
+/** Like `engineWith`, but with the loops disabled, for testing individual rules. */
 export function quietEngineWith(
   others: readonly string[],
   options: Partial<SwimOptions> = {},
@@ -253,7 +253,7 @@ export function codesIn(outputs: readonly SwimOutput[]): string[] {
   return reportsIn(outputs).map(({ code }) => code);
 }
 
-/** The queued gossip, as the next packet would have it. Counts as one transmission. */
+/** Returns the gossip that the next packet would carry. This counts as one transmission. */
 export function drainGossip(engine: Engine): GossipMessage[] {
   const outputs = engine.receive({
     type: 'ping',

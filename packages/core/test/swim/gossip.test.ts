@@ -58,7 +58,7 @@ describe('a gossip round', () => {
     }
   });
 
-  test('continues when the member with the latest packet is no longer in the list', () => {
+  test('continues when the most recent receiver is no longer in the list', () => {
     const engine = engineWith(['b', 'c'], gossipOnly);
     engine.runUntil(10_000);
     engine.receive(deadOf('b', 1, 'b'));
@@ -156,7 +156,7 @@ describe('alone', () => {
   });
 });
 
-describe('messages of the Serf layer', () => {
+describe('Serf messages', () => {
   test('follow those of the membership layer, with their type byte', () => {
     let queued = [bytes('event')];
     const broadcasts = () => queued.splice(0);

@@ -60,7 +60,7 @@ describe('the list', () => {
     expect([...places].sort()).toEqual([0, 1, 2, 3, 4]);
   });
 
-  test('removes the members that are over at a reset, from the indexes too', () => {
+  test('removes expired members on reset, including from the indexes', () => {
     const list = new MemberList(seeded(1));
     list.add(memberOf('a', 2));
     list.add(memberOf('b', 3, 'dead'));
@@ -96,7 +96,7 @@ test('lists that share members change independently', () => {
   expect([first.presentCount, second.presentCount]).toEqual([1, 2]);
 });
 
-test('the counts and indexes match the members after any history', () => {
+test('the counts and indexes match the members after any sequence of operations', () => {
   const states: MemberState[] = ['alive', 'suspect', 'dead', 'left'];
   const step = fc.record({
     name: fc.constantFrom(...'abcdef'),

@@ -8,7 +8,7 @@ const table = {
   dropped: 'counter',
 } as const;
 
-test('totals run from the start, however often they are read', () => {
+test('totals are cumulative, however often they are read', () => {
   const metrics = new Metrics(table);
   metrics.add('a.time', 3);
   metrics.add('a.time', 1);
@@ -21,7 +21,7 @@ test('totals run from the start, however often they are read', () => {
   expect(metrics.read()).toMatchObject([{ count: 3, sum: 9, newest: [3, 1, 5] }]);
 });
 
-test('gauges and totals that another part keeps are read when they are asked for', () => {
+test('observed gauges and totals are read on demand', () => {
   const metrics = new Metrics(table);
   let dropped = 1;
   metrics.observe('dropped', () => dropped);
@@ -35,7 +35,7 @@ test('gauges and totals that another part keeps are read when they are asked for
   ]);
 });
 
-test('the newest values are kept, and all of them counted', () => {
+test('only the newest values are kept, but all are counted', () => {
   const metrics = new Metrics(table);
   for (let value = 1; value <= 1_000; value += 1) metrics.add('a.time', value);
 
@@ -56,7 +56,7 @@ test('labels that other members choose are bounded', () => {
   expect(metrics.total('a.events', 'name-7')).toBe(1);
 });
 
-test('stats have the metrics whose names have no dots', () => {
+test('stats contain the metrics whose names have no dots', () => {
   const metrics = new Metrics(table);
   metrics.add('a.events');
   metrics.add('dropped', 2);

@@ -24,7 +24,7 @@ describe('a ping for the Serf layer', () => {
     ]);
   });
 
-  test('without an answer in time reports none, and a late answer has no effect', () => {
+  test('reports no round trip on timeout, and ignores a late ack', () => {
     const engine = quietEngineWith(['b']);
     const sequence = sequenceIn(engine.feed(ping));
     engine.nowMs = 500;
@@ -36,7 +36,7 @@ describe('a ping for the Serf layer', () => {
     expect(engine.swim.member('b')?.state).toBe('alive');
   });
 
-  test('also tries a stream if that is wanted, and a contact there is an answer', () => {
+  test('falls back to a stream on request, and counts contact there as an ack', () => {
     const engine = quietEngineWith(['b']);
     const sequence = sequenceIn(engine.feed({ ...ping, stream: true }));
     engine.nowMs = 500;
@@ -53,7 +53,7 @@ describe('a ping for the Serf layer', () => {
     expect(engine.feed(timeout)).toEqual([]);
   });
 
-  test('without an answer on the stream reports none', () => {
+  test('reports no round trip if the stream also fails', () => {
     const engine = quietEngineWith(['b']);
     const sequence = sequenceIn(engine.feed({ ...ping, stream: true }));
     const timeout = { type: 'timer', timer: { type: 'pingTimeout', sequence } } as const;
@@ -65,7 +65,7 @@ describe('a ping for the Serf layer', () => {
     expect(engine.feed(timeout)).toEqual([{ type: 'pingResult', token: 3, rttMs: undefined }]);
   });
 
-  test('that comes back to its sender was not answered', () => {
+  test('that loops back to its sender counts as unanswered', () => {
     const engine = quietEngineWith(['b']);
     const [sent] =
       packetsIn(engine.feed({ ...ping, node: engine.swim.local.name }))[0]?.messages ?? [];

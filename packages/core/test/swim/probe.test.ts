@@ -46,7 +46,7 @@ const ack = (sequence: number, payload?: Uint8Array) =>
   ({ type: 'ack', sequence, payload }) as const;
 
 describe('a probe', () => {
-  test('pings a member with a new number and this node’s address', () => {
+  test('pings a member with a new sequence number and this node’s address', () => {
     const engine = withoutGossip(quietEngineWith(['b'], {}, {}));
 
     const { ping, to } = nextPing(engine);
@@ -77,7 +77,7 @@ describe('a probe', () => {
     expect(engine.swim.healthScore).toBe(0);
   });
 
-  test('accepts one ack, and none with an unknown number', () => {
+  test('accepts one ack, and none with an unknown sequence number', () => {
     const engine = quietEngineWith(['b']);
     const { ping } = nextPing(engine);
 
@@ -157,7 +157,7 @@ describe('when the target does not answer', () => {
     });
   });
 
-  test('an ack through another member ends the round without a round trip', () => {
+  test('an indirect ack completes the round without measuring a round trip', () => {
     const { engine, ping } = silent();
 
     expect(engine.receive(ack(ping.sequence))).toEqual([]);
@@ -166,7 +166,7 @@ describe('when the target does not answer', () => {
     );
   });
 
-  test('a contact by stream keeps the target alive, and is reported at the deadline', () => {
+  test('a successful TCP ping keeps the target alive, and is reported at the deadline', () => {
     const { engine, ping, sentMs } = silent();
     const early = engine.feed({
       type: 'streamProbeResult',
@@ -206,7 +206,7 @@ describe('when the target does not answer', () => {
     expect(engine.swim.member(ping.node)?.state).toBe('suspect');
   });
 
-  test('the next round starts at once if its tick has passed', () => {
+  test('the next round starts immediately if its tick has passed', () => {
     const { engine, sentMs } = silent();
 
     const sent = packetsIn(engine.runUntil(sentMs + 1_000));
@@ -236,7 +236,7 @@ describe('indirect probes', () => {
     }
   });
 
-  test('ask an old member for no nack, and its silence costs one point', () => {
+  test('request no nack from an old member, whose silence costs one point', () => {
     const engine = quietEngineWith(['b']);
     engine.receive(aliveOf('c', 3, { versions: { ...versions, protocolMax: 3 } }));
     engine.receive(deadOf('b', 1, 'c'));
@@ -256,7 +256,7 @@ describe('indirect probes', () => {
 });
 
 describe('a ping that cannot be sent', () => {
-  test('starts the indirect pings at once, and their success does not change the health score', () => {
+  test('starts the indirect pings immediately, and their success does not change the health score', () => {
     const engine = withoutGossip(quietEngineWith(['b', 'c']));
     engine.receive(suspectOf('self', 1, 'b'));
     withoutGossip(engine);
@@ -281,12 +281,12 @@ describe('the loop', () => {
       engine.receive(ack(ping.sequence));
     }
 
-    // The first cycle begins in the middle of the list, which grew before.
+    // The first cycle starts in the middle of the list, which has grown since.
     expect(new Set(probed.slice(0, 9)).size).toBe(9);
     expect(new Set(probed.slice(9)).size).toBe(9);
   });
 
-  test('begins at a random time within the interval', () => {
+  test('starts at a random time within the interval', () => {
     const starts = new Set<number>();
     for (let seed = 0; seed < 20; seed += 1) {
       const engine = engineWith([], noLoops, {}, seeded(seed));
@@ -323,7 +323,7 @@ describe('the removal of members', () => {
       .map(({ name }) => name)
       .sort();
 
-  test('affects dead members and those that left, at the start of a cycle after their time', () => {
+  test('affects dead and left members at the first cycle after their timeout', () => {
     const engine = quietEngineWith(['b', 'c', 'd']);
     engine.receive(deadOf('b', 1, 'c'));
     engine.receive(deadOf('c', 1, 'c'));
@@ -339,7 +339,7 @@ describe('the removal of members', () => {
     expect(names(engine)).toEqual(['d', 'self']);
   });
 
-  test('makes a name new again, at any address and incarnation', () => {
+  test('frees the name for any address and incarnation', () => {
     const engine = quietEngineWith(['b', 'c']);
     engine.receive(deadOf('b', 40, 'c'));
     while (engine.swim.member('b') !== undefined) {

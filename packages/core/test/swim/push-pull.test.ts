@@ -53,15 +53,18 @@ describe('a merge', () => {
     expect(engine.swim.member('b')?.state).toBe('left');
   });
 
-  test.each(['dead', 'suspect'] as const)('suspects a member that is %s there', (state) => {
-    const engine = quietEngineWith(['b']);
+  test.each(['dead', 'suspect'] as const)(
+    'suspects a member that the peer lists as %s',
+    (state) => {
+      const engine = quietEngineWith(['b']);
 
-    const outputs = merge(engine, [nodeOf('b', 2, { state, incarnation: 3 })]);
+      const outputs = merge(engine, [nodeOf('b', 2, { state, incarnation: 3 })]);
 
-    expect(noticesIn(outputs)).toEqual([]);
-    expect(engine.swim.member('b')).toMatchObject({ state: 'suspect', incarnation: 3 });
-    expect(drainGossip(engine)).toContainEqual(suspectOf('b', 3, 'self'));
-  });
+      expect(noticesIn(outputs)).toEqual([]);
+      expect(engine.swim.member('b')).toMatchObject({ state: 'suspect', incarnation: 3 });
+      expect(drainGossip(engine)).toContainEqual(suspectOf('b', 3, 'self'));
+    },
+  );
 
   test('does not add members that are not alive', () => {
     const engine = quietEngineWith(['b']);
@@ -97,7 +100,7 @@ describe('a merge', () => {
     expect(drainGossip(engine)).toContainEqual(refutation);
   });
 
-  test('passes the state of the Serf layer on, after the members', () => {
+  test("passes the Serf layer's state up after merging the members", () => {
     const engine = quietEngineWith([]);
 
     const outputs = merge(engine, [nodeOf('b', 2)], { join: true, userState: bytes('state') });
@@ -108,7 +111,7 @@ describe('a merge', () => {
     ]);
   });
 
-  test('of many members lets packets and timers come between, and later merges wait', () => {
+  test('of many members yields to packets and timers, and later merges wait', () => {
     const engine = quietEngineWith([]);
     const many = Array.from({ length: 600 }, (_, index) => nodeOf(`m${index}`, index));
     const next = () => engine.feed({ type: 'timer', timer: { type: 'merge' } });
@@ -127,7 +130,7 @@ describe('a merge', () => {
   });
 });
 
-describe('a merge is refused as a whole', () => {
+describe('a merge is rejected entirely', () => {
   const strange = { ...versions, protocolMin: 3, protocolMax: 5, protocolCurrent: 3 };
 
   test('if a live member uses a version that others do not understand', () => {
@@ -149,7 +152,7 @@ describe('a merge is refused as a whole', () => {
     expect(engine.swim.member('c')?.state).toBe('alive');
   });
 
-  test('if the Serf layer refuses a join; other merges are not checked there', () => {
+  test('if the Serf layer vetoes a join; other merges are not subject to its veto', () => {
     const engine = quietEngineWith(['b'], {}, { mergeVerdict: () => 'not our cluster' });
 
     const refused = merge(engine, [nodeOf('c', 3)], { join: true });
@@ -164,7 +167,7 @@ describe('a merge is refused as a whole', () => {
 });
 
 describe('a request', () => {
-  test('is answered with the state from before it', () => {
+  test('is answered with the state from before the merge', () => {
     const engine = quietEngineWith(
       ['b'],
       {},
@@ -186,7 +189,7 @@ describe('a request', () => {
   });
 });
 
-test('a state that is encoded in steps stays as it was when members change meanwhile', () => {
+test('an incrementally encoded state is unaffected by concurrent member changes', () => {
   const names = Array.from({ length: 299 }, (_, index) => `m${index}`);
   const engine = quietEngineWith(names);
   const [send] = engine.feed({ type: 'pushPullReady', exchange, join: false });
@@ -202,7 +205,7 @@ test('a state that is encoded in steps stays as it was when members change meanw
   expect(new Set(nodes.map(({ state }) => state))).toEqual(new Set(['alive']));
 });
 
-test('a dialled stream gets the state at that time', () => {
+test('an outbound stream gets the state at the time it connects', () => {
   const engine = quietEngineWith(['b']);
 
   const outputs = engine.feed({ type: 'pushPullReady', exchange, join: true });
@@ -215,7 +218,7 @@ describe('the loop', () => {
   const partners = (outputs: readonly SwimOutput[]) =>
     outputs.flatMap((output) => (output.type === 'pushPull' ? output.node : []));
 
-  test('begins at a random time, then contacts one live member in each interval', () => {
+  test('starts at a random time, then contacts one live member in each interval', () => {
     const engine = engineWith(['b', 'dead', 'suspect'], pushPullOnly);
     engine.receive(deadOf('dead', 1, 'x'));
     engine.receive(suspectOf('suspect', 1, 'x'));

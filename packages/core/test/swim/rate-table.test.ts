@@ -10,7 +10,7 @@ test('each key is allowed once in an interval, independently of the others', () 
   expect(table.allows('a', 1_000)).toBe(true);
 });
 
-test('beyond its limit the table drops the key that was allowed longest ago', () => {
+test('beyond its limit the table evicts the oldest key', () => {
   const table = new RateTable({ intervalMs: 1_000, limit: 2 });
   for (const key of ['a', 'b', 'c']) table.allows(key, 0);
 

@@ -31,7 +31,7 @@ function relayWith(options = {}, hooks = {}): Engine {
   return engine;
 }
 
-/** The number of the relay's own ping. */
+/** Returns the sequence number of the relay's own ping. */
 function relayed(engine: Engine, changes: Partial<IndirectPing> = {}): number {
   const [sent] = packetsIn(engine.receive({ ...request, ...changes }, endpoint(2)));
   const [ping] = sent?.messages ?? [];
@@ -40,7 +40,7 @@ function relayed(engine: Engine, changes: Partial<IndirectPing> = {}): number {
 }
 
 describe('a node that is asked to ping another', () => {
-  test('sends a ping with its own number and address', () => {
+  test('sends a ping with its own sequence number and address', () => {
     const engine = relayWith();
 
     const outputs = engine.receive(request, endpoint(2));
@@ -67,7 +67,7 @@ describe('a node that is asked to ping another', () => {
     ]);
   });
 
-  test('passes the ack on without the payload, with the requester’s number', () => {
+  test('forwards the ack without the payload, with the requester’s sequence number', () => {
     const engine = relayWith();
     const sequence = relayed(engine);
 
@@ -79,7 +79,7 @@ describe('a node that is asked to ping another', () => {
     expect(packetsIn(engine.receive({ type: 'ack', sequence, payload: undefined }))).toEqual([]);
   });
 
-  test('sends a nack if there is no answer, and still passes on a late one', () => {
+  test('sends a nack if there is no ack, and still forwards a late one', () => {
     const engine = relayWith();
     const sequence = relayed(engine);
 
@@ -111,7 +111,7 @@ describe('a node that is asked to ping another', () => {
     expect(engine.alarms.map(({ timer }) => timer.type)).not.toContain('relayNack');
   });
 
-  test('answers to the source of the packet if the request has no address', () => {
+  test("replies to the packet's sender if the request has no address", () => {
     const engine = relayWith();
     const sequence = relayed(engine, { sourceAddress: undefined, sourcePort: 0 });
 

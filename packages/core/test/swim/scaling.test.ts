@@ -26,7 +26,7 @@ describe('the retransmit limit', () => {
   });
 });
 
-describe('the shortest suspicion', () => {
+describe('the minimum suspicion timeout', () => {
   test.each([
     [5, 1_000],
     [10, 1_000],
@@ -44,7 +44,7 @@ describe('the shortest suspicion', () => {
   });
 });
 
-describe('the confirmations wanted', () => {
+describe('the required confirmations', () => {
   test.each([
     [4, 3, 0],
     [4, 4, 2],
@@ -60,7 +60,7 @@ describe('the confirmations wanted', () => {
   });
 });
 
-describe('the wait between push/pulls', () => {
+describe('the interval between push/pulls', () => {
   test.each([
     [1, 1],
     [32, 1],

@@ -6,7 +6,7 @@ describe('after a stall of the process', () => {
     const engine = quietEngineWith(['b']);
     engine.runUntil(engine.alarms[0]?.atMs ?? 0);
 
-    const outputs = engine.standStillUntil(engine.nowMs + 5_000);
+    const outputs = engine.stallUntil(engine.nowMs + 5_000);
 
     expect(codesIn(outputs)).toEqual(['stalled']);
     expect(engine.swim.member('b')?.state).toBe('alive');
@@ -18,7 +18,7 @@ describe('after a stall of the process', () => {
     engine.runUntil(100);
     engine.receive(suspectOf('b', 1, 'self'));
 
-    const outputs = engine.standStillUntil(60_100);
+    const outputs = engine.stallUntil(60_100);
 
     const report = outputs.find(({ type }) => type === 'report');
     if (report?.type !== 'report' || report.code !== 'stalled') throw new Error('no stall');
@@ -46,6 +46,6 @@ describe('after a stall of the process', () => {
     const engine = quietEngineWith(['b']);
     engine.runUntil(engine.alarms[0]?.atMs ?? 0);
 
-    expect(codesIn(engine.standStillUntil(engine.nowMs + 900))).not.toContain('stalled');
+    expect(codesIn(engine.stallUntil(engine.nowMs + 900))).not.toContain('stalled');
   });
 });

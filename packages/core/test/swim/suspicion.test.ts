@@ -14,7 +14,7 @@ describe('the time that a suspect has left', () => {
     expect(suspicionTimeoutMs(bounds, confirmations) - elapsedMs).toBe(leftMs);
   });
 
-  test('is the minimum if no confirmations are wanted', () => {
+  test('is the minimum if no confirmations are required', () => {
     expect(suspicionTimeoutMs({ ...bounds, confirmationsWanted: 0 }, 0)).toBe(2_000);
   });
 
@@ -38,7 +38,7 @@ describe('a suspicion', () => {
     expect(suspicion.confirmations).toBe(1);
   });
 
-  test('accepts no more confirmations than wanted', () => {
+  test('accepts no more confirmations than required', () => {
     const suspicion = new Suspicion(bounds, 'first', 0);
     for (const accuser of 'abc') expect(suspicion.confirm(accuser)).toBe(true);
 
@@ -46,14 +46,14 @@ describe('a suspicion', () => {
     expect(suspicion.confirmations).toBe(3);
   });
 
-  test('ends earlier with each confirmation, and later after a delay', () => {
+  test('expires earlier with each confirmation, and later after a stall', () => {
     const suspicion = new Suspicion(bounds, 'first', 0);
     expect(suspicion.endMs).toBe(30_000);
 
     suspicion.confirm('second');
     expect(suspicion.endMs).toBe(16_000);
 
-    suspicion.prolong(500);
+    suspicion.extend(500);
     expect(suspicion.endMs).toBe(16_500);
   });
 });

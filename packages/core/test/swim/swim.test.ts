@@ -15,7 +15,7 @@ import {
   versions,
 } from './engine-under-test.js';
 
-describe('the start', () => {
+describe('startup', () => {
   test('registers this node, reports it and starts the loops', () => {
     const engine = new Engine({}, { nodeMeta: () => bytes('meta') }, () => 0.5);
 
@@ -61,7 +61,7 @@ describe('the start', () => {
     [Uint8Array.of(0x2a, 1, 0xd, 0xb8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1), 0, true],
     [Uint8Array.of(0xfd, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1), 0, false],
     [Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255, 192, 168, 0, 1), 0, false],
-  ])('at %j with an overhead of %i warns of a missing encryption: %s', (own, overhead, warns) => {
+  ])('at %j with an overhead of %i warns about missing encryption: %s', (own, overhead, warns) => {
     const engine = new Engine({ address: own, packetOverheadBytes: overhead });
 
     expect(codesIn(engine.feed({ type: 'start' }))).toEqual(
@@ -71,7 +71,7 @@ describe('the start', () => {
 });
 
 describe('reads', () => {
-  test('return the members, all entries, and their numbers', () => {
+  test('return the members, all entries, and their counts', () => {
     const engine = quietEngineWith(['b', 'c', 'd']);
     engine.receive(suspectOf('b', 1, 'x'));
     engine.receive(deadOf('c', 1, 'x'));
@@ -100,7 +100,7 @@ describe('reads', () => {
   });
 });
 
-describe('messages of the Serf layer', () => {
+describe('Serf messages', () => {
   test('are sent directly to a node, alone in their packet', () => {
     const engine = quietEngineWith(['b']);
 
@@ -122,7 +122,7 @@ describe('messages of the Serf layer', () => {
     ]);
   });
 
-  test('that fit into no datagram are refused', () => {
+  test('that are too large for a datagram are rejected', () => {
     const engine = quietEngineWith(['b']);
     const body = new Uint8Array(65_502);
 
@@ -134,7 +134,7 @@ describe('messages of the Serf layer', () => {
 });
 
 describe('new messages for several members', () => {
-  test('are news of live members only: a suspect needs time to refute', () => {
+  test('only include alive messages, because a suspect needs time to refute', () => {
     const engine = quietEngineWith(['b', 'c']);
     engine.receive(suspectOf('b', 1, 'c'));
 
@@ -146,7 +146,7 @@ describe('new messages for several members', () => {
     ]);
   });
 
-  test('are sent to all of them in the same packet, and are not new afterwards', () => {
+  test('are sent to all of them in the same packet, and no longer count as new', () => {
     const engine = quietEngineWith(['b', 'c']);
     const to = engine.swim.members().filter(({ name }) => name !== 'self');
     const alive = engine.swim.freshAlive();
@@ -166,14 +166,14 @@ describe('new messages for several members', () => {
     expect(engine.swim.freshAlive()).toEqual([]);
   });
 
-  test('are none while there are many: they come from a state exchange', () => {
+  test('are skipped while there are many, because those come from a push/pull', () => {
     const names = Array.from({ length: 100 }, (_, index) => `m${index}`);
 
     expect(quietEngineWith(names).swim.freshAlive()).toEqual([]);
   });
 });
 
-test('messages of the membership layer are refused on a stream', () => {
+test('membership messages are refused on a stream', () => {
   const engine = quietEngineWith(['b']);
   const message = deadOf('b', 1, 'x');
 
@@ -183,7 +183,7 @@ test('messages of the membership layer are refused on a stream', () => {
   expect(engine.refusals).toEqual({ streamMessage: 1 });
 });
 
-describe('a new overhead of packets', () => {
+describe('a changed packet overhead', () => {
   test('drops messages that no longer fit, and is counted from then on', () => {
     const engine = quietEngineWith([], { packetBudgetBytes: 700 });
     engine.receive(aliveOf('b', 2, { meta: new Uint8Array(500) }));
@@ -231,7 +231,7 @@ test('an input without outputs allocates no list', () => {
   expect(engine.receive(stale)).toBe(engine.receive(stale));
 });
 
-test('outdated timers have no effect', () => {
+test('stale timers have no effect', () => {
   const engine = quietEngineWith(['b'], { ...noLoops, probeIntervalMs: 0 });
   const sequence = 12;
   const timers = [

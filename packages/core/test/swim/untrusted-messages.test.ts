@@ -11,7 +11,10 @@ import {
   versions,
 } from './engine-under-test.js';
 
-/** Known mistakes of other implementations, with the numbers of protocol/membership §25 and protocol/wire §16. */
+/**
+ * Known weaknesses of other implementations, numbered as in protocol/membership §25 and
+ * protocol/wire §16.
+ */
 const noVersions = {
   protocolMin: 0,
   protocolMax: 0,
@@ -111,7 +114,7 @@ describe('M25: an invalid alive message is refused and counted by reason', () =>
     expect(engine.refusals).toEqual({ [reason]: 1 });
   });
 
-  test('a name of 512 bytes with TAB and LF is taken', () => {
+  test('a 512-byte name with TAB and LF is accepted', () => {
     const engine = quietEngineWith([]);
     const node = `${'n'.repeat(508)}\t\nöö`.slice(0, 511);
 

@@ -12,7 +12,7 @@ import {
   suspectOf,
 } from './engine-under-test.js';
 
-/* Known mistakes of other implementations, with the numbers of protocol/membership §25. */
+/* Known weaknesses of other implementations, numbered as in protocol/membership §25. */
 
 const highest = 2 ** 32 - 1;
 

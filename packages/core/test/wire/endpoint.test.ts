@@ -88,7 +88,7 @@ test('the two forms of one address are the same', () => {
   expect(sameAddress(fromHex('7f000001'), addressBytes('::1', 'short'))).toBe(false);
 });
 
-test('unspecified addresses are recognised in every form', () => {
+test('unspecified addresses are recognized in every form', () => {
   for (const text of ['0.0.0.0', '::', '::ffff:0.0.0.0']) {
     expect(isUnspecified(addressBytes(text, 'short'))).toBe(true);
     expect(isUnspecified(addressBytes(text, 'mapped'))).toBe(true);

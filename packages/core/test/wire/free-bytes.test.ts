@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { freeBytes } from '../../src/wire/free-bytes.js';
 
-test('large bytes give back their memory at once', () => {
+test('the memory of a large array is released immediately', () => {
   const bytes = new Uint8Array(50_000_000);
   const before = process.memoryUsage().arrayBuffers;
 
@@ -10,7 +10,7 @@ test('large bytes give back their memory at once', () => {
   expect(before - process.memoryUsage().arrayBuffers).toBeGreaterThan(40_000_000);
 });
 
-test('small bytes, and a small part of a buffer, stay usable', () => {
+test('small arrays, and small views of a buffer, stay usable', () => {
   const kept = [Buffer.from('later'), Buffer.alloc(100_000).subarray(80_000)];
 
   for (const bytes of kept) freeBytes(bytes);

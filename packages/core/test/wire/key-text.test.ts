@@ -31,7 +31,7 @@ test.each([
   expect(() => decodeKeyText(text)).toThrow(`illegal base64 data at input byte ${at}`);
 });
 
-test('exactly the valid base64 texts are accepted', () => {
+test('exactly the valid base64 strings are accepted', () => {
   fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom(...'aB0+/=\n') }), (text) => {
       const plain = text.replaceAll('\n', '');

@@ -18,7 +18,7 @@ describe('a keyring', () => {
     expect(() => new Keyring([key(1)])).toThrow(KeyringError);
   });
 
-  test('does not change with the arrays that it was given or returned', () => {
+  test('is unaffected by changes to the arrays that it was given or returned', () => {
     const given = key(1);
     const ring = new Keyring([], given);
     given.fill(9);

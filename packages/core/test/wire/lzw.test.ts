@@ -26,7 +26,7 @@ test.each([
   expect(toHex(compressLzw(fromHex(plain)))).toBe(packed);
 });
 
-test('any data can be compressed and expanded, also with many full tables', () => {
+test('any data can be compressed and expanded, even with many full tables', () => {
   const repetitive = fc
     .tuple(fc.uint8Array({ minLength: 1, maxLength: 300 }), fc.integer({ min: 1, max: 200 }))
     .map(([piece, times]) => Uint8Array.from(Buffer.concat(new Array(times).fill(piece))));

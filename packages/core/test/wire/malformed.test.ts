@@ -82,7 +82,8 @@ const isTaken = (vector: MalformedVector) =>
   outcomes.some(({ vector: other, outcome }) => other === vector && outcome.taken.length > 0);
 
 /**
- * Where tserf is stricter than 0.9.4, which answered these (protocol/wire §2.2, §10.4, §16; protocol/membership M25).
+ * Inputs that 0.9.4 responded to but that tserf rejects (protocol/wire §2.2, §10.4, §16;
+ * protocol/membership M25).
  */
 const refusedOnPurpose: Record<string, string> = {
   m017: 'ARRAY_BODY',
@@ -93,7 +94,7 @@ const refusedOnPurpose: Record<string, string> = {
   m156: 'TOO_DEEP',
   m218: 'BAD_BODY',
   m451: 'OUT_OF_RANGE',
-  m093: 'EMPTY', // a relay of nothing
+  m093: 'EMPTY', // a relay without a message
 };
 
 test('everything that a real agent accepted is accepted without an error', () => {
@@ -135,7 +136,7 @@ test('what crashed a real agent is refused, unless the codec cannot see it', () 
     'm389', // a key query without payload
     'm402',
     'm404',
-    'm464', // push/pulls of which one entry, or the state, makes no sense
+    'm464', // push/pulls with an invalid entry or state
     'm489',
   ]);
   for (const { vector, label } of where(({ crashed }) => crashed)) {
@@ -191,13 +192,13 @@ test.each([
   expect(found?.outcome).toMatchObject({ taken: [], refused: [code] });
 });
 
-test('complete parts of a compound are returned despite a damaged one', () => {
+test('complete parts of a compound are returned despite a corrupt one', () => {
   const [found] = where(({ what }) => what === 'last length over the end');
 
   expect(found?.outcome).toMatchObject({ taken: ['ping'], refused: ['BAD_COMPOUND'] });
 });
 
-test('not all of sixty-five thousand messages in a packet are decoded', () => {
+test('decoding stops before the end of a packet with 65,000 messages', () => {
   const [found] = where(({ what }) => what.startsWith('compound of 255 x 255'));
 
   expect(found?.outcome.taken).toEqual([]);

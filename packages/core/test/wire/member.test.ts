@@ -40,14 +40,14 @@ describe('versions', () => {
     expect(toHex(encodeVersions(serfVersions(3)))).toBe('010502020503');
   });
 
-  test('need six bytes; fewer give zeros, and further ones are ignored', () => {
+  test('need six bytes; fewer yield zeros, and extra ones are ignored', () => {
     expect(decodeVersions(fromHex('010502020505'))).toEqual(serfVersions(5));
     expect(decodeVersions(fromHex('01050202050599'))).toEqual(serfVersions(5));
     expect(toHex(encodeVersions(decodeVersions(fromHex('0105020205'))))).toBe('000000000000');
     expect(toHex(encodeVersions(decodeVersions(undefined)))).toBe('000000000000');
   });
 
-  test('are decoded as they were encoded', () => {
+  test('round-trip', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 6, maxLength: 6 }), (bytes) => {
         expect(encodeVersions(decodeVersions(bytes))).toEqual(bytes);
@@ -57,7 +57,7 @@ describe('versions', () => {
 });
 
 describe('tags', () => {
-  test('are decoded as they were encoded, in one form for any order', () => {
+  test('round-trip, with the same encoding for any order', () => {
     fc.assert(
       fc.property(fc.dictionary(fc.string({ unit: 'grapheme' }), fc.string()), (tags) => {
         const meta = encodeTags(tags, 5);
@@ -89,7 +89,7 @@ describe('tags', () => {
     expect({ ...decodeTags(new Uint8Array(0)) }).toEqual({ role: '' });
   });
 
-  test('that are damaged are decoded as far as possible', () => {
+  test('that are corrupt are decoded as far as possible', () => {
     expect({ ...decodeTags(fromHex('ff82a16101a1')) }).toEqual({});
     expect({ ...decodeTags(fromHex('ff82a161a178a162')) }).toEqual({ a: 'x' });
     expect({ ...decodeTags(fromHex('ff82a161a178a16205')) }).toEqual({ a: 'x' });

@@ -6,8 +6,8 @@ import { decodeSerfMessage, encodeSerfMessage } from '../../src/wire/serf-codec.
 import { gossipMessage, pushPullState, serfMessage } from './arbitrary-messages.js';
 import { fromHex } from './vectors.js';
 
-describe('encoded messages are decoded again:', () => {
-  test('every message of the membership layer', () => {
+describe('messages round-trip:', () => {
+  test('every membership message', () => {
     fc.assert(
       fc.property(gossipMessage, (message) => {
         expect(decodeMessage(encodeMessage(message))).toEqual(message);
@@ -16,7 +16,7 @@ describe('encoded messages are decoded again:', () => {
     );
   });
 
-  test('every message of the Serf layer', () => {
+  test('every Serf message', () => {
     fc.assert(
       fc.property(serfMessage, (message) => {
         expect(decodeSerfMessage(encodeSerfMessage(message))).toEqual(message);
@@ -101,7 +101,7 @@ describe('the decoded form', () => {
     });
   });
 
-  test('of a query with an endless timeout has a very long one', () => {
+  test('of a query with an infinite timeout has a very long one', () => {
     const query = decodeSerfMessage(fromHex('0481a754696d656f7574cf7fffffffffffffff'));
 
     expect(query).toMatchObject({ timeout: Number.MAX_SAFE_INTEGER });
@@ -112,7 +112,7 @@ describe('the decoded form', () => {
     ['slots', '0281a64576656e7473dd', 'c0', 65_536],
     ['members that left', '0281ab4c6566744d656d62657273dd', 'a161', 131_072],
     ['times of members', '0281ac5374617475734c54696d6573df', 'a16101', 131_072],
-  ])('of a state has a limit for its %s, not only in bytes', (_what, head, entry, most) => {
+  ])('of a state limits its %s by count as well as by size', (_what, head, entry, most) => {
     const state = (count: number) =>
       fromHex(head + count.toString(16).padStart(8, '0') + entry.repeat(count));
 

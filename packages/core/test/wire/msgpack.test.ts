@@ -60,7 +60,7 @@ describe('encoding', () => {
     [255, 'da00ff'],
     [65_535, 'daffff'],
     [65_536, 'db00010000'],
-  ] as const)('text and bytes of length %i begin with %s', (length, header) => {
+  ] as const)('text and bytes of length %i start with %s', (length, header) => {
     const text = written((writer) => writer.text('a'.repeat(length)));
     const bytes = written((writer) => writer.bytes(new Uint8Array(length)));
 
@@ -180,7 +180,7 @@ describe('decoding', () => {
     expect(codeOf(() => reader('05').mapHeader())).toBe('BAD_BODY');
   });
 
-  test('a count that is larger than the remaining bytes is refused at once', () => {
+  test('a count that is larger than the remaining bytes is refused immediately', () => {
     expect(codeOf(() => reader('ddffffffff').arrayHeader())).toBe('TRUNCATED');
     expect(codeOf(() => reader('dfffffffff').mapHeader())).toBe('TRUNCATED');
     expect(codeOf(() => reader('ddffffffff').skip())).toBe('TRUNCATED');
@@ -218,7 +218,7 @@ describe('decoding', () => {
     expect(Object.getPrototypeOf(fromBuffer.bytes())).toBe(Uint8Array.prototype);
   });
 
-  test('short texts with the same cache slot are distinguished', () => {
+  test('short strings with the same cache slot are distinguished', () => {
     fc.assert(
       fc.property(fc.array(fc.string({ maxLength: 8 }), { maxLength: 200 }), (texts) => {
         const writer = new MsgpackWriter();
@@ -231,7 +231,7 @@ describe('decoding', () => {
   });
 });
 
-test('arbitrary bytes are a value or a DecodeError', () => {
+test('arbitrary bytes yield a value or a DecodeError', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       codeOf(() => new MsgpackReader(bytes).skip());

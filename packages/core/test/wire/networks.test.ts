@@ -26,7 +26,7 @@ describe('a list of networks', () => {
     },
   );
 
-  test('does not include what is not an address', () => {
+  test('does not include strings that are not addresses', () => {
     expect(networks.includes('example.org')).toBe(false);
     expect(networks.contains(new Uint8Array(5))).toBe(false);
   });
@@ -52,7 +52,7 @@ test.each([
   expect(() => new Networks([text])).toThrow(`invalid network "${text}"`);
 });
 
-test('a network of IPv4-mapped addresses is one of IPv4', () => {
+test('a network of IPv4-mapped addresses counts as IPv4', () => {
   expect(new Networks(['::ffff:10.0.0.0/104']).includes('10.1.2.3')).toBe(true);
   expect(() => new Networks(['::ffff:10.0.0.0/8'])).toThrow(RangeError);
 });

@@ -2,8 +2,8 @@ import { MsgpackReader } from '../../src/wire/msgpack-reader.js';
 import { MsgpackWriter } from '../../src/wire/msgpack-writer.js';
 
 /*
- * 0.9.4 writes signed fields in unsigned widths, the newest version in signed ones (protocol/wire §2.1). This changes
- * these numbers and keeps all other bytes.
+ * 0.9.4 writes signed fields with unsigned widths, while the latest version uses signed ones
+ * (protocol/wire §2.1). These helpers convert those numbers and keep all other bytes.
  */
 
 const signedFields = new Set(['Timeout', 'UserStateLen', 'Nodes', 'State', 'Status']);

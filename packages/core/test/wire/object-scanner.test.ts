@@ -184,7 +184,7 @@ describe('an object scanner', () => {
     expect(scanner.pending).toBe(200_005);
   });
 
-  test('returns objects or raises a DecodeError for arbitrary bytes', () => {
+  test('returns objects or throws a DecodeError for arbitrary bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.array(fc.nat(300)), (bytes, cuts) => {
         try {

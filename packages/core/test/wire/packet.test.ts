@@ -109,7 +109,7 @@ describe('creating a packet', () => {
     expect(new Set(nonces).size).toBe(1_000);
   });
 
-  test('sends plaintext during the introduction of encryption', () => {
+  test('sends plaintext while encryption is being rolled out', () => {
     const seal = { ...encryptedSeal, verifyOutgoing: false };
 
     expect(sealPacket([user(3)], false, seal)).toEqual(user(3));
@@ -128,7 +128,7 @@ describe('opening a packet', () => {
     expect(codeOf(() => openPacket(user(60), ring))).toBe('BAD_ENCRYPTION');
   });
 
-  test('accepts plaintext during the introduction of encryption', () => {
+  test('accepts plaintext while encryption is being rolled out', () => {
     const lenient = { ...encryptedSeal, verifyIncoming: false };
 
     expect(openPacket(user(60), lenient).parts).toEqual([user(60)]);
@@ -136,12 +136,12 @@ describe('opening a packet', () => {
   });
 
   test('refuses an encrypted packet with another label', () => {
-    const labelled = (label: string) => ({ ...encryptedSeal, label });
-    const packet = sealPacket([user(3)], false, labelled('one'));
+    const labeled = (label: string) => ({ ...encryptedSeal, label });
+    const packet = sealPacket([user(3)], false, labeled('one'));
     packet.set(new TextEncoder().encode('two'), 2);
 
-    expect(codeOf(() => openPacket(packet, labelled('two')))).toBe('WRONG_KEY');
-    expect(codeOf(() => openPacket(packet, labelled('one')))).toBe('WRONG_LABEL');
+    expect(codeOf(() => openPacket(packet, labeled('two')))).toBe('WRONG_KEY');
+    expect(codeOf(() => openPacket(packet, labeled('one')))).toBe('WRONG_LABEL');
   });
 
   test('W6: accepts nesting up to eight levels', () => {
@@ -155,7 +155,7 @@ describe('opening a packet', () => {
     expect(codeOf(() => openPacket(nested(9), plainSeal))).toBe('TOO_DEEP');
   });
 
-  test('W6: limits the expanded size of a packet, also with several compressed parts', () => {
+  test('W6: limits the expanded size of a packet, even with several compressed parts', () => {
     const bomb = encodeCompressed(user(900_000));
     const before = performance.now();
 

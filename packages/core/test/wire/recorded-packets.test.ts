@@ -27,7 +27,7 @@ const readable = packets.filter(isReadable);
 const open = (vector: PacketVector, label = '') =>
   openPacket(fromHex(vector.hex), sealFor(vector.key, label));
 
-/** A part that was decoded and encoded again, including the Serf layer. */
+/** A part that was decoded and re-encoded, including the Serf layer. */
 function rewritten(part: Uint8Array): Uint8Array {
   const message = decodeMessage(part);
   return encodeMessage(message.type === 'user' ? rewrittenUser(message) : message);
@@ -40,8 +40,8 @@ function rewrittenUser(message: UserMessage): GossipMessage {
   return { type: 'user', body: encodeSerfMessage({ ...serf, inner }) };
 }
 
-/** Agents pass messages on unchanged, and some recordings were not made by an agent. */
-const rewrittenIfOfSerf = (part: Uint8Array) => (hasSortedKeys(part) ? rewritten(part) : part);
+/** Agents forward messages unchanged, and some recordings were crafted by hand. */
+const rewrittenIfFromSerf = (part: Uint8Array) => (hasSortedKeys(part) ? rewritten(part) : part);
 
 describe.each([
   ['0.9.4', readable],
@@ -70,10 +70,10 @@ test.each(named([...packets, ...newestPackets].filter(isBeyondSafeTime)))(
   },
 );
 
-test.each(named(newestReadable))('%s of v0.11.0 is encoded again byte for byte', (_id, vector) => {
+test.each(named(newestReadable))('%s of v0.11.0 is re-encoded byte for byte', (_id, vector) => {
   const opened = open(vector);
   const seal = { ...sealFor(vector.key), compression: vector.layers.includes('compress') };
-  const parts = opened.parts.map(rewrittenIfOfSerf);
+  const parts = opened.parts.map(rewrittenIfFromSerf);
 
   const packet = sealPacket(parts, vector.layers.includes('crc'), seal);
 
@@ -86,7 +86,7 @@ test.each(named(newestReadable))('%s of v0.11.0 is encoded again byte for byte',
 });
 
 test.each(named(readable))(
-  '%s of 0.9.4 is encoded again, except for the width of signed numbers',
+  '%s of 0.9.4 is re-encoded, except for the width of signed numbers',
   (_id, vector) => {
     for (const part of open(vector).parts.filter(hasSortedKeys)) {
       expect(toHex(rewritten(part))).toBe(toHex(inNewestForm(part)));
@@ -98,7 +98,7 @@ test.each(
   made
     .filter(({ transport }) => transport === 'udp')
     .map((vector) => [vector.what, vector] as const),
-)('made packet: %s', (_what, vector) => {
+)('handcrafted packet: %s', (_what, vector) => {
   const { parts } = open(vector, vector.label);
 
   expect(parts.map((part) => describeMessage(decodeMessage(part)))).toEqual(

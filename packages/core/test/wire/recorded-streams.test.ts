@@ -23,7 +23,7 @@ import {
   toHex,
 } from './vectors.js';
 
-type Side = NonNullable<StreamVector['c2s']> & { readonly name: string; readonly dialled: boolean };
+type Side = NonNullable<StreamVector['c2s']> & { readonly name: string; readonly dialed: boolean };
 
 /** A frame's type byte and its length. */
 const frameHeaderBytes = 1 + frameLengthBytes;
@@ -31,8 +31,8 @@ const frameHeaderBytes = 1 + frameLengthBytes;
 /** The directions of all streams. */
 const sidesOf = (vectors: readonly StreamVector[]): Side[] =>
   vectors.flatMap(({ id, c2s, s2c }) => [
-    ...(c2s ? [{ ...c2s, name: `${id} out`, dialled: true }] : []),
-    ...(s2c ? [{ ...s2c, name: `${id} back`, dialled: false }] : []),
+    ...(c2s ? [{ ...c2s, name: `${id} out`, dialed: true }] : []),
+    ...(s2c ? [{ ...s2c, name: `${id} back`, dialed: false }] : []),
   ]);
 const ofAgents = streams.filter((vector) => !vector.made);
 /** Some recordings have Lamport times above 2^53, which tserf refuses. */
@@ -41,10 +41,10 @@ const isSafe = ({ decoded }: Side) =>
 const oldSides = sidesOf(ofAgents).filter(isSafe);
 const named = (sides: readonly Side[]) => sides.map((side) => [side.name, side] as const);
 
-function read(side: Pick<Side, 'hex' | 'key' | 'dialled'>, chunkBytes: number, label = '') {
+function read(side: Pick<Side, 'hex' | 'key' | 'dialed'>, chunkBytes: number, label = '') {
   const decoder = new StreamDecoder(
     sealFor(side.key, label),
-    side.dialled ? 'accepting' : 'dialling',
+    side.dialed ? 'accepting' : 'dialing',
   );
   const bytes = fromHex(side.hex);
   for (let at = 0; at < bytes.length; at += chunkBytes) {
@@ -152,12 +152,12 @@ test('a stream is decoded in the same way for any chunks', () => {
 });
 
 test.each(named(sidesOf(newestStreams)))(
-  '%s of v0.11.0 is encoded again byte for byte',
+  '%s of v0.11.0 is re-encoded byte for byte',
   (_name, side) => {
     const message = read(side, 1_000_000);
     const seal = { ...sealFor(side.key), compression: side.layers.includes('compress') };
 
-    const stream = sealStream(write(message), seal, side.dialled ? 'dialled' : 'accepted');
+    const stream = sealStream(write(message), seal, side.dialed ? 'dialed' : 'accepted');
 
     if (side.key === null) expect(toHex(stream)).toBe(side.hex);
     else {
@@ -168,7 +168,7 @@ test.each(named(sidesOf(newestStreams)))(
 );
 
 test.each(named(oldSides))(
-  '%s of 0.9.4 is encoded again, except for the width of signed numbers',
+  '%s of 0.9.4 is re-encoded, except for the width of signed numbers',
   (_name, side) => {
     const message = read(side, 1_000_000);
     const recorded = plainOf(side);
@@ -182,9 +182,9 @@ test.each(
   made
     .filter(({ transport }) => transport === 'tcp')
     .map((vector) => [vector.what, vector] as const),
-)('made stream: %s', (_what, vector) => {
-  const message = read({ ...vector, dialled: true }, 7, vector.label);
+)('handcrafted stream: %s', (_what, vector) => {
+  const message = read({ ...vector, dialed: true }, 7, vector.label);
 
   expect(describeStream(message)).toEqual(asDescribed(vector.decoded));
-  expect(() => read({ ...vector, dialled: true }, 7, 'other')).toThrow('label');
+  expect(() => read({ ...vector, dialed: true }, 7, 'other')).toThrow('label');
 });

@@ -62,14 +62,14 @@ test('a push/pull is decoded with every combination of layers, in both direction
       fc.integer({ min: 1, max: 3_000 }),
       (state, seal, size) => {
         const message = encodePushPull(state);
-        const request = sealStream(message, seal, 'dialled');
+        const request = sealStream(message, seal, 'dialed');
         const answer = sealStream(message, seal, 'accepted');
 
         expect(feed(new StreamDecoder(seal, 'accepting'), request, size)).toEqual({
           type: 'pushPull',
           state,
         });
-        expect(feed(new StreamDecoder(seal, 'dialling'), answer, size)).toEqual({
+        expect(feed(new StreamDecoder(seal, 'dialing'), answer, size)).toEqual({
           type: 'pushPull',
           state,
         });
@@ -82,7 +82,7 @@ test.each(seals)('a large message is decoded from its pieces: %#', (seal) => {
   const body = Uint8Array.from({ length: 600_000 }, (_, index) => index % 251);
   const decoder = new StreamDecoder(seal, 'accepting');
 
-  const pieces = streamPieces(streamUserParts(body.slice()), seal, 'dialled');
+  const pieces = streamPieces(streamUserParts(body.slice()), seal, 'dialed');
   const message = Array.from(pieces, (piece) => decoder.push(piece)).at(-1);
 
   expect(message?.type === 'user' && Buffer.compare(message.body, body)).toBe(0);
@@ -91,7 +91,7 @@ test.each(seals)('a large message is decoded from its pieces: %#', (seal) => {
 test('only the request has the label', () => {
   const seal = { ...plainSeal, label: 'prod' };
 
-  expect(toHex(sealStream(encodeMessage(ping), seal, 'dialled'))).toMatch(/^f40470726f64/);
+  expect(toHex(sealStream(encodeMessage(ping), seal, 'dialed'))).toMatch(/^f40470726f64/);
   expect(toHex(sealStream(encodeMessage(ping), seal, 'accepted'))).toMatch(/^00/);
 });
 
@@ -103,7 +103,7 @@ test('an answer with another label cannot be decrypted', () => {
     'accepted',
   );
 
-  const reading = () => new StreamDecoder({ ...seal, label: 'two' }, 'dialling').push(answer);
+  const reading = () => new StreamDecoder({ ...seal, label: 'two' }, 'dialing').push(answer);
   expect(failureOf(reading)).toEqual({ code: 'WRONG_KEY', replyDue: false });
 });
 
@@ -116,16 +116,16 @@ test('each side accepts only the messages that it expects', () => {
   expect(new StreamDecoder(plainSeal, 'accepting').push(encodeMessage(ping))).toMatchObject({
     type: 'ping',
   });
-  expect(new StreamDecoder(plainSeal, 'dialling').push(ack)).toMatchObject({ type: 'ack' });
-  expect(new StreamDecoder(plainSeal, 'dialling').push(error)).toEqual({
+  expect(new StreamDecoder(plainSeal, 'dialing').push(ack)).toMatchObject({ type: 'ack' });
+  expect(new StreamDecoder(plainSeal, 'dialing').push(error)).toEqual({
     type: 'error',
     error: 'no',
   });
   for (const [role, bytes] of [
     ['accepting', ack],
     ['accepting', error],
-    ['dialling', user],
-    ['dialling', encodeMessage(ping)],
+    ['dialing', user],
+    ['dialing', encodeMessage(ping)],
   ] as const) {
     expect(failureOf(() => new StreamDecoder(plainSeal, role).push(bytes))).toEqual({
       code: 'UNKNOWN_TYPE',
@@ -144,7 +144,7 @@ test('bytes after a message are ignored', () => {
   expect(decoder.end()).toBe('complete');
 });
 
-test('the end of a stream tells whether anything had arrived', () => {
+test('closing a stream reports whether anything had arrived', () => {
   const decoder = new StreamDecoder(plainSeal, 'accepting');
 
   expect(decoder.end()).toBe('empty');
@@ -156,14 +156,14 @@ test('the end of a stream tells whether anything had arrived', () => {
 describe('an error reply', () => {
   const request = encodeMessage(ping);
 
-  test('is never due for an answer', () => {
-    expect(failureOf(() => new StreamDecoder(encryptedSeal, 'dialling').push(request))).toEqual({
+  test('is never due on the dialing side', () => {
+    expect(failureOf(() => new StreamDecoder(encryptedSeal, 'dialing').push(request))).toEqual({
       code: 'NOT_ENCRYPTED',
       replyDue: false,
     });
   });
 
-  test('is due once: a decoder ends with its first error', () => {
+  test('is due once, because a decoder stops at its first error', () => {
     const decoder = new StreamDecoder(encryptedSeal, 'accepting');
 
     expect(failureOf(() => decoder.push(request))).toBeDefined();
@@ -172,7 +172,7 @@ describe('an error reply', () => {
   });
 });
 
-test('plaintext is accepted during the introduction of encryption', () => {
+test('plaintext is accepted while encryption is being rolled out', () => {
   const lenient = { ...encryptedSeal, verifyIncoming: false };
 
   expect(new StreamDecoder(lenient, 'accepting').push(encodeMessage(ping))).toEqual({
@@ -185,7 +185,7 @@ test('a user message or frame above the limit is not sent', () => {
   const tooLarge = new Uint8Array(20 * 1024 * 1024 + 1);
 
   expect(() => encodeStreamUser(tooLarge)).toThrow(RangeError);
-  expect(() => sealStream(tooLarge, encryptedSeal, 'dialled')).toThrow(RangeError);
+  expect(() => sealStream(tooLarge, encryptedSeal, 'dialed')).toThrow(RangeError);
 });
 
 test('a large push/pull takes the same time for chunks of any size', () => {

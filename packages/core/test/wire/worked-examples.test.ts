@@ -19,18 +19,18 @@ import { fromHex, plainSeal, toHex } from './vectors.js';
 
 interface Example {
   readonly title: string;
-  /** The words after `hex` at the top of the block: `packet`, or `stream encrypted labelled`. */
+  /** The words after `hex` at the top of the block: `packet`, or `stream encrypted labeled`. */
   readonly kind: string;
   readonly bytes: Uint8Array;
 }
 
-const folder = fileURLToPath(new URL('../../../../docs/internals/protocol', import.meta.url));
+const dir = fileURLToPath(new URL('../../../../docs/internals/protocol', import.meta.url));
 
 /** The blocks of hexadecimal bytes in docs/internals/protocol, each with the heading above it. */
-const examples = readdirSync(folder).flatMap((page): Example[] => {
+const examples = readdirSync(dir).flatMap((page): Example[] => {
   let heading = '';
   const found: Example[] = [];
-  const text = readFileSync(join(folder, page), 'utf8');
+  const text = readFileSync(join(dir, page), 'utf8');
   for (const [, title, kind, block] of text.matchAll(/^#+ (.*)$|^```hex (.*)\n([\s\S]*?)^```/gm)) {
     if (title !== undefined) heading = title;
     if (kind === undefined || block === undefined) continue;
@@ -48,7 +48,7 @@ const ofKind = (...kinds: string[]) => examples.filter(({ kind }) => kinds.inclu
 /** The key and the label of the encrypted examples. */
 const sealOf = (kind: string): PacketSeal => ({
   ...plainSeal,
-  label: kind.includes('labelled') ? 'lab1' : '',
+  label: kind.includes('labeled') ? 'lab1' : '',
   keyring: kind.includes('encrypted')
     ? new Keyring([], fromHex('000102030405060708090a0b0c0d0e0f'))
     : undefined,
@@ -69,7 +69,7 @@ test.each(ofKind('packet'))('$title: the packet is encoded as it was decoded', (
   expect(toHex(sealPacket(parts.map(rewritten), bytes[0] === 12, plainSeal))).toBe(toHex(bytes));
 });
 
-test.each(ofKind('packet compressed', 'packet encrypted', 'packet encrypted labelled'))(
+test.each(ofKind('packet compressed', 'packet encrypted', 'packet encrypted labeled'))(
   '$title: the $kind holds the minimal ping',
   ({ kind, bytes }) => {
     const { parts } = openPacket(bytes, sealOf(kind));
@@ -78,10 +78,10 @@ test.each(ofKind('packet compressed', 'packet encrypted', 'packet encrypted labe
   },
 );
 
-test.each(ofKind('stream', 'reply', 'stream encrypted', 'stream encrypted labelled'))(
+test.each(ofKind('stream', 'reply', 'stream encrypted', 'stream encrypted labeled'))(
   '$title: the $kind is one complete message',
   ({ kind, bytes }) => {
-    const decoder = new StreamDecoder(sealOf(kind), kind === 'reply' ? 'dialling' : 'accepting');
+    const decoder = new StreamDecoder(sealOf(kind), kind === 'reply' ? 'dialing' : 'accepting');
 
     expect(decoder.push(bytes.subarray(0, -1))).toBeUndefined();
     expect(decoder.push(bytes.subarray(-1))).toBeDefined();

@@ -23,7 +23,7 @@ export class GossipStreams {
     const stream = `${from} ${to}`;
     let decoder = this.#decoders.get(stream);
     if (decoder === undefined) {
-      const role = to.endsWith(`:${port}`) ? 'accepting' : 'dialling';
+      const role = to.endsWith(`:${port}`) ? 'accepting' : 'dialing';
       const seal: PacketSeal = sealOf(payload, this.#keyring);
       decoder = new StreamDecoder(seal, role);
       this.#decoders.set(stream, decoder);

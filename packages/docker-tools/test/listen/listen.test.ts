@@ -72,7 +72,7 @@ test('decodes encrypted gossip only with its key, regardless of the cluster labe
 test('decodes a TCP push/pull, even across several packets', () => {
   const keyring = new Keyring([], new Uint8Array(16).fill(1));
   const state = encodePushPull({ join: true, nodes: [], userState: new Uint8Array(3_000) });
-  const stream = sealStream(state, { ...seal, keyring, verifyOutgoing: true }, 'dialled');
+  const stream = sealStream(state, { ...seal, keyring, verifyOutgoing: true }, 'dialed');
   const streams = new GossipStreams(keyring);
   const send = (payload: Uint8Array) =>
     streams.read({ protocol: 'tcp', from: '10.1.0.2:40000', to: '10.1.0.3:7946', payload }, 7946);

@@ -1,7 +1,7 @@
 /**
- * A seeded random source: xoshiro128** (Blackman and Vigna), with a state from splitmix32. A seed gives the same
- * numbers on every machine. `fork` returns an independent source, so that more draws in one part of a simulation do not
- * change the numbers of another.
+ * A seeded random number generator: xoshiro128** (Blackman and Vigna), initialized with splitmix32.
+ * A seed yields the same numbers on every machine. Use `fork` to give each part of a simulation its
+ * own generator, so that extra draws in one part don't affect another.
  */
 export class RandomSource {
   readonly #state: Uint32Array;
@@ -20,13 +20,13 @@ export class RandomSource {
   /** Uniform in [0, 1), in steps of 2^−32. */
   readonly next = (): number => xoshiro128(this.#state) / 0x1_0000_0000;
 
-  /** An independent source for one part of the simulation. A label always gives the same source. */
+  /** Derives an independent generator. The same label always yields the same sequence. */
   fork(label: number): RandomSource {
     return new RandomSource(scramble(this.#seed ^ scramble(label + 0x51ed_270b)));
   }
 
   chance(probability: number): boolean {
-    // No draw for impossible events, so that a rate of 0 gives the same history as no rate.
+    // Skip the draw for impossible events, so that a rate of 0 gives the same history as no rate.
     return probability > 0 && this.next() < probability;
   }
 
@@ -34,12 +34,12 @@ export class RandomSource {
     return low + this.next() * (high - low);
   }
 
-  /** An integer from `low` to `high`, both included. */
+  /** Returns an integer from `low` to `high`, inclusive. */
   integer(low: number, high: number): number {
     return low + Math.floor(this.next() * (high - low + 1));
   }
 
-  /** From an exponential distribution with the given mean. */
+  /** Draws from an exponential distribution with the given mean. */
   exponential(mean: number): number {
     return mean === 0 ? 0 : -Math.log(1 - this.next()) * mean;
   }
@@ -50,7 +50,7 @@ export class RandomSource {
     return picked;
   }
 
-  /** `count` different elements, or all if there are fewer. */
+  /** Picks `count` distinct elements, or all of them if there are fewer. */
   sample<T>(list: readonly T[], count: number): T[] {
     const rest = [...list];
     const chosen: T[] = [];

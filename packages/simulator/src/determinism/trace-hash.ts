@@ -1,6 +1,6 @@
 /**
- * A hash of everything that happens in a run, in order. Two runs with the same hash had the same history. It takes a
- * few operations for each byte. (Two 32-bit lanes; not cryptographic.)
+ * A running hash of everything that happens in a run, so two runs with the same hash had the same
+ * history. It uses two 32-bit lanes and is fast, but not cryptographic.
  */
 export class TraceHash {
   readonly #isOn: boolean;

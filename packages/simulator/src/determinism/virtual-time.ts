@@ -1,16 +1,16 @@
-/** A planned action. `order` keeps actions at the same time in the order in which they were planned. */
-interface Planned {
+/** A scheduled action. `order` keeps actions with the same time in FIFO order. */
+interface Scheduled {
   readonly atMs: number;
   readonly order: number;
   readonly action: () => void;
 }
 
 /**
- * The clock of a simulation and its planned actions, as a heap. The time stands still during an action and then jumps
- * to the next one.
+ * The simulation's clock, with a heap of scheduled actions. Time stands still during an action and
+ * then jumps to the next one.
  */
 export class VirtualTime {
-  readonly #heap: Planned[] = [];
+  readonly #heap: Scheduled[] = [];
   #nowMs = 0;
   #planned = 0;
 
@@ -18,12 +18,15 @@ export class VirtualTime {
     return this.#nowMs;
   }
 
-  /** The number of planned actions. */
+  /** The number of scheduled actions. */
   get waiting(): number {
     return this.#heap.length;
   }
 
-  /** Plans an action. A time in the past means now, after all actions that are already planned for now. */
+  /**
+   * Schedules an action. A time in the past means now, after the actions that are already scheduled
+   * for now.
+   */
   at(atMs: number, action: () => void): void {
     if (Number.isNaN(atMs)) throw new Error('the time of an action is NaN');
     this.#planned += 1;
@@ -43,13 +46,13 @@ export class VirtualTime {
     return true;
   }
 
-  #push(planned: Planned): void {
+  #push(planned: Scheduled): void {
     const heap = this.#heap;
     let hole = heap.length;
     heap.push(planned);
     while (hole > 0) {
       const above = (hole - 1) >> 1;
-      const parent = heap[above] as Planned;
+      const parent = heap[above] as Scheduled;
       if (isEarlier(parent, planned)) break;
       heap[hole] = parent;
       hole = above;
@@ -66,8 +69,8 @@ export class VirtualTime {
       let below = 2 * hole + 1;
       if (below >= heap.length) break;
       const sibling = heap[below + 1];
-      if (sibling !== undefined && isEarlier(sibling, heap[below] as Planned)) below += 1;
-      const child = heap[below] as Planned;
+      if (sibling !== undefined && isEarlier(sibling, heap[below] as Scheduled)) below += 1;
+      const child = heap[below] as Scheduled;
       if (isEarlier(last, child)) break;
       heap[hole] = child;
       hole = below;
@@ -76,6 +79,6 @@ export class VirtualTime {
   }
 }
 
-function isEarlier(one: Planned, other: Planned): boolean {
+function isEarlier(one: Scheduled, other: Scheduled): boolean {
   return one.atMs < other.atMs || (one.atMs === other.atMs && one.order < other.order);
 }

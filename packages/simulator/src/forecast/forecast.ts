@@ -7,55 +7,59 @@ import { nodeNames } from '../scenario/scenario.js';
 /** A cluster to simulate. */
 export interface Plan {
   readonly nodes: number;
-  /** Nodes that join the others later, at the same time. Fewer than all. */
+  /** How many of the nodes join later, all at the same time. Must be less than `nodes`. */
   readonly join: number;
   readonly profile: ProfileName;
-  /** The share of lost packets, from 0 to 1. */
+  /** The packet loss rate, from 0 to 1. */
   readonly loss: number;
-  /** The time that a packet takes in one direction, in milliseconds. */
+  /** The one-way latency in milliseconds. */
   readonly latencyMs: number;
-  /** User events that are sent, one each second. */
+  /** Number of user events to send, at one per second. */
   readonly events: number;
-  /** Nodes that are killed at the same time, fewer than all. */
+  /** Number of nodes to kill at the same time. Must be less than `nodes`. */
   readonly kill: number;
   readonly seed: number;
 }
 
+/** The phases of a forecast, in the order in which they run. */
 export type Phase = 'idle' | 'joining' | 'events' | 'failures';
 
-/** What a cluster of this size does. */
+/** The predicted behavior of a cluster. */
 export interface Forecast {
-  /** From the start of a new node until another one lists it. */
+  /** The time from the start of a new node until each other node lists it. */
   readonly joins: Spread;
-  /** From sending an event until a node delivers it. */
+  /** The time from sending an event until each node delivers it. */
   readonly events: Spread;
-  /** From killing a node until another one reports it as failed. */
+  /** The time from killing a node until each other node reports it as failed. */
   readonly failures: Spread;
-  /** Reports of a failure of a node that was alive. */
+  /** Number of times a live node was reported as failed. */
   readonly falseFailures: number;
   readonly traffic: Readonly<Partial<Record<Phase, Traffic>>>;
-  /** The simulated time. */
+  /** The total simulated time. */
   readonly clusterMs: number;
 }
 
 const idleMs = 10_000;
 const eventIntervalMs = 1_000;
-/** Packets are delayed by a random time in addition, on average by this share of the latency. */
+/** The mean random jitter, as a fraction of the latency. */
 const jitterShare = 0.3;
-/** How long a phase waits for the last node that was not reached. */
-const patienceMs = 180_000;
+/** How long a phase waits for stragglers. */
+const phaseTimeoutMs = 180_000;
 
 /**
- * Simulates a cluster: its nodes are idle, some join, events are sent, and some nodes are killed. `began` is called at the
- * start of each phase. Throws if a node fails, which would be a bug.
+ * Simulates a cluster in four phases: the nodes idle, some join, events are sent, and some are
+ * killed. This blocks the calling thread; `runForecast` uses a worker instead.
+ *
+ * @param onPhase Called at the start of each phase.
+ * @throws {Error} If a node throws, which would be a bug.
  */
-export function forecast(plan: Plan, began: (phase: Phase) => void = () => undefined): Forecast {
-  return new Run(plan, began).run();
+export function forecast(plan: Plan, onPhase: (phase: Phase) => void = () => undefined): Forecast {
+  return new Run(plan, onPhase).run();
 }
 
 class Run {
   readonly #plan: Plan;
-  readonly #began: (phase: Phase) => void;
+  readonly #onPhase: (phase: Phase) => void;
   readonly #simulation: Simulation;
   readonly #names: readonly string[];
   readonly #newcomers: ReadonlySet<string>;
@@ -68,14 +72,14 @@ class Run {
   #killedMs = 0;
   readonly #failuresMs: number[] = [];
   #falseFailures = 0;
-  /** Members that a node reported as failed although they were alive, as "node member". */
+  /** False failure reports, as "node member" pairs. */
   readonly #wronglyFailed = new Set<string>();
   readonly #traffic: Partial<Record<Phase, Traffic>> = {};
 
-  constructor(plan: Plan, began: (phase: Phase) => void) {
+  constructor(plan: Plan, onPhase: (phase: Phase) => void) {
     const { nodes, profile, loss, latencyMs, seed } = plan;
     this.#plan = plan;
-    this.#began = began;
+    this.#onPhase = onPhase;
     this.#names = nodeNames(nodes);
     this.#running = nodes - plan.join;
     this.#newcomers = new Set(this.#names.slice(nodes - plan.join));
@@ -118,15 +122,18 @@ class Run {
     };
   }
 
-  /** Runs for `leastMs`, and then until all were reached. Steps of a second contain whole intervals of the protocol. */
-  #phase(phase: Phase, leastMs: number, isDone: () => boolean): void {
-    if (leastMs === 0 && isDone()) return;
-    this.#began(phase);
+  /**
+   * Runs for at least `minMs`, and then until `isDone`. It advances a second at a time, which
+   * covers whole protocol intervals.
+   */
+  #phase(phase: Phase, minMs: number, isDone: () => boolean): void {
+    if (minMs === 0 && isDone()) return;
+    this.#onPhase(phase);
     const { time, network, checks } = this.#simulation;
     const startMs = time.nowMs;
     const before = { ...network.counters };
-    for (let forMs = 0; forMs < leastMs || !isDone(); forMs += 1_000) {
-      if (forMs >= leastMs + patienceMs) break;
+    for (let forMs = 0; forMs < minMs || !isDone(); forMs += 1_000) {
+      if (forMs >= minMs + phaseTimeoutMs) break;
       this.#simulation.runUntil(time.nowMs + 1_000);
       const [violation] = checks.violations;
       if (violation !== undefined) throw new Error(`${violation.rule}: ${violation.detail}`);
@@ -183,22 +190,28 @@ class Run {
   }
 }
 
-/** How fast something reached those that it should reach. Times are in milliseconds. */
+/** How quickly something propagated to its receivers. Times are in milliseconds. */
 export interface Spread {
-  /** How many had to be reached, and how many were not. */
+  /** The number of expected receivers, and how many of them were never reached. */
   readonly expected: number;
   readonly missed: number;
-  /** When half, 99 % and all were reached; `undefined` if they were not. */
+  /**
+   * When 50%, 99% and 100% of the receivers had been reached, or `undefined` if that never
+   * happened.
+   */
   readonly halfMs: number | undefined;
   readonly mostMs: number | undefined;
   readonly allMs: number | undefined;
-  /** The share that was reached after each of equal steps. The last step ends when the last one was reached. */
+  /**
+   * The fraction reached after each of 50 equal time steps. The last step ends at the last
+   * delivery.
+   */
   readonly curve: { readonly stepMs: number; readonly shares: readonly number[] };
 }
 
 const curveSteps = 50;
 
-/** Summarises the delays after which `expected` receivers were reached. */
+/** Summarizes the propagation delays for `expected` receivers. */
 export function spreadOf(delaysMs: readonly number[], expected: number): Spread {
   const sorted = Float64Array.from(delaysMs).sort();
   const after = (share: number) => sorted[Math.ceil(share * expected) - 1];
@@ -220,12 +233,14 @@ export function spreadOf(delaysMs: readonly number[], expected: number): Spread 
   };
 }
 
-/** What an average node sent in one phase of a run. Bytes are without the headers of UDP, TCP and IP. */
+/**
+ * The average traffic sent per node during one phase. Byte counts exclude UDP, TCP and IP headers.
+ */
 export interface Traffic {
   readonly seconds: number;
   readonly packetsPerSecond: number;
   readonly packetBytesPerSecond: number;
-  /** The state exchanges. */
+  /** Push/pull traffic. */
   readonly streamBytesPerSecond: number;
 }
 

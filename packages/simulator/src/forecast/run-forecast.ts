@@ -4,40 +4,54 @@ import { Worker } from 'node:worker_threads';
 import type { Forecast, Phase, Plan } from './forecast.js';
 import type { ThreadMessage } from './forecast-thread.js';
 
-/** The share of the free memory that a simulation may use. */
+/** The fraction of free memory that a simulation may use. */
 const memoryShare = 0.8;
 
-/** The protocol state of a node, measured with 4,000 nodes. */
+/** Memory for one node's protocol state, measured with 4,000 nodes. */
 const nodeBytes = 350_000;
-/** A member in the list of a node. All lists share their contents, but each has its own order. */
+/**
+ * Memory per entry in a node's member list. All lists share their contents, but each has its own
+ * order.
+ */
 const entryBytes = 16;
-/** What a node and a newcomer keep about each other, measured with 200 newcomers and 1,000 nodes. */
+/** Memory per pair of existing node and newcomer, measured with 200 newcomers and 1,000 nodes. */
 const newcomerBytes = 4_500;
 
-/** The free memory is too small for a plan. */
+/** There isn't enough free memory to simulate the plan. */
 export class ForecastMemoryError extends Error {
   override readonly name = 'ForecastMemoryError';
 }
 
 /**
- * Runs `forecast` in a thread of its own, because it blocks its thread for minutes and may need more memory than Node.js
- * gives a program. Rejects with a ForecastMemoryError if the free memory is not enough.
+ * Runs `forecast` in a worker thread, because it can block for minutes and may need more than the
+ * default Node.js heap.
+ *
+ * @param onPhase Called at the start of each phase.
+ * @throws {ForecastMemoryError} If there isn't enough free memory.
+ * @example
+ * ```ts
+ * const { failures } = await runForecast(
+ *   { nodes: 500, join: 10, profile: 'lan', loss: 0.01, latencyMs: 1, events: 5, kill: 3, seed: 1 },
+ *   (phase) => console.log(phase),
+ * );
+ * console.log(`all nodes detected the failures within ${failures.allMs} ms`);
+ * ```
  */
-export function runForecast(plan: Plan, began: (phase: Phase) => void): Promise<Forecast> {
+export function runForecast(plan: Plan, onPhase: (phase: Phase) => void): Promise<Forecast> {
   const memoryMb = Math.floor((memoryShare * availableBytes()) / 1024 ** 2);
-  const most = mostNodes(memoryMb, plan.join);
+  const limit = maxNodes(memoryMb, plan.join);
   const tooLarge = (options?: ErrorOptions) => {
-    const text = `${plan.nodes} nodes need more memory than this machine has free (${most} may fit)`;
+    const text = `${plan.nodes} nodes need more memory than this machine has free (${limit} may fit)`;
     return new ForecastMemoryError(text, options);
   };
-  if (plan.nodes > most) return Promise.reject(tooLarge());
+  if (plan.nodes > limit) return Promise.reject(tooLarge());
   const worker = new Worker(new URL('./forecast-thread.js', import.meta.url), {
     workerData: plan,
     resourceLimits: { maxOldGenerationSizeMb: memoryMb },
   });
   return new Promise((resolve, reject) => {
     worker.on('message', (message: ThreadMessage) => {
-      if (message.type === 'began') began(message.phase);
+      if (message.type === 'phaseStarted') onPhase(message.phase);
       else resolve(message.result);
     });
     worker.once('error', (error: NodeJS.ErrnoException) => {
@@ -47,8 +61,8 @@ export function runForecast(plan: Plan, began: (phase: Phase) => void): Promise<
   });
 }
 
-/** The solution of memory = nodes × (nodeBytes + join × newcomerBytes + nodes × entryBytes). */
-function mostNodes(memoryMb: number, join: number): number {
+/** Solves memory = nodes × (nodeBytes + join × newcomerBytes + nodes × entryBytes) for `nodes`. */
+function maxNodes(memoryMb: number, join: number): number {
   const perNode = (nodeBytes + join * newcomerBytes) / (2 * entryBytes);
   return Math.floor(Math.sqrt(perNode ** 2 + (memoryMb * 1024 ** 2) / entryBytes) - perNode);
 }

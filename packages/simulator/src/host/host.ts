@@ -17,33 +17,33 @@ import {
   type SerfTimer,
   type Tags,
 } from '@tserf/core/pure';
-import { Conversation } from './conversation.js';
+import { Application } from './application.js';
 import { contactSeed, join, lookUpSeed, rejoin, soon } from './joining.js';
-import { KeptSnapshot } from './kept-snapshot.js';
+import { MemorySnapshot } from './memory-snapshot.js';
 import { PausedWork } from './paused-work.js';
 import type { Address, World } from './world.js';
 
 /** The state of a process. A process that is `up` may be paused. */
-export type Fate = 'up' | 'notStarted' | 'crashed' | 'left';
+export type ProcessState = 'up' | 'notStarted' | 'crashed' | 'left';
 
-/** Linux charges this much for keeping a datagram, in addition to its bytes. */
-const keepingBytes = 768;
+/** The per-datagram overhead that Linux charges against a socket's receive buffer. */
+const datagramOverheadBytes = 768;
 
 /**
- * A machine with one process. It provides clock, timers and sockets to the node, as the shell does in production. It
- * can crash, pause and restart.
+ * A simulated machine that runs one process. Like the production shell, it provides the node with a
+ * clock, timers and sockets. It can crash, pause and restart.
  */
 export class Host {
   readonly name: string;
   readonly index: number;
   readonly #world: World;
-  /** The monotonic clock of each machine starts at another time. */
+  /** Each machine's monotonic clock has a different origin. */
   readonly #clockOriginMs: number;
   #clockMs = Number.NEGATIVE_INFINITY;
   #node: SerfNode | undefined;
   #options: SerfOptions | undefined;
-  #life = 0;
-  #fate: Fate = 'notStarted';
+  #generation = 0;
+  #processState: ProcessState = 'notStarted';
   #isSilent = false;
   #address: Address;
   #tags: Tags;
@@ -52,26 +52,26 @@ export class Host {
   #lastRequest: RequestId = 0;
   #leaveRequest: RequestId | undefined;
   /** What the application of this process sent and received. */
-  conversation: Conversation;
-  readonly #snapshot: KeptSnapshot | undefined;
+  application: Application;
+  readonly #snapshot: MemorySnapshot | undefined;
   /** The encryption keys of this machine; `undefined` without encryption. */
   keyring: Keyring | undefined;
   /** The number of scheduled timers of each kind. */
   readonly outstandingTimers = new Map<string, number>();
 
   constructor(
-    place: { readonly name: string; readonly index: number; readonly tags: Tags },
+    identity: { readonly name: string; readonly index: number; readonly tags: Tags },
     address: Address,
     world: World,
   ) {
-    this.name = place.name;
-    this.index = place.index;
-    this.#tags = place.tags;
+    this.name = identity.name;
+    this.index = identity.index;
+    this.#tags = identity.tags;
     this.#address = address;
     this.#world = world;
-    this.#snapshot = world.keepsSnapshots ? new KeptSnapshot(place.name) : undefined;
-    this.conversation = this.#converse(new Set());
-    this.#clockOriginMs = world.random.fork(place.index).between(0, 1e9);
+    this.#snapshot = world.keepsSnapshots ? new MemorySnapshot(identity.name) : undefined;
+    this.application = this.#createApplication(new Set());
+    this.#clockOriginMs = world.random.fork(identity.index).between(0, 1e9);
   }
 
   get endpoint(): Endpoint {
@@ -82,20 +82,23 @@ export class Host {
     return this.#tags;
   }
 
-  get fate(): Fate {
-    return this.#fate;
+  get processState(): ProcessState {
+    return this.#processState;
   }
 
-  /** Increases with each start and end, so that actions of an earlier process have no effect. */
-  get life(): number {
-    return this.#life;
+  /**
+   * Incremented on every start and stop, so that actions scheduled by an earlier process have no
+   * effect.
+   */
+  get generation(): number {
+    return this.#generation;
   }
 
   get isUp(): boolean {
-    return this.#fate === 'up';
+    return this.#processState === 'up';
   }
 
-  /** Whether the whole machine is down: it does not refuse connections. */
+  /** Whether the whole machine is down, so that connections time out instead of being refused. */
   get isSilent(): boolean {
     return this.#isSilent && !this.isUp;
   }
@@ -119,18 +122,18 @@ export class Host {
     return this.#options;
   }
 
-  /** The monotonic time of this machine. Rounding never makes it go back. */
+  /** This machine's monotonic time. It never goes backward, even with rounding errors. */
   nowMs(): number {
     this.#clockMs = Math.max(this.#clockMs, this.#world.time.nowMs + this.#clockOriginMs);
     return this.#clockMs;
   }
 
-  /** Converts a time of this machine to the clock of the simulation. */
+  /** Converts this machine's local time to simulation time. */
   virtualMs(localMs: number): number {
     return localMs - this.#clockOriginMs;
   }
 
-  /** Starts a process, which has no memory except for its snapshot, and lets it join. */
+  /** Starts a process and joins the cluster. The process has no state other than its snapshot. */
   start(address = this.#address, tags = this.#tags): void {
     if (this.isUp) return;
     const peers = this.startAlone(address, tags)?.peers.map(({ endpoint }) => endpoint) ?? [];
@@ -138,19 +141,19 @@ export class Host {
     else rejoin(this, this.#world, peers);
   }
 
-  /** Starts a process that does not join. Returns its snapshot. */
+  /** Starts a process without joining. Returns the state restored from its snapshot. */
   startAlone(address = this.#address, tags = this.#tags): RestoredState | undefined {
     this.#address = address;
     this.#tags = tags;
-    this.#life += 1;
+    this.#generation += 1;
     // A leave removes the clocks from the snapshot, so earlier events may be delivered again.
-    const remembers = this.#snapshot !== undefined && this.#fate === 'crashed';
-    this.#fate = 'up';
+    const remembers = this.#snapshot !== undefined && this.#processState === 'crashed';
+    this.#processState = 'up';
     this.#isSilent = false;
     this.#options = this.#world.optionsFor(this.name, address, tags);
-    const random = this.#world.random.fork(1_000_000 + this.index * 1_000 + this.#life);
-    this.conversation = this.#converse(remembers ? this.conversation.delivered : new Set());
-    // The keyring file is kept when the process ends.
+    const random = this.#world.random.fork(1_000_000 + this.index * 1_000 + this.#generation);
+    this.application = this.#createApplication(remembers ? this.application.delivered : new Set());
+    // The keyring file survives a restart.
     this.keyring ??= this.#world.keyring();
     const restored = this.#snapshot?.begin();
     this.#node = new SerfNode(this.#options, random.next, restored, this.keyring?.keys);
@@ -165,9 +168,9 @@ export class Host {
     this.#isSilent = silent;
   }
 
-  /** Makes the node leave. The process ends when the node reports that it is done. */
+  /** Starts a graceful leave. The process exits when the node reports that it is done. */
   leave(): void {
-    this.whenRunning(this.#life, () => {
+    this.whenRunning(this.#generation, () => {
       if (this.#leaveRequest !== undefined) return;
       this.#leaveRequest = this.#nextRequest();
       this.#snapshot?.leave(this.node);
@@ -182,24 +185,24 @@ export class Host {
     this.request((request) => ({ type: 'updateTags', request, changes }));
   }
 
-  /** Feeds a request of the application as soon as the process runs. */
+  /** Feeds a request from the application, as soon as the process isn't paused. */
   request(input: (request: RequestId) => SerfInput): void {
-    this.whenRunning(this.#life, () => {
-      const made = input(this.#nextRequest());
-      if (made.type === 'query') this.conversation.asked(made.request, made.query.name);
-      this.feed(made);
+    this.whenRunning(this.#generation, () => {
+      const next = input(this.#nextRequest());
+      if (next.type === 'query') this.application.asked(next.request, next.query.name);
+      this.feed(next);
     });
   }
 
   /** Pauses the process. Returns a function that resumes it, unless another fault still pauses it. */
   pause(first: 'packets' | 'timers' = 'packets'): () => void {
-    const life = this.#life;
+    const generation = this.#generation;
     if (!this.isUp) return () => undefined;
     this.#work.pause(first);
-    let isOver = false;
+    let isResumed = false;
     return () => {
-      if (isOver || life !== this.#life) return;
-      isOver = true;
+      if (isResumed || generation !== this.#generation) return;
+      isResumed = true;
       this.#work.resume();
     };
   }
@@ -213,27 +216,28 @@ export class Host {
   }
 
   /**
-   * Runs `action` now, or when a paused process is resumed. It is dropped when the process of this `life` has ended.
+   * Runs `action` now, or when the process resumes if it is paused. The action is dropped if the
+   * process of this `generation` has stopped.
    */
-  whenRunning(life: number, action: () => void, bytes = 0): void {
-    if (!this.isUp || life !== this.#life) return;
+  whenRunning(generation: number, action: () => void, bytes = 0): void {
+    if (!this.isUp || generation !== this.#generation) return;
     if (!this.isPaused) {
       action();
       return;
     }
-    const isKept = this.#work.add(() => this.whenRunning(life, action), bytes);
+    const isKept = this.#work.add(() => this.whenRunning(generation, action), bytes);
     if (!isKept) this.#world.network.counters.overflowed += 1;
   }
 
   receive(packet: Uint8Array, from: Endpoint): void {
-    const life = this.#life;
-    const bytes = packet.length + keepingBytes;
-    const take = (): void => this.whenRunning(life, () => this.#read(packet, from), bytes);
+    const generation = this.#generation;
+    const bytes = packet.length + datagramOverheadBytes;
+    const take = (): void => this.whenRunning(generation, () => this.#read(packet, from), bytes);
     if (this.#packetDelayMs === 0) take();
     else this.#world.time.at(this.#world.time.nowMs + this.#packetDelayMs, take);
   }
 
-  /** Feeds an input to the node and carries out its outputs. */
+  /** Feeds an input to the node and executes its outputs. */
   feed(input: SerfInput): void {
     const nowMs = this.nowMs();
     this.#world.hash.word(this.index);
@@ -246,7 +250,7 @@ export class Host {
     this.#world.checks.afterStep(this, input, outputs);
   }
 
-  /** Adds bytes of this node to the hash of the run. */
+  /** Adds bytes sent by this node to the run's hash. */
   trace(bytes: Uint8Array): void {
     this.#world.hash.bytes(bytes);
   }
@@ -297,18 +301,18 @@ export class Host {
 
   #handleNotice(notice: SerfNotice): void {
     this.#world.observe(this, notice);
-    this.conversation.handleNotice(notice);
+    this.application.handleNotice(notice);
   }
 
-  #converse(deliveredBefore: ReadonlySet<string>): Conversation {
+  #createApplication(deliveredBefore: ReadonlySet<string>): Application {
     const { time, checks } = this.#world;
-    return new Conversation({
+    return new Application({
       node: this.name,
       deliveredBefore,
       nowMs: () => time.nowMs,
       virtualMs: (ms) => this.virtualMs(ms),
       answer: (query) => this.#respond(query),
-      broken: (rule, detail) => checks.report(rule, this, detail),
+      onViolation: (rule, detail) => checks.report(rule, this, detail),
     });
   }
 
@@ -322,11 +326,11 @@ export class Host {
   }
 
   #schedule(timer: SerfTimer, atMs: number): void {
-    const life = this.#life;
+    const generation = this.#generation;
     const kind = timerKind(timer);
     this.#count(kind, 1);
     this.#world.time.at(this.virtualMs(atMs), () => {
-      if (life !== this.#life || !this.isUp) return;
+      if (generation !== this.#generation || !this.isUp) return;
       this.#count(kind, -1);
       if (this.isPaused) this.#work.addTimer(() => this.#fire(timer, atMs));
       else this.#fire(timer, atMs);
@@ -334,18 +338,18 @@ export class Host {
   }
 
   #fire(timer: SerfTimer, atMs: number): void {
-    // Converting between the clocks may round. A timer must never run too early.
+    // Converting between clocks can introduce rounding errors, and a timer must never fire early.
     this.#clockMs = Math.max(this.#clockMs, atMs);
     this.feed({ type: 'timer', timer });
   }
 
   #read(packet: Uint8Array, from: Endpoint): void {
-    const life = this.#life;
+    const generation = this.#generation;
     const opened = this.#open(packet);
     if (opened === undefined) return;
     for (const error of opened.rejected) this.#world.checks.unreadable(this, error);
     for (const part of opened.parts) {
-      if (life !== this.#life) return;
+      if (generation !== this.#generation) return;
       try {
         this.feed({ type: 'message', message: decodeMessage(part), from, via: 'packet' });
       } catch (error) {
@@ -355,7 +359,10 @@ export class Host {
     }
   }
 
-  /** `undefined` for a packet that is encrypted with an unknown key. Any other packet must be readable. */
+  /**
+   * Returns `undefined` for a packet encrypted with an unknown key. Any other packet must be
+   * decodable.
+   */
   #open(packet: Uint8Array): OpenedPacket | undefined {
     try {
       return openPacket(packet, this.seal);
@@ -367,16 +374,16 @@ export class Host {
   }
 
   #leaveDone(): void {
-    const life = this.#life;
+    const generation = this.#generation;
     const { time } = this.#world;
     time.at(time.nowMs, () => {
-      if (life === this.#life) this.#stop('left');
+      if (generation === this.#generation) this.#stop('left');
     });
   }
 
-  #stop(fate: Fate): void {
-    this.#life += 1;
-    this.#fate = fate;
+  #stop(processState: ProcessState): void {
+    this.#generation += 1;
+    this.#processState = processState;
     this.#node = undefined;
     this.#work.clear();
     this.#leaveRequest = undefined;

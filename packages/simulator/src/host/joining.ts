@@ -4,7 +4,7 @@ import type { World } from './world.js';
 
 /** Dials all seeds, as an application's join does. If none answers, it tries again later. */
 export function join(host: Machine, world: World): void {
-  const { life } = host;
+  const { generation } = host;
   const { time, retryJoinMs } = world;
   const seeds = world.seedsFor(host);
   let open = seeds.length;
@@ -15,7 +15,10 @@ export function join(host: Machine, world: World): void {
     if (open > 0) return;
     soon(host, world, () => {
       if (contacted > 0) host.feed({ type: 'joinCompleted', contacted });
-      else time.at(time.nowMs + retryJoinMs, () => host.whenRunning(life, () => join(host, world)));
+      else
+        time.at(time.nowMs + retryJoinMs, () =>
+          host.whenRunning(generation, () => join(host, world)),
+        );
     });
   };
   for (const seed of seeds) world.streams.pushPull(host, seed, true, finished);
@@ -32,14 +35,14 @@ export function rejoin(host: Machine, world: World, [to, ...others]: readonly En
   );
 }
 
-/** Looks up a seed for the healing of a node. */
+/** Resolves a seed for the node's partition healing. */
 export function lookUpSeed(host: Machine, world: World, address: string): void {
   soon(host, world, () => {
     host.feed({ type: 'seedFound', address, endpoints: [world.lookUp(address)] });
   });
 }
 
-/** Contacts a seed for the healing of a node. */
+/** Contacts a seed for the node's partition healing. */
 export function contactSeed(host: Machine, world: World, to: Endpoint): void {
   world.streams.pushPull(host, to, true, (success) => {
     if (success) soon(host, world, () => host.feed({ type: 'seedReached' }));
@@ -48,18 +51,18 @@ export function contactSeed(host: Machine, world: World, to: Endpoint): void {
 
 /** Runs `action` at the same virtual time, but after all outputs of the node's last input. */
 export function soon(host: Machine, { time }: World, action: () => void): void {
-  const { life } = host;
-  time.at(time.nowMs, () => host.whenRunning(life, action));
+  const { generation } = host;
+  time.at(time.nowMs, () => host.whenRunning(generation, action));
 }
 
-/** Adds members as if the node had known them for long: it has nothing to gossip about them. */
+/** Adds members as if the node had long known them, without gossiping about them. */
 export function introduce(host: Machine, world: World, members: readonly PushPullNode[]): void {
   const { packetBudgetBytes, packetOverheadBytes } = host.options.swim;
   const state = { join: true, nodes: members, userState: new Uint8Array() };
-  // Messages that don't fit into a packet are not gossiped.
+  // Temporarily leave no room in packets, so that no broadcasts are queued.
   host.feed({ type: 'packetOverhead', bytes: packetBudgetBytes });
   host.feed({ type: 'pushPullAnswer', exchange: 0, join: true, state });
-  // A large state is merged in several turns.
+  // A large state is merged in several steps.
   while (world.time.step(world.time.nowMs));
   host.feed({ type: 'packetOverhead', bytes: packetOverheadBytes });
 }

@@ -1,9 +1,9 @@
-/** The receive buffer that Linux gives a socket by default. */
+/** The default socket receive buffer size on Linux. */
 const socketBufferBytes = 212_992;
 
-/** Packets, timers and other work for a paused process. They run when it is resumed. */
+/** Queues packets, timers and other work for a paused process until it resumes. */
 export class PausedWork {
-  /** The number of faults that pause the process now. */
+  /** The number of faults that are currently pausing the process. */
   #pauses = 0;
   #first: 'packets' | 'timers' = 'packets';
   #waiting: (() => void)[] = [];
@@ -14,13 +14,13 @@ export class PausedWork {
     return this.#pauses > 0;
   }
 
-  /** Pauses the process; `first` says what runs first afterwards. */
+  /** Pauses the process. `first` determines what runs first when it resumes. */
   pause(first: 'packets' | 'timers'): void {
     this.#pauses += 1;
     this.#first = first;
   }
 
-  /** Ends one pause, and runs the waiting work if it was the last one. */
+  /** Lifts one pause, and runs the queued work if it was the last one. */
   resume(): void {
     this.#pauses -= 1;
     if (this.isPaused) return;
@@ -34,8 +34,8 @@ export class PausedWork {
   }
 
   /**
-   * Keeps work for later. `bytes` counts against the socket buffer. False means that the buffer is full and the work is
-   * dropped.
+   * Queues work, counting `bytes` against the socket buffer. Returns false if the buffer is full
+   * and the work was dropped.
    */
   add(run: () => void, bytes: number): boolean {
     if (this.#waitingBytes + bytes > socketBufferBytes) return false;
@@ -48,7 +48,7 @@ export class PausedWork {
     this.#timers.push(fire);
   }
 
-  /** Drops everything: the process has ended. */
+  /** Discards all queued work when the process stops. */
   clear(): void {
     this.#pauses = 0;
     this.#waiting = [];

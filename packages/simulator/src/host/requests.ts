@@ -2,7 +2,7 @@ import type { QueryRequest, RequestId, SerfNotice } from '@tserf/core/pure';
 import type { KeyOutcome, QueryOutcome } from '../scenario/result.js';
 import type { Fault } from '../scenario/scenario.js';
 
-/** Tolerance for the end of a query, because the clocks of nodes round. */
+/** Tolerance for query deadlines, to allow for rounding in the nodes' clocks. */
 const toleranceMs = 1;
 
 /** A running query. */
@@ -16,7 +16,7 @@ interface OpenQuery {
   early: boolean;
 }
 
-/** A rule that the results of a query broke. */
+/** An invariant that a query's results violated. */
 export interface Breach {
   readonly rule: 'answer-twice' | 'query-end';
   readonly detail: string;
@@ -27,7 +27,7 @@ export class Requests {
   readonly #queries = new Map<RequestId, OpenQuery>();
   readonly keys: KeyOutcome[] = [];
 
-  /** Call it before a query is fed. */
+  /** Call this before feeding a query. */
   asked(request: RequestId, name: string, nowMs: number): void {
     this.#queries.set(request, {
       name,
@@ -40,22 +40,22 @@ export class Requests {
     });
   }
 
-  /** Records a notice of the node. Returns the rule that the notice breaks, if any. */
-  record(node: string, told: SerfNotice, nowMs: number, virtualMs: (localMs: number) => number) {
-    switch (told.type) {
+  /** Records a notice from the node. Returns the invariant that it violates, if any. */
+  record(node: string, notice: SerfNotice, nowMs: number, virtualMs: (localMs: number) => number) {
+    switch (notice.type) {
       case 'queryStarted':
-        this.#with(told.request, (query) => {
-          query.deadlineMs = virtualMs(told.deadlineMs);
+        this.#with(notice.request, (query) => {
+          query.deadlineMs = virtualMs(notice.deadlineMs);
         });
         return undefined;
       case 'queryAck':
-        return this.#answered(told.request, 'acks', told.from);
+        return this.#answered(notice.request, 'acks', notice.from);
       case 'queryResponse':
-        return this.#answered(told.request, 'responses', told.from);
+        return this.#answered(notice.request, 'responses', notice.from);
       case 'queryDone':
-        return this.#ended(told.request, told.early, nowMs);
+        return this.#ended(notice.request, notice.early, nowMs);
       case 'keysDone':
-        this.keys.push({ node, report: told.report });
+        this.keys.push({ node, report: notice.report });
         return undefined;
       default:
         return undefined;
@@ -66,7 +66,7 @@ export class Requests {
     return [...this.#queries.values()].map((query) => ({ node, ...query }));
   }
 
-  /** The name of a query that should have ended. */
+  /** Returns the name of a query that is still running after its deadline, if any. */
   overdue(nowMs: number): string | undefined {
     for (const { name, deadlineMs, endedMs } of this.#queries.values()) {
       if (endedMs === undefined && deadlineMs + toleranceMs < nowMs) return name;
@@ -104,7 +104,7 @@ export class Requests {
   }
 }
 
-/** A query with the defaults that the scenario leaves open. */
+/** Builds a query, with defaults for the fields that the scenario omits. */
 export function queryOf(fault: Extract<Fault, { do: 'query' }>): QueryRequest {
   return {
     payload: undefined,

@@ -17,7 +17,7 @@ import type { Machine, Streams } from '../network/streams.js';
 
 export type Packet = Extract<SerfEffect, { type: 'packet' }>;
 
-/** The address of a machine, and its form in messages. */
+/** A machine's address, both as an endpoint and in wire format. */
 export interface Address {
   readonly endpoint: Endpoint;
   /** 4 bytes, or 16 for the IPv4-mapped form. */
@@ -32,7 +32,7 @@ export interface World {
   readonly random: RandomSource;
   readonly hash: TraceHash;
   readonly checks: StepChecks;
-  /** Each machine has its own keyring. */
+  /** Packet settings without keys, since each machine has its own keyring. */
   readonly seal: PacketSeal;
   readonly retryJoinMs: number;
   /** Whether nodes keep snapshots. */
@@ -40,13 +40,13 @@ export interface World {
   optionsFor(name: string, address: Address, tags: Tags): SerfOptions;
   /** The keys of a new machine; `undefined` without encryption. */
   keyring(): Keyring | undefined;
-  /** The present addresses of the other seeds, as DNS would return them. */
+  /** The current addresses of the other seeds, as DNS would return them. */
   seedsFor(host: Machine): Endpoint[];
-  /** The present address of a node, as DNS would return it. */
+  /** The current address of a node, as DNS would return it. */
   lookUp(name: string): Endpoint;
   send(from: Machine, packet: Packet): void;
   started(host: Machine): void;
   stopped(host: Machine): void;
   /** Called with every notice and report of a node. */
-  observe(host: Machine, told: SerfNotice | SerfReport): void;
+  observe(host: Machine, notice: SerfNotice | SerfReport): void;
 }

@@ -11,10 +11,10 @@ import {
 import type { VirtualTime } from '../determinism/virtual-time.js';
 import type { Rule, Violation } from './violation.js';
 
-/** What the rules need to know about a running host. */
+/** What the invariant checks need to know about a running host. */
 export interface Checked {
   readonly name: string;
-  readonly life: number;
+  readonly generation: number;
   readonly endpoint: Endpoint;
   readonly options: SerfOptions;
   readonly outstandingTimers: ReadonlyMap<string, number>;
@@ -33,11 +33,14 @@ interface Held {
 
 /** The state of a process after its last step. */
 interface Ledger {
-  readonly life: number;
+  readonly generation: number;
   readonly held: Map<string, Held>;
-  /** A smaller number of entries in the next step means that some were removed. */
+  /** If the count is lower after the next step, some members were removed. */
   memberCount: number;
-  /** When indirect pings arrived during the last probe timeout. Each explains two timers. */
+  /**
+   * Arrival times of the indirect pings within the last probe timeout. Each accounts for two
+   * timers.
+   */
   relays: number[];
 }
 
@@ -45,8 +48,8 @@ interface Ledger {
 const checksumBytes = 5;
 
 /**
- * Checks the rules that hold after every step. It checks only the node that handled an input, and only what the input
- * can have changed, which is cheap.
+ * Checks the invariants that must hold after every step. To stay cheap, it only checks the node
+ * that handled the input, and only the state that the input could have changed.
  */
 export class StepChecks {
   readonly violations: Violation[] = [];
@@ -66,7 +69,7 @@ export class StepChecks {
     return this.#steps;
   }
 
-  /** Runs one step. A node must not throw. */
+  /** Runs one step, and reports a violation if the node throws. */
   guard(host: Checked, input: SerfInput, step: () => SerfOutput[]): SerfOutput[] | undefined {
     this.#steps += 1;
     try {
@@ -106,16 +109,21 @@ export class StepChecks {
     this.violations.push({ rule, atMs: this.#time.nowMs, node: host?.name, detail });
   }
 
-  /** A restarted process may know less, so steps are compared within one life. */
+  /** A restarted process may know less, so steps are only compared within one generation. */
   #ledgerOf(host: Checked): Ledger {
     const known = this.#ledgers.get(host);
-    if (known?.life === host.life) return known;
-    const fresh: Ledger = { life: host.life, held: new Map(), memberCount: 0, relays: [] };
+    if (known?.generation === host.generation) return known;
+    const fresh: Ledger = {
+      generation: host.generation,
+      held: new Map(),
+      memberCount: 0,
+      relays: [],
+    };
     this.#ledgers.set(host, fresh);
     return fresh;
   }
 
-  /** Any step that ends a probe round may begin a new cycle, which removes members. */
+  /** Any step that finishes a probe round may start a new cycle, which removes members. */
   #forgetReaped(host: Checked, ledger: Ledger): void {
     const { membership } = host.node;
     const before = ledger.memberCount;
@@ -203,7 +211,7 @@ export class StepChecks {
   }
 }
 
-/** The members that this input can have changed. */
+/** Returns the members that this input could have changed. */
 function touchedNames(host: Checked, input: SerfInput): string[] {
   switch (input.type) {
     case 'message': {
@@ -238,8 +246,8 @@ function describeInput(input: SerfInput): string {
 }
 
 /**
- * The largest number of timers of one kind that a node can explain. Timers are never cancelled, so outdated ones are
- * still waiting; but each kind is scheduled at a limited rate and for a limited time.
+ * Returns an upper bound on a node's pending timers of one kind. Timers are never canceled, so
+ * stale ones accumulate, but each kind is scheduled at a limited rate and with a limited delay.
  */
 function timerBound(
   kind: string,
@@ -248,7 +256,7 @@ function timerBound(
   recentRelays: number,
 ): number {
   switch (kind) {
-    // Loops have one next tick.
+    // A loop has exactly one pending tick.
     case 'swim.probeTick':
     case 'swim.gossipTick':
     case 'swim.pushPullTick':
@@ -258,7 +266,7 @@ function timerBound(
     case 'queueCheckTick':
     case 'leavePropagated':
       return 1;
-    // One round in each interval. After a stall, two more rounds may begin at once.
+    // One round per interval. After a stall, two more rounds may start immediately.
     case 'swim.probeTimeout':
       return Math.ceil(swim.probeTimeoutMs / swim.probeIntervalMs) + 2;
     case 'swim.probeDeadline':
@@ -273,7 +281,7 @@ function timerBound(
       const longestMs = swim.suspicionMaxTimeoutMult * swim.suspicionMult * swim.probeIntervalMs;
       return members * armings * Math.ceil(longestMs / swim.probeIntervalMs);
     }
-    // Requests of the application, of which a scenario has a few at a time.
+    // The rest belong to application requests, of which a scenario only has a few at a time.
     default:
       return 16;
   }

@@ -1,4 +1,4 @@
-/** The rules for each step, and for the end. */
+/** The invariants that are checked after each step and at the end of a run. */
 export type Rule =
   /** A node threw an error. */
   | 'threw'
@@ -10,7 +10,7 @@ export type Rule =
   | 'resurrected'
   | 'queue-over-limit'
   | 'packet-over-budget'
-  /** A node has more timers than it can explain. */
+  /** A node has more pending timers than expected. */
   | 'timers-leak'
   /** A timer has an invalid time. */
   | 'bad-timer'
@@ -19,18 +19,18 @@ export type Rule =
   | 'delivered-twice'
   /** The ack or response of a member was reported twice. */
   | 'answer-twice'
-  /** A query did not end, ended twice, or had a result after its end. */
+  /** A query never finished, finished twice, or produced a result after finishing. */
   | 'query-end'
-  /** Endless inputs at one time. */
+  /** The nodes keep producing inputs without time advancing (a livelock). */
   | 'time-stands-still'
-  /** The views of the nodes did not agree within `settleMs`, or the agreement did not last. */
+  /** The nodes' views didn't converge within `settleMs`, or didn't stay converged. */
   | 'disagreement';
 
-/** A broken rule. */
+/** A violated invariant. */
 export interface Violation {
   readonly rule: Rule;
   readonly atMs: number;
-  /** The node that broke it; absent for the cluster as a whole. */
+  /** The node that violated it, or `undefined` for a cluster-wide invariant. */
   readonly node: string | undefined;
   readonly detail: string;
 }

@@ -1,23 +1,29 @@
 import type { RandomSource } from '../determinism/random-source.js';
 
-/** Names of nodes. */
+/** A list of node names, or all nodes. */
 export type Nodes = readonly string[] | 'all';
 
-/** The behaviour of the network. Times are in milliseconds, rates from 0 to 1. */
+/** The behavior of the network. Times are in milliseconds, and rates range from 0 to 1. */
 export interface NetworkModel {
-  /** The shortest time in one direction. */
+  /** The minimum one-way latency. */
   readonly latencyMs: number;
-  /** The mean additional time. A few packets take many times as long. */
+  /**
+   * The mean additional latency. It is exponentially distributed, so a few packets take much
+   * longer.
+   */
   readonly jitterMs: number;
-  /** The share of lost datagrams. Streams retransmit lost segments. */
+  /** The packet loss rate. Streams retransmit lost segments. */
   readonly loss: number;
   readonly duplication: number;
-  /** The share of datagrams that are delayed by up to `reorderingDelayMs`, so that later ones overtake them. */
+  /**
+   * The fraction of datagrams that are delayed by up to `reorderingDelayMs`, so that later ones
+   * overtake them.
+   */
   readonly reordering: number;
   readonly reorderingDelayMs: number;
 }
 
-/** A quiet local network. */
+/** A healthy LAN with no packet loss. */
 export const calmNetwork: NetworkModel = {
   latencyMs: 0.2,
   jitterMs: 0.3,
@@ -27,15 +33,15 @@ export const calmNetwork: NetworkModel = {
   reorderingDelayMs: 50,
 };
 
-/** What happened to all datagrams. */
+/** Traffic totals for a run. Unless noted otherwise, they count datagrams. */
 export interface NetworkCounters {
   sent: number;
   bytes: number;
-  /** Bytes of state exchanges. */
+  /** Bytes sent in push/pulls. */
   streamBytes: number;
   lost: number;
   duplicated: number;
-  /** Stopped by a cut or a partition. */
+  /** Blocked by a cut or a partition. */
   cut: number;
   /** Sent to an address without a running process. */
   unheard: number;
@@ -45,7 +51,7 @@ export interface NetworkCounters {
   unopened: number;
 }
 
-/** A broken connection between nodes. `sendErrors`: the sender gets an error. */
+/** A broken link between nodes. With `sendErrors`, the sender gets an error. */
 export interface Cut {
   blocks(from: string, to: string): boolean;
   readonly sendErrors: boolean;
@@ -77,13 +83,13 @@ export class Network {
     this.#random = random;
   }
 
-  /** Adds a cut and returns a function that ends it. */
+  /** Adds a cut and returns a function that removes it. */
   cut(cut: Cut): () => void {
     this.#cuts.add(cut);
     return () => this.#cuts.delete(cut);
   }
 
-  /** Changes the model and returns a function that ends the change. */
+  /** Changes the model and returns a function that reverts the change. */
   change(change: Partial<NetworkModel>): () => void {
     const own = { ...change };
     this.#changes.add(own);
@@ -94,7 +100,7 @@ export class Network {
     };
   }
 
-  /** Ends all faults of the network. */
+  /** Removes all network faults. */
   heal(): void {
     this.#cuts.clear();
     this.#changes.clear();
@@ -107,7 +113,9 @@ export class Network {
     return undefined;
   }
 
-  /** The delays of the copies of one datagram: none if it is lost, two if it is duplicated. */
+  /**
+   * Returns a delay for each copy of a datagram: none if it is lost, and two if it is duplicated.
+   */
   datagram(): number[] {
     if (this.#random.chance(this.#model.loss)) {
       this.counters.lost += 1;
@@ -121,7 +129,9 @@ export class Network {
     return delays;
   }
 
-  /** The delay of a stream segment; `undefined` if it is lost and must be sent again. */
+  /**
+   * Returns the delay of a stream segment, or `undefined` if it is lost and must be retransmitted.
+   */
   segment(): number | undefined {
     return this.#random.chance(this.#model.loss) ? undefined : this.#delay();
   }
@@ -142,12 +152,12 @@ export class Network {
   }
 }
 
-/** Stops packets in one direction. */
+/** Blocks packets in one direction. */
 export function oneWayCut(from: Nodes, to: Nodes, sendErrors: boolean): Cut {
   return { blocks: (source, target) => isAmong(from, source) && isAmong(to, target), sendErrors };
 }
 
-/** Stops packets between different groups. Nodes in no group form a group of their own. */
+/** Blocks packets between groups. Unlisted nodes together form one more group. */
 export function partition(groups: readonly (readonly string[])[]): Cut {
   const groupOf = new Map(groups.flatMap((group, index) => group.map((node) => [node, index])));
   return { blocks: (from, to) => groupOf.get(from) !== groupOf.get(to), sendErrors: false };

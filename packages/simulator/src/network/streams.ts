@@ -16,29 +16,29 @@ import {
 import type { VirtualTime } from '../determinism/virtual-time.js';
 import type { Network } from './network.js';
 
-/** What the environment of a host sees of it. */
+/** A host as seen by its environment. */
 export interface Machine {
   readonly name: string;
   readonly endpoint: Endpoint;
   readonly options: SerfOptions;
   readonly keyring: Keyring | undefined;
-  /** Increases with each start and end of the process. */
-  readonly life: number;
+  /** Incremented whenever the process starts or stops. */
+  readonly generation: number;
   readonly isUp: boolean;
   readonly isSilent: boolean;
   feed(input: SerfInput): void;
-  /** Runs `action` unless the process of this `life` has ended. */
-  whenRunning(life: number, action: () => void): void;
+  /** Runs `action` unless the process of this `generation` has stopped. */
+  whenRunning(generation: number, action: () => void): void;
   /** Adds bytes to the hash of the run. */
   trace(bytes: Uint8Array): void;
 }
 
-/** The time until a lost segment is sent again. It doubles each time, as in TCP. */
+/** The initial retransmission timeout. As in TCP, it doubles with each attempt. */
 const firstRetransmissionMs = 200;
 
-/** A connection. It ends when its work is done, when it is refused, or at its deadline. */
+/** A connection. It closes when its work is done, when it is refused, or at its deadline. */
 interface Stream {
-  readonly dialler: End;
+  readonly dialer: End;
   readonly deadlineMs: number;
   readonly ended: (outcome: StreamEnd) => void;
   isOpen: boolean;
@@ -46,10 +46,10 @@ interface Stream {
 
 type StreamEnd = 'done' | 'refused' | 'timeout';
 
-/** One side of a stream: a host, and its process at the start of the stream. */
+/** One end of a stream: a host, and the generation of its process when the stream was opened. */
 interface End {
   readonly host: Machine;
-  readonly life: number;
+  readonly generation: number;
 }
 
 /** One side of a push/pull. */
@@ -58,15 +58,16 @@ interface Exchange {
   readonly own: End;
   readonly other: End;
   readonly join: boolean;
-  /** The number of the exchange on the dialling side. */
-  readonly dialled: ExchangeId;
+  /** The ID of the exchange on the dialing side. */
+  readonly dialed: ExchangeId;
   readonly merged: (refusal: string | undefined) => void;
 }
 
 /**
- * Streams between hosts. Dialling takes a round trip. A stopped process refuses connections; a silent machine or a cut
- * makes the dialler wait for its deadline; lost segments are sent again. Messages are really encoded and decoded, unless the
- * scenario is not checked: then states are not, because they are most of the work in a large cluster.
+ * Simulates TCP streams between hosts. Dialing takes a round trip, and lost segments are
+ * retransmitted. A stopped process refuses connections, while a silent machine or a cut makes the
+ * dialer wait until its deadline. Messages are really encoded and decoded. Unchecked scenarios skip
+ * this for push/pull states, which dominate the cost in a large cluster.
  */
 export class Streams {
   readonly #time: VirtualTime;
@@ -74,7 +75,10 @@ export class Streams {
   readonly #hostAt: (endpoint: Endpoint) => Machine | undefined;
   readonly #encodesStates: boolean;
   readonly #exchanges = new Map<ExchangeId, Exchange>();
-  /** The size of a state without its user state, by its number of members. All members of a simulation are alike. */
+  /**
+   * Caches the size of a state (without user state) by member count. All simulated members are
+   * about the same size.
+   */
   readonly #bytesOf = new Map<number, number>();
   #lastExchange = 0;
 
@@ -99,20 +103,20 @@ export class Streams {
   ): void {
     const deadlineMs = this.#time.nowMs + host.options.swim.streamTimeoutMs;
     let success = false;
-    let dialled: ExchangeId | undefined;
+    let dialed: ExchangeId | undefined;
     const ended = (): void => {
-      if (dialled !== undefined) this.#exchanges.delete(dialled);
+      if (dialed !== undefined) this.#exchanges.delete(dialed);
       finished(success);
     };
     this.#dial(host, to, { deadlineMs, ended }, (stream, other) => {
       this.#lastExchange += 1;
-      dialled = this.#lastExchange;
+      dialed = this.#lastExchange;
       const merged = (refusal: string | undefined): void => {
         success = refusal === undefined;
         this.#end(stream, 'done');
       };
-      this.#exchanges.set(dialled, { stream, own: stream.dialler, other, join, dialled, merged });
-      host.feed({ type: 'pushPullReady', exchange: dialled, join });
+      this.#exchanges.set(dialed, { stream, own: stream.dialer, other, join, dialed, merged });
+      host.feed({ type: 'pushPullReady', exchange: dialed, join });
     });
   }
 
@@ -127,7 +131,7 @@ export class Streams {
     this.#leg(exchange.stream, exchange.own, exchange.other, () => {
       // The decoder expects the body without the type byte.
       const arrived = bytes === undefined ? state : decodePushPull(bytes.subarray(1));
-      if (id === exchange.dialled) this.#takeRequest(exchange, arrived);
+      if (id === exchange.dialed) this.#takeRequest(exchange, arrived);
       else this.#takeAnswer(exchange, arrived);
     });
   }
@@ -141,13 +145,13 @@ export class Streams {
   probe(host: Machine, to: Endpoint, ping: Ping, deadlineMs: number): void {
     const report = (contact: boolean): void =>
       host.feed({ type: 'streamProbeResult', sequence: ping.sequence, contact });
-    const { life } = host;
+    const { generation } = host;
     const ended = (outcome: StreamEnd): void => {
-      if (outcome === 'refused') host.whenRunning(life, () => report(false));
+      if (outcome === 'refused') host.whenRunning(generation, () => report(false));
     };
     this.#dial(host, to, { deadlineMs, ended }, (stream, target) => {
       const bytes = encodeMessage(ping);
-      this.#leg(stream, stream.dialler, target, () => {
+      this.#leg(stream, stream.dialer, target, () => {
         const arrived = decodeMessage(bytes);
         if (arrived.type !== 'ping' || arrived.node !== target.host.name) return;
         const answer = encodeMessage({
@@ -155,7 +159,7 @@ export class Streams {
           sequence: arrived.sequence,
           payload: undefined,
         });
-        this.#leg(stream, target, stream.dialler, () => {
+        this.#leg(stream, target, stream.dialer, () => {
           const ack = decodeMessage(answer);
           this.#end(stream, 'done');
           report(ack.type === 'ack' && ack.sequence === ping.sequence);
@@ -164,13 +168,13 @@ export class Streams {
     });
   }
 
-  /** Sends a message of the Serf layer, which may be lost. */
+  /** Sends a Serf message, best effort. */
   sendUser(host: Machine, to: Endpoint, body: Uint8Array): void {
     host.trace(body);
     const deadlineMs = this.#time.nowMs + host.options.swim.streamTimeoutMs;
     const from = host.endpoint;
     this.#dial(host, to, { deadlineMs, ended: () => undefined }, (stream, target) => {
-      this.#leg(stream, stream.dialler, target, () => {
+      this.#leg(stream, stream.dialer, target, () => {
         this.#end(stream, 'done');
         const message = { type: 'user', body } as const;
         target.host.feed({ type: 'message', message, from, via: 'stream' });
@@ -202,8 +206,8 @@ export class Streams {
   }
 
   #takeAnswer(exchange: Exchange, state: PushPullState): void {
-    const { dialled, join } = exchange;
-    exchange.other.host.feed({ type: 'pushPullAnswer', exchange: dialled, join, state });
+    const { dialed, join } = exchange;
+    exchange.other.host.feed({ type: 'pushPullAnswer', exchange: dialed, join, state });
   }
 
   #dial(
@@ -213,29 +217,30 @@ export class Streams {
     connected: (stream: Stream, accepter: End) => void,
   ): void {
     const target = this.#hostAt(to);
-    const dialler = { host, life: host.life };
-    const stream: Stream = { dialler, ...how, isOpen: true };
+    const dialer = { host, generation: host.generation };
+    const stream: Stream = { dialer, ...how, isOpen: true };
     this.#time.at(how.deadlineMs, () => this.#end(stream, 'timeout'));
     // No host has this address, so the dial times out.
     if (target === undefined) return;
     this.#segment(stream, host, target, () => {
       if (target.isSilent) return;
-      const accepter = target.isUp ? { host: target, life: target.life } : undefined;
+      const accepter = target.isUp ? { host: target, generation: target.generation } : undefined;
       this.#segment(stream, target, host, () => {
         if (accepter === undefined) this.#end(stream, 'refused');
-        else host.whenRunning(dialler.life, () => stream.isOpen && connected(stream, accepter));
+        else
+          host.whenRunning(dialer.generation, () => stream.isOpen && connected(stream, accepter));
       });
     });
   }
 
   /**
-   * Sends a segment that the receiving process must handle. It waits while the process is paused. If the process does
-   * not have the encryption key, it closes the stream.
+   * Sends a segment that the receiving process must handle, waiting if that process is paused. A
+   * receiver without the encryption key closes the stream.
    */
   #leg(stream: Stream, from: End, to: End, arrive: () => void): void {
     const primary = from.host.keyring?.primary;
     this.#segment(stream, from.host, to.host, () =>
-      to.host.whenRunning(to.life, () => {
+      to.host.whenRunning(to.generation, () => {
         if (!stream.isOpen) return;
         if (primary === undefined || to.host.keyring?.has(primary)) arrive();
         else this.#end(stream, 'refused');
@@ -243,7 +248,7 @@ export class Streams {
     );
   }
 
-  /** Sends a segment, again if necessary, until it arrives or the stream ends. */
+  /** Sends a segment, and retransmits it until it arrives or the stream closes. */
   #segment(
     stream: Stream,
     from: Machine,
@@ -270,7 +275,7 @@ export class Streams {
   }
 }
 
-/** The source port of a connection is not the port that the dialler listens on. */
+/** A connection's source port differs from the port that the dialer listens on. */
 function ephemeralPort(exchange: ExchangeId): number {
   return 32_768 + (exchange % 28_000);
 }

@@ -30,11 +30,11 @@ export function firstDisagreement(hosts: Iterable<Host>): string | undefined {
 
 /** An event that one running node has delivered must reach all others, by gossip or push/pull. */
 function missingEvent(running: readonly Host[]): string | undefined {
-  const all = new Set(running.flatMap((host) => [...host.conversation.delivered]));
+  const all = new Set(running.flatMap((host) => [...host.application.delivered]));
   for (const host of running) {
-    if (host.conversation.delivered.size === all.size) continue;
+    if (host.application.delivered.size === all.size) continue;
     for (const event of all) {
-      if (!host.conversation.delivered.has(event))
+      if (!host.application.delivered.has(event))
         return `${host.name} has not delivered the event ${event}`;
     }
   }
@@ -44,7 +44,7 @@ function missingEvent(running: readonly Host[]): string | undefined {
 function problemWith(viewer: Host, subject: Host): string | undefined {
   const seen = viewer.node.member(subject.name);
   if (seen === undefined) return 'unknown';
-  if (seen.status !== 'alive') return `${seen.status}, but it runs`;
+  if (seen.status !== 'alive') return `${seen.status}, but it is running`;
   const { host: address, port } = subject.endpoint;
   if (seen.address !== address || seen.port !== port) {
     return `at ${seen.address}:${seen.port}, but it is at ${address}:${port}`;

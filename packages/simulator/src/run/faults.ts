@@ -5,7 +5,7 @@ import type { Address } from '../host/world.js';
 import { type Network, oneWayCut, partition } from '../network/network.js';
 import { type Fault, keyOf, type Step } from '../scenario/scenario.js';
 
-/** What faults act on. */
+/** The environment that faults act on. */
 export interface Stage {
   readonly time: VirtualTime;
   readonly network: Network;
@@ -14,14 +14,17 @@ export interface Stage {
   newAddress(): Address;
 }
 
-/** Ends a fault. A second call has no effect. */
+/** Clears a fault. Idempotent. */
 type End = () => void;
 
-/** Runs the steps of a scenario: begins each fault at its time and ends it at its end. */
+/**
+ * Runs the steps of a scenario, injecting each fault at its start time and clearing it when it
+ * expires.
+ */
 export class Faults {
   readonly #stage: Stage;
-  readonly #standing = new Set<End>();
-  #isOver = false;
+  readonly #active = new Set<End>();
+  #isStopped = false;
 
   constructor(stage: Stage) {
     this.#stage = stage;
@@ -31,28 +34,28 @@ export class Faults {
     const { time } = this.#stage;
     for (const step of steps) {
       time.at(step.atMs, () => {
-        const end = this.#isOver ? undefined : this.#begin(step);
+        const end = this.#isStopped ? undefined : this.#inject(step);
         if (end === undefined) return;
-        this.#standing.add(end);
+        this.#active.add(end);
         const forMs = 'forMs' in step ? step.forMs : undefined;
         if (forMs !== undefined) time.at(time.nowMs + forMs, () => this.#end(end));
       });
     }
   }
 
-  /** Ends all running faults, and begins no more. */
+  /** Clears all active faults and prevents new ones. */
   endAll(): void {
-    this.#isOver = true;
-    for (const end of [...this.#standing]) this.#end(end);
+    this.#isStopped = true;
+    for (const end of [...this.#active]) this.#end(end);
     this.#stage.network.heal();
   }
 
   #end(end: End): void {
-    if (this.#standing.delete(end)) end();
+    if (this.#active.delete(end)) end();
   }
 
-  /** Begins a fault. Returns how to end it if it lasts. */
-  #begin(fault: Fault): End | undefined {
+  /** Injects a fault. If it has a duration, returns a function that clears it. */
+  #inject(fault: Fault): End | undefined {
     const { network } = this.#stage;
     switch (fault.do) {
       case 'start':
@@ -119,9 +122,9 @@ export class Faults {
     const { time } = this.#stage;
     const host = this.#stage.host(fault.node);
     let resume: End = () => undefined;
-    let isOver = false;
+    let isStopped = false;
     const stall = (): void => {
-      if (isOver) return;
+      if (isStopped) return;
       resume = host.pause();
       time.at(time.nowMs + fault.stallMs, () => {
         resume();
@@ -130,7 +133,7 @@ export class Faults {
     };
     stall();
     return () => {
-      isOver = true;
+      isStopped = true;
       resume();
     };
   }

@@ -37,17 +37,17 @@ import { Faults } from './faults.js';
 /** How often the views are compared after the faults have ended. */
 const agreementCheckMs = 500;
 
-/** No cluster needs more steps at one time. Beyond it, the nodes are in an endless loop. */
-const stepsPerMoment = 1_000_000;
+/** More steps than this at a single instant indicate a livelock. */
+const maxStepsPerInstant = 1_000_000;
 
-/** The ticks of nodes that started at the same time would coincide for ever. */
+/** Start times are spread over this period. Otherwise the nodes' ticks would coincide forever. */
 const formingMs = 1_000;
 
-/** What a simulation tells while it runs. */
+/** Callbacks for observing a running simulation. */
 export interface Listeners {
-  /** Gets a line for each important event. */
+  /** Receives a line for each significant event. */
   readonly log?: ((line: string) => void) | undefined;
-  /** Gets every member event, whether the result records it or not. */
+  /** Receives every member event, whether or not the result records it. */
   readonly memberEvent?: (event: Observation) => void;
   readonly delivery?: (delivery: Delivery) => void;
 }
@@ -72,7 +72,7 @@ export class Simulation implements World {
   readonly #byAddress = new Map<string, Host>();
   readonly #events: Observation[] = [];
   readonly #deliveries: Delivery[] = [];
-  /** From processes that have ended. */
+  /** Outcomes collected from processes that have stopped. */
   readonly #queries: QueryOutcome[] = [];
   readonly #keys: KeyOutcome[] = [];
   #addresses = 0;
@@ -105,7 +105,7 @@ export class Simulation implements World {
     this.plan(steps);
     this.runUntil(runMs);
     this.#faults.endAll();
-    this.#say(`--- ${this.time.nowMs} ms: end of the faults`);
+    this.#log(`--- ${this.time.nowMs} ms: end of the faults`);
     let agreedAfterMs: number | undefined;
     if (settleMs > 0 && !this.#isBroken) agreedAfterMs = this.#settle(settleMs, holdMs);
     return this.#result(agreedAfterMs);
@@ -114,8 +114,8 @@ export class Simulation implements World {
   host(name: string): Host {
     const known = this.#hosts.get(name);
     if (known !== undefined) return known;
-    const place = { name, index: this.#hosts.size, tags: this.#scenario.tags ?? {} };
-    const host = new Host(place, this.newAddress(), this);
+    const identity = { name, index: this.#hosts.size, tags: this.#scenario.tags ?? {} };
+    const host = new Host(identity, this.newAddress(), this);
     this.#hosts.set(name, host);
     this.#byAddress.set(host.endpoint.host, host);
     return host;
@@ -178,7 +178,8 @@ export class Simulation implements World {
   send(from: Host, packet: Packet): void {
     const { counters } = this.network;
     const sealed = sealPacket(packet.parts, packet.checksum, from.seal);
-    // An encrypted packet begins with a random nonce, which does not depend on the seed.
+    // Hash the plaintext instead of an encrypted packet, whose random nonce doesn't depend on the
+    // seed.
     if (from.keyring === undefined) from.trace(sealed);
     else for (const part of packet.parts) from.trace(part);
     this.checks.packet(from, sealed.length, packet.parts.length);
@@ -196,29 +197,29 @@ export class Simulation implements World {
 
   started(host: Host): void {
     this.#byAddress.set(host.endpoint.host, host);
-    this.#tell(host, `starts at ${host.endpoint.host}`);
+    this.#logFor(host, `starts at ${host.endpoint.host}`);
   }
 
   stopped(host: Host): void {
     this.#gather(host);
-    this.#tell(host, host.fate === 'left' ? 'has left and stops' : 'crashes');
+    this.#logFor(host, host.processState === 'left' ? 'has left and stops' : 'crashes');
   }
 
-  observe(host: Host, told: SerfNotice | SerfReport): void {
-    switch (told.type) {
+  observe(host: Host, notice: SerfNotice | SerfReport): void {
+    switch (notice.type) {
       case 'event':
-        this.#observeEvent(host, told.event);
+        this.#observeEvent(host, notice.event);
         break;
       case 'report':
-        this.hash.text(told.code);
-        if (this.#listeners.log !== undefined) this.#tell(host, JSON.stringify(told));
+        this.hash.text(notice.code);
+        if (this.#listeners.log !== undefined) this.#logFor(host, JSON.stringify(notice));
         break;
       default:
-        this.hash.text(told.type);
+        this.hash.text(notice.type);
     }
   }
 
-  /** Plans further steps. Each begins at its time, or now if that has passed. */
+  /** Schedules additional steps. A step whose time has passed starts immediately. */
   plan(steps: readonly Step[]): void {
     this.#faults.plan(steps);
   }
@@ -227,7 +228,7 @@ export class Simulation implements World {
     return this.checks.violations.length > 0;
   }
 
-  /** Plans the starts of the nodes. */
+  /** Schedules the startup of the nodes. */
   start(): void {
     const { nodes, startOverMs = 2_000 } = this.#scenario;
     const random = this.random.fork(2);
@@ -237,7 +238,7 @@ export class Simulation implements World {
     }
   }
 
-  /** Starts nodes as a cluster that has existed for long: all of them know each other. */
+  /** Starts nodes as an established cluster in which all members already know each other. */
   startFormed(names: readonly string[]): void {
     const random = this.random.fork(2);
     const hosts = names.map((name) => this.host(name));
@@ -258,21 +259,25 @@ export class Simulation implements World {
       if (this.time.nowMs > momentMs) {
         momentMs = this.time.nowMs;
         stepsBefore = this.checks.steps;
-      } else if (this.checks.steps - stepsBefore > stepsPerMoment) {
-        this.checks.report('time-stands-still', undefined, `${stepsPerMoment} steps at one time`);
+      } else if (this.checks.steps - stepsBefore > maxStepsPerInstant) {
+        this.checks.report(
+          'time-stands-still',
+          undefined,
+          `${maxStepsPerInstant} steps at one time`,
+        );
       }
     }
   }
 
   /**
-   * Runs until all views agree, for `holdMs` longer, and until they agree again: a suspicion of the last seconds may still
-   * have to spread. Returns how long the first agreement took.
+   * Runs until all views converge, then for another `holdMs`, and then until they converge again,
+   * because a late suspicion may still be spreading. Returns how long the first convergence took.
    */
   #settle(settleMs: number, holdMs: number): number | undefined {
     const healedMs = this.time.nowMs;
     if (!this.#hasAgreedWithin(settleMs)) return undefined;
     const agreedAfterMs = this.time.nowMs - healedMs;
-    this.#say(`--- ${this.time.nowMs} ms: all views agree`);
+    this.#log(`--- ${this.time.nowMs} ms: all views agree`);
     this.runUntil(this.time.nowMs + holdMs);
     this.#hasAgreedWithin(settleMs);
     return agreedAfterMs;
@@ -303,9 +308,9 @@ export class Simulation implements World {
 
   #reportSendError(host: Host, probe: number | undefined): void {
     if (probe === undefined) return;
-    const { life } = host;
+    const { generation } = host;
     this.time.at(this.time.nowMs, () =>
-      host.whenRunning(life, () => host.feed({ type: 'sendFailed', sequence: probe })),
+      host.whenRunning(generation, () => host.feed({ type: 'sendFailed', sequence: probe })),
     );
   }
 
@@ -325,7 +330,7 @@ export class Simulation implements World {
         this.#deliveries.push(delivery);
         this.#listeners.delivery?.(delivery);
       }
-      if (this.#listeners.log !== undefined) this.#tell(host, `${event.type} ${event.name}`);
+      if (this.#listeners.log !== undefined) this.#logFor(host, `${event.type} ${event.name}`);
       return;
     }
     const { type } = event;
@@ -334,25 +339,25 @@ export class Simulation implements World {
       const observation = { atMs: this.time.nowMs, node: host.name, type, member };
       if (this.#scenario.record?.includes(type) ?? true) this.#events.push(observation);
       this.#listeners.memberEvent?.(observation);
-      if (this.#listeners.log !== undefined) this.#tell(host, `${type} ${member}`);
+      if (this.#listeners.log !== undefined) this.#logFor(host, `${type} ${member}`);
     }
   }
 
-  #tell(host: Host, text: string): void {
-    this.#say(`${this.time.nowMs.toFixed(1).padStart(10)} ${host.name.padEnd(5)} ${text}`);
+  #logFor(host: Host, text: string): void {
+    this.#log(`${this.time.nowMs.toFixed(1).padStart(10)} ${host.name.padEnd(5)} ${text}`);
   }
 
-  #say(line: string): void {
+  #log(line: string): void {
     this.#listeners.log?.(line);
   }
 
   #gather(host: Host): void {
-    this.#queries.push(...host.conversation.requests.outcomes(host.name));
-    this.#keys.push(...host.conversation.requests.keys);
+    this.#queries.push(...host.application.requests.outcomes(host.name));
+    this.#keys.push(...host.application.requests.keys);
   }
 
   #checkOverdue(host: Host): void {
-    const name = host.isPaused ? undefined : host.conversation.requests.overdue(this.time.nowMs);
+    const name = host.isPaused ? undefined : host.application.requests.overdue(this.time.nowMs);
     if (name !== undefined) this.checks.report('query-end', host, `${name} did not end`);
   }
 
@@ -388,8 +393,20 @@ function mappedIntoIPv6(bytes: Uint8Array): Uint8Array {
 }
 
 /**
- * Runs a scenario in virtual time. The same scenario and seed always give the same history. `log` is called with a line
- * for each important event.
+ * Runs a scenario in virtual time. The same scenario and seed always produce the same history. A
+ * violated invariant stops the run and is reported in the result's `violations`.
+ *
+ * @param log Called with a line for each significant event.
+ * @example
+ * ```ts
+ * import { simulate } from '@tserf/simulator';
+ *
+ * const result = simulate(
+ *   { name: 'one crash', nodes: 20, steps: [{ atMs: 20_000, do: 'crash', node: 'n7' }], runMs: 60_000 },
+ *   42,
+ * );
+ * console.log(result.violations, result.agreedAfterMs);
+ * ```
  */
 export function simulate(scenario: Scenario, seed: number, log?: (line: string) => void): Result {
   return new Simulation(scenario, seed, { log }).run();

@@ -2,10 +2,10 @@ import { RandomSource } from '../determinism/random-source.js';
 import type { NetworkModel, Nodes } from '../network/network.js';
 import { nodeNames, type Scenario, type Step } from './scenario.js';
 
-/** Faults begin after the first joins. */
+/** Faults start after the initial joins. */
 const firstFaultMs = 8_000;
 
-/** What the faults of a scenario are drawn from. */
+/** The inputs for generating a scenario's faults. */
 interface Draw {
   readonly random: RandomSource;
   readonly names: readonly string[];
@@ -13,8 +13,8 @@ interface Draw {
 }
 
 /**
- * The random scenario of a seed: a cluster of 5 to 100 nodes, most of them small, with a network of random quality and
- * random faults. The first node always restarts, so that the others have a node to join.
+ * Generates a scenario from a seed, with 5 to 100 nodes (usually few), random network quality and
+ * random faults. The first node always comes back, so that the others have a node to join.
  */
 export function randomScenario(seed: number): Scenario {
   const random = new RandomSource(seed).fork(3);
@@ -26,7 +26,7 @@ export function randomScenario(seed: number): Scenario {
     ...Array.from({ length: random.integer(2, 4 + Math.floor(nodes / 8)) }, () =>
       random.pick(kindsOfFaults)(draw),
     ).flat(),
-    ...Array.from({ length: random.integer(1, 3) }, () => random.pick(kindsOfTalk)(draw)).flat(),
+    ...Array.from({ length: random.integer(1, 3) }, () => random.pick(kindsOfTraffic)(draw)).flat(),
   ];
   return {
     name: `seed ${seed}`,
@@ -36,7 +36,7 @@ export function randomScenario(seed: number): Scenario {
     encryption: random.chance(0.1),
     steps: steps.sort((one, other) => one.atMs - other.atMs),
     runMs,
-    // A leave that gossip lost spreads by push/pull only, which takes several minutes.
+    // A leave that gossip failed to deliver only spreads by push/pull, which takes several minutes.
     settleMs: 900_000,
   };
 }
@@ -61,7 +61,7 @@ function randomNetwork(random: RandomSource): NetworkModel {
   };
 }
 
-/** Each returns the steps of one fault. */
+/** Each generator returns the steps for one fault. */
 const kindsOfFaults: readonly ((draw: Draw) => Step[])[] = [
   crash,
   crash,
@@ -81,8 +81,8 @@ const kindsOfFaults: readonly ((draw: Draw) => Step[])[] = [
   massRestart,
 ];
 
-/** Messages between the nodes. */
-const kindsOfTalk: readonly ((draw: Draw) => Step[])[] = [events, events, query, newKey];
+/** Generators for application traffic. */
+const kindsOfTraffic: readonly ((draw: Draw) => Step[])[] = [events, events, query, newKey];
 
 function crash({ random, names, untilMs }: Draw): Step[] {
   const node = random.pick(names);
@@ -215,15 +215,15 @@ function forceLeave({ random, names, untilMs }: Draw): Step[] {
   ];
 }
 
-/** Several at once, from one node or from many. */
+/** Generates a burst of events from random nodes. */
 function events({ random, names, untilMs }: Draw): Step[] {
   const atMs = random.between(firstFaultMs, untilMs);
-  const story = random.integer(1, 1e9);
+  const burstId = random.integer(1, 1e9);
   return Array.from({ length: random.integer(1, 20) }, (_, index) => ({
     atMs: atMs + random.between(0, 2_000),
     do: 'event',
     node: random.pick(names),
-    name: `event ${story}-${index}`,
+    name: `event ${burstId}-${index}`,
   }));
 }
 
@@ -240,7 +240,7 @@ function query({ random, names, untilMs }: Draw): Step[] {
   ];
 }
 
-/** An additional key does no harm to nodes that miss it. */
+/** Only installs or lists keys, which is harmless for nodes that miss the operation. */
 function newKey({ random, names, untilMs }: Draw): Step[] {
   return [
     {

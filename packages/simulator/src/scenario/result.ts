@@ -23,17 +23,17 @@ export interface QueryOutcome {
   readonly node: string;
   readonly name: string;
   readonly startedMs: number;
-  /** When the query was to end, according to its node. */
+  /** The query's deadline, according to its node. */
   readonly deadlineMs: number;
   /** The members that acked and responded, in order. */
   readonly acks: readonly string[];
   readonly responses: readonly string[];
-  /** When it ended; absent if its node stopped before. */
+  /** When the query finished, or `undefined` if its node stopped first. */
   readonly endedMs: number | undefined;
   readonly early: boolean;
 }
 
-/** The responses of the members to a key operation. */
+/** The members' responses to a key operation. */
 export interface KeyOutcome {
   readonly node: string;
   readonly report: KeyReport;
@@ -51,7 +51,7 @@ export interface Result {
   readonly steps: number;
   /** The time from the end of the faults until all views agreed; absent if they did not, or were not compared. */
   readonly agreedAfterMs: number | undefined;
-  /** Broken rules. The run stops at the first step that breaks one. */
+  /** Violated invariants. The run stops at the first step that violates one. */
   readonly violations: readonly Violation[];
   readonly events: readonly Observation[];
   readonly deliveries: readonly Delivery[];
@@ -62,12 +62,14 @@ export interface Result {
   readonly network: Readonly<NetworkCounters>;
 }
 
-/** The command that runs the scenario of a seed again and prints what happens, for the root of this repository. */
+/**
+ * Returns the command that replays a seed's scenario with logging. Run it from the repository root.
+ */
 export function replayCommand(seed: number): string {
   return `npm run replay -w packages/simulator -- ${seed}`;
 }
 
-/** Describes the broken rules of a run, and how to repeat it. */
+/** Describes a run's violations and how to reproduce them. */
 export function describeFailure({ seed, scenario, violations }: Result): string {
   const lines = violations.map(
     ({ rule, atMs, node, detail }) =>

@@ -22,15 +22,20 @@ export interface Scenario {
   readonly swim?: Partial<SwimProfile & Pick<SwimOptions, 'disableStreamProbes'>>;
   readonly serf?: Partial<Omit<SerfOptions, 'swim' | 'tags' | 'seeds'>>;
   readonly tags?: Tags;
-  /** Whether every second node spreads new messages as Serf does: at the gossip intervals only. Default: false. */
+  /**
+   * Whether every other node spreads new messages only on gossip ticks, as Serf does. Default:
+   * false.
+   */
   readonly mixedWithSerf?: boolean;
-  /** Whether packets are encrypted, at first with key 1 of `keyOf`. Default: false, which is faster. */
+  /**
+   * Whether packets are encrypted, initially with key number 1. Default: false, which is faster.
+   */
   readonly encryption?: boolean;
-  /** The network without faults, where it differs from `calmNetwork`. */
+  /** The fault-free network, as overrides of `calmNetwork`. */
   readonly network?: Partial<NetworkModel>;
-  /** The number of nodes, counted from the first, that all others join. Default: 3. */
+  /** How many of the first nodes act as seeds for the others. Default: 3. */
   readonly seeds?: number;
-  /** Whether nodes contact missing seeds again. Default: true. */
+  /** Whether nodes keep retrying missing seeds. Default: true. */
   readonly returnToSeeds?: boolean;
   /**
    * Whether nodes keep snapshots. A restarted node then keeps its clocks and joins its last members instead of the
@@ -39,45 +44,59 @@ export interface Scenario {
   readonly snapshots?: boolean;
   /** The nodes start at random times within this period. Default: 2,000. */
   readonly startOverMs?: number;
-  /** The pause before a failed join is repeated. Default: 2,000. */
+  /** The delay before a failed join is retried. Default: 2,000. */
   readonly retryJoinMs?: number;
-  /** The form of the nodes' IPv4 addresses. Default: `mixed`, which means 4 bytes for some nodes and 16 for others. */
+  /**
+   * How the nodes encode their IPv4 addresses. Default: `mixed`, where some use 4 bytes and others
+   * 16.
+   */
   readonly addressBytes?: 4 | 16 | 'mixed';
-  /** Whether packets are compressed. Default: false, which is faster and changes no decision. */
+  /**
+   * Whether packets are compressed. Default: false, which is faster and doesn't affect protocol
+   * behavior.
+   */
   readonly compression?: boolean;
-  /** The member events in the result. Default: all; a large cluster has millions. */
+  /**
+   * The types of member events to record in the result. Default: all, which can be millions in a
+   * large cluster.
+   */
   readonly record?: readonly MemberEventType[];
-  /** Whether the rules are checked after each step, and the history is hashed. Default: true; it takes time and memory. */
+  /**
+   * Whether to check the invariants after each step and hash the history, which costs time and
+   * memory. Default: true.
+   */
   readonly isChecked?: boolean;
   readonly steps?: readonly Step[];
   /**
-   * The period with faults. At its end, all faults end: cuts are repaired, paused nodes are resumed, and the network is
-   * as at the start.
+   * The duration of the fault period. When it ends, cuts are repaired, paused nodes resume, and the
+   * network returns to its initial state.
    */
   readonly runMs: number;
   /**
-   * The time for the views to agree after the faults have ended. The run ends when they do. 0 means that they are not
-   * compared. Default: 180,000.
+   * The time allowed for the views to converge after the fault period. The run ends once they do. 0
+   * skips the comparison. Default: 180,000.
    */
   readonly settleMs?: number;
   /** How long the agreement must last. Default: 5,000. */
   readonly holdMs?: number;
 }
 
-/** A fault. It ends after `forMs`, or with the period of faults. */
+/** A fault and its start time. It lasts for `forMs`, or until the end of the fault period. */
 export type Step = { readonly atMs: number } & Fault;
 
+/** A fault or an application action. The `do` field selects the kind. */
 export type Fault = Tagged<
   {
     /** Starts a node that is not running. It keeps its address unless `address` is `new`. */
     start: { node: string; address?: 'same' | 'new'; tags?: Tags };
     /**
-     * Ends the process at once. `silent`: the whole machine is down, so connections time out instead of being refused.
+     * Kills the process. With `silent`, the whole machine is down, so connections time out instead
+     * of being refused.
      */
     crash: { node: string; silent?: boolean };
-    /** Ends the process and starts a new one. */
+    /** Kills the process and starts a new one. */
     restart: { node: string; address?: 'same' | 'new' };
-    /** Leaves gracefully. The process ends afterwards. */
+    /** Leaves gracefully and then exits. */
     leave: { node: string };
     forceLeave: { node: string; target: string; prune?: boolean };
     setTags: { node: string; tags: Tags };
@@ -86,24 +105,25 @@ export type Fault = Tagged<
      * name.
      */
     event: { node: string; name: string };
-    /** Sends a query. Every node responds at once with its name. */
+    /** Sends a query. Every node immediately responds with its name. */
     query: { node: string; name: string } & Partial<
       Pick<QueryRequest, 'timeoutMs' | 'relayFactor' | 'filterNodes' | 'filterTags' | 'endEarly'>
     >;
-    /** Changes the keys of all nodes. Keys have numbers. */
+    /** Performs a key operation on all nodes. Keys are identified by number. */
     keys: { node: string; operation: KeyOperation; key?: number };
     /**
-     * Pauses the process, as SIGSTOP or a blocked event loop does. Packets wait in the socket buffer, the kernel accepts
-     * connections, and timers become due. `first` says what runs first afterwards; the shell handles packets first.
+     * Pauses the process, like SIGSTOP or a blocked event loop. Packets wait in the socket buffer,
+     * the kernel accepts connections, and timers become due. `first` determines what runs first on
+     * resume; in production, that is packets.
      */
     pause: { node: string; forMs?: number; first?: 'packets' | 'timers' };
-    /** Pauses the process for `stallMs` and resumes it for `runMs`, again and again. */
+    /** Repeatedly pauses the process for `stallMs` and resumes it for `runMs`. */
     stutter: { node: string; stallMs: number; runMs: number; forMs?: number };
     /** Delays packets to the process, but not its timers. */
     latePackets: { node: string; byMs: number; forMs?: number };
-    /** Stops packets in one direction. */
+    /** Blocks packets in one direction. */
     cut: { from: Nodes; to: Nodes; forMs?: number; sendErrors?: boolean };
-    /** Stops packets between different groups. Nodes in no group form a group of their own. */
+    /** Blocks packets between groups. Unlisted nodes together form one more group. */
     partition: { groups: readonly (readonly string[])[]; forMs?: number };
     /** Changes the quality of the network for a while. */
     network: { network: Partial<NetworkModel>; forMs?: number };
@@ -111,7 +131,7 @@ export type Fault = Tagged<
   'do'
 >;
 
-/** The key with a number. */
+/** Returns the test key with the given number. */
 export function keyOf(number: number): Uint8Array {
   return new Uint8Array(32).fill(number);
 }

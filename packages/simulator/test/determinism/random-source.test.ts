@@ -38,7 +38,7 @@ test('numbers are uniform in [0, 1)', () => {
   for (const count of buckets) expect(Math.abs(count - 10_000)).toBeLessThan(500);
 });
 
-test('a sample has different elements, as many as requested if possible', () => {
+test('a sample has distinct elements, as many as requested if possible', () => {
   fc.assert(
     fc.property(
       fc.nat(),

@@ -8,7 +8,7 @@ function digestOf(texts: readonly string[]): string {
   return hash.digest();
 }
 
-test('different histories have different hashes, even with the same bytes in other parts', () => {
+test('different histories have different hashes, even if the same bytes are split differently', () => {
   fc.assert(
     fc.property(
       fc.array(fc.string(), { maxLength: 6 }),
@@ -21,7 +21,7 @@ test('different histories have different hashes, even with the same bytes in oth
   );
 });
 
-test('the smallest difference of a time changes the hash', () => {
+test('the smallest change in a timestamp changes the hash', () => {
   const one = new TraceHash();
   const other = new TraceHash();
   one.float(1);

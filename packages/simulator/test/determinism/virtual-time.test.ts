@@ -6,7 +6,7 @@ function runAll(time: VirtualTime, untilMs = Number.MAX_VALUE): void {
   while (time.step(untilMs));
 }
 
-test('actions run in the order of their times, and then in the order of planning', () => {
+test('actions run in time order, and ties in the order they were scheduled', () => {
   fc.assert(
     fc.property(fc.array(fc.nat(8), { maxLength: 60 }), (times) => {
       const time = new VirtualTime();
@@ -23,7 +23,7 @@ test('actions run in the order of their times, and then in the order of planning
   );
 });
 
-test('an action in the past runs now, after the actions that are already planned for now', () => {
+test('an action in the past runs now, after those that are already scheduled for now', () => {
   const time = new VirtualTime();
   const ran: string[] = [];
   time.at(10, () => {

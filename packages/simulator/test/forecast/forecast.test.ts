@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { forecast, type Plan, runForecast } from '../../src/index.js';
 
-// Simulations compute all the time, so a busy machine makes them slow.
+// Simulations are CPU-bound, so they are slow on a busy machine.
 vi.setConfig({ testTimeout: 400_000 });
 
 const plan: Plan = {
@@ -15,7 +15,7 @@ const plan: Plan = {
   seed: 1,
 };
 
-test('a calm cluster: everybody learns of all nodes, events and failures', () => {
+test('in a healthy cluster every node learns of all joins, events and failures', () => {
   const phases: string[] = [];
 
   const result = forecast(plan, (phase) => phases.push(phase));
@@ -32,7 +32,7 @@ test('a calm cluster: everybody learns of all nodes, events and failures', () =>
 test('the traffic of a node is measured in each phase', () => {
   const { traffic } = forecast(plan);
 
-  // One probe with its ack each second, and now and then gossip.
+  // One probe and one ack per second, plus occasional gossip.
   expect(traffic.idle?.packetsPerSecond).toBeGreaterThan(1.9);
   expect(traffic.idle?.packetsPerSecond).toBeLessThan(10);
   expect(traffic.events?.packetBytesPerSecond).toBeGreaterThan(100);
@@ -53,7 +53,7 @@ test('without newcomers, events and killed nodes, the cluster is idle', () => {
   expect([joins, events, failures].map(({ expected }) => expected)).toEqual([0, 0, 0]);
 });
 
-test('a thread of its own gives the same result', async () => {
+test('running in a worker thread gives the same result', async () => {
   const phases: string[] = [];
 
   const result = await runForecast(plan, (phase) => phases.push(phase));

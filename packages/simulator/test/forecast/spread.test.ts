@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { spreadOf } from '../../src/forecast/forecast.js';
 
-test('the times at which half, 99 % and all were reached', () => {
+test('reports when 50, 99 and 100 percent were reached', () => {
   const delays = Array.from({ length: 100 }, (_, index) => 100 - index);
 
   expect(spreadOf(delays, 100)).toMatchObject({ missed: 0, halfMs: 50, mostMs: 99, allMs: 100 });
@@ -25,6 +25,6 @@ test('the curve rises to the share that was reached', () => {
   expect(curve.shares.at(-1)).toBe(0.5);
 });
 
-test('nothing that had to be reached gives an empty result', () => {
+test('zero expected receivers give an empty result', () => {
   expect(spreadOf([], 0)).toMatchObject({ expected: 0, missed: 0, allMs: undefined });
 });

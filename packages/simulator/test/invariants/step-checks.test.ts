@@ -42,7 +42,7 @@ function stage() {
   const stats = { intent_queue: '0', event_queue: '0', query_queue: '0' };
   const host = {
     name: 'n1',
-    life: 1,
+    generation: 1,
     endpoint: { host: '10.0.0.1', port: 7946 },
     options,
     outstandingTimers,
@@ -96,7 +96,7 @@ const probeTick: SerfInput = {
   timer: { type: 'swim', timer: { type: 'probeTick' } },
 };
 
-test('a decreasing incarnation is found', () => {
+test('a decreasing incarnation is detected', () => {
   const { entries, broken } = stage();
   entries.set('n2', entry('n2', 5, 'alive'));
   expect(broken(aboutN2)).toEqual([]);
@@ -130,10 +130,10 @@ test('a removed member may come back with any incarnation, and so may a restarte
   entries.set('n2', entry('n2', 1, 'alive'));
   expect(broken(aboutN2)).toEqual([]);
   entries.set('n2', entry('n2', 0, 'alive'));
-  expect(broken(aboutN2, [], { ...host, life: 2 })).toEqual([]);
+  expect(broken(aboutN2, [], { ...host, generation: 2 })).toEqual([]);
 });
 
-test('queues above their limits are found when a timer runs', () => {
+test('oversized queues are detected when a timer runs', () => {
   const { host, stats, broken } = stage();
   host.node.membership.queuedBroadcasts = 101;
   expect(broken(probeTick)).toEqual(['queue-over-limit']);
@@ -144,7 +144,7 @@ test('queues above their limits are found when a timer runs', () => {
   expect(broken({ type: 'timer', timer: { type: 'queueCheckTick' } })).toHaveLength(2);
 });
 
-test('unexplained timers are found when another one is scheduled', () => {
+test('leaked timers are detected when another one is scheduled', () => {
   const { outstandingTimers, broken } = stage();
   const schedule: SerfOutput = { type: 'schedule', timer: { type: 'reapTick' }, atMs: 5 };
   outstandingTimers.set('reapTick', 1);
@@ -156,7 +156,7 @@ test('unexplained timers are found when another one is scheduled', () => {
   expect(broken(probeTick, [schedule])).toEqual(['timers-leak']);
 });
 
-test('a timer without a time, and a packet to the sender itself, are found', () => {
+test('a timer without a time and a packet addressed to its sender are detected', () => {
   const { host, broken } = stage();
   const never: SerfOutput = { type: 'schedule', timer: { type: 'reapTick' }, atMs: Number.NaN };
   expect(broken(probeTick, [never])).toEqual(['bad-timer']);
@@ -182,7 +182,7 @@ test('a packet may exceed its budget by the checksum only', () => {
   expect(checks.violations.map(({ rule }) => rule)).toEqual(['packet-over-budget']);
 });
 
-test('a node that throws has broken a rule, and the message has the input', () => {
+test('a node that throws violates an invariant, and the message includes the input', () => {
   const { host, checks } = stage();
 
   const outputs = checks.guard(host, aboutN2, () => {

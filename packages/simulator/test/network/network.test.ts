@@ -59,7 +59,7 @@ test('a one-way cut does not affect the other direction', () => {
   expect(network.cutBetween('a', 'b')).toBeUndefined();
 });
 
-test('a partition separates its groups, and nodes in no group form one', () => {
+test('a partition separates its groups, and unlisted nodes form one more group', () => {
   const network = networkWith({});
 
   network.cut(partition([['a', 'b'], ['c']]));
@@ -70,7 +70,7 @@ test('a partition separates its groups, and nodes in no group form one', () => {
   expect(network.cutBetween('d', 'e')).toBeUndefined();
 });
 
-test('changes of the model can overlap, and each ends separately', () => {
+test('model changes can overlap, and each is reverted separately', () => {
   const network = networkWith({});
   const endLoss = network.change({ loss: 1 });
   const endMore = network.change({ loss: 0, duplication: 1 });
@@ -82,7 +82,7 @@ test('changes of the model can overlap, and each ends separately', () => {
   expect(network.datagram()).toHaveLength(1);
 });
 
-test('healing ends all cuts and changes', () => {
+test('healing removes all cuts and changes', () => {
   const network = networkWith({});
   network.cut(oneWayCut('all', 'all', true));
   network.change({ loss: 1 });

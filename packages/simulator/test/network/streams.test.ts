@@ -14,16 +14,16 @@ function dialOnce(target: Partial<Host> | undefined, network: (own: Network) => 
   const lines = new Network({ ...calmNetwork, latencyMs: 5, jitterMs: 0 }, new RandomSource(1));
   network(lines);
   const told: string[] = [];
-  const common = { life: 1, isUp: true, isSilent: false };
+  const common = { generation: 1, isUp: true, isSilent: false };
   const whenRunning = (_: number, action: () => void): void => action();
   const feed = (input: { readonly type: string }): void => {
     told.push(`${input.type} at ${time.nowMs}`);
   };
   const options = { swim: profiles.lan };
-  const dialler = { ...common, name: 'a', options, whenRunning, feed } as unknown as Host;
+  const dialer = { ...common, name: 'a', options, whenRunning, feed } as unknown as Host;
   const accepter = { ...common, name: 'b', whenRunning, ...target } as unknown as Host;
   const streams = new Streams(time, lines, () => (target === undefined ? undefined : accepter));
-  streams.pushPull(dialler, address, true, (success) => {
+  streams.pushPull(dialer, address, true, (success) => {
     told.push(`${success ? 'succeeded' : 'failed'} at ${time.nowMs}`);
   });
   while (time.step(60_000));
@@ -38,17 +38,17 @@ test('a stopped process refuses after a round trip', () => {
   expect(dialOnce({ isUp: false })).toEqual(['failed at 10']);
 });
 
-test('a silent machine, or an unknown address, lets the dial time out', () => {
+test('dialing a silent machine or an unknown address times out', () => {
   expect(dialOnce({ isUp: false, isSilent: true })).toEqual(['failed at 10000']);
   expect(dialOnce(undefined)).toEqual(['failed at 10000']);
 });
 
-test('a cut lets the dial time out too', () => {
+test('dialing across a cut times out', () => {
   expect(dialOnce({}, (network) => network.cut(partition([['a'], ['b']])))).toEqual([
     'failed at 10000',
   ]);
 });
 
-test('a stream without a state ends at its deadline', () => {
+test('a stream without a state is closed at its deadline', () => {
   expect(dialOnce({})).toEqual(['pushPullReady at 10', 'failed at 10000']);
 });

@@ -2,14 +2,14 @@ import { expect, test, vi } from 'vitest';
 import { describeFailure, type Scenario, type Step, simulate } from '../../src/index.js';
 import { eventsOf, play } from '../runs.js';
 
-// Simulations compute all the time, so a busy machine makes them slow.
+// Simulations are CPU-bound, so they are slow on a busy machine.
 vi.setConfig({ testTimeout: 400_000 });
 
 function five(steps: readonly Step[], changes: Partial<Scenario> = {}): Scenario {
   return { name: 'five nodes', nodes: 5, profile: 'local', steps, runMs: 20_000, ...changes };
 }
 
-test('a cluster that does not agree in time has broken a rule, and the message tells how to repeat the run', () => {
+test('failing to converge in time violates an invariant, and the message says how to reproduce the run', () => {
   const scenario = five([{ atMs: 19_999, do: 'crash', node: 'n2' }], { settleMs: 500 });
 
   const result = simulate(scenario, 7);
@@ -39,7 +39,7 @@ test('a long pause loses the packets that do not fit into the socket buffer', {
   const flooded = play(
     five([{ atMs: 10_000, do: 'pause', node: 'n2' }], {
       runMs: 2_400_000,
-      // No suspicion ends during the test, so the others keep sending packets.
+      // No suspicion expires during the test, so the others keep sending packets.
       swim: { suspicionMult: 10_000 },
     }),
     1,
@@ -57,7 +57,7 @@ test('delayed packets cause no failures if the delay is shorter than a suspicion
   expect(eventsOf(result, 'member-failed')).toEqual([]);
 });
 
-test('a cut that reports send errors starts the indirect probes at once', () => {
+test('a cut that reports send errors starts the indirect probes immediately', () => {
   const cut = (sendErrors: boolean): Scenario =>
     five([{ atMs: 8_000, do: 'cut', from: ['n1'], to: ['n2'], sendErrors }], { settleMs: 0 });
 

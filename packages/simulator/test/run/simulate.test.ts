@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { randomScenario, type Scenario, simulate } from '../../src/index.js';
 import { seedsFrom } from '../runs.js';
 
-// Simulations compute all the time, so a busy machine makes them slow.
+// Simulations are CPU-bound, so they are slow on a busy machine.
 vi.setConfig({ testTimeout: 400_000 });
 
 const eventful: Scenario = {

@@ -11,7 +11,7 @@ const crash: Scenario = {
   settleMs: 10_000,
 };
 
-test('a crashed node fails on all members, in the time that a suspicion takes', () => {
+test('a crashed node is marked as failed by all members within the suspicion timeout', () => {
   const delays = seedsFrom(1, 10).flatMap((seed) => {
     const result = play(crash, seed);
     expect(witnesses(result, 'member-failed', 'n7')).toHaveLength(19);
@@ -28,14 +28,14 @@ test('a crashed node fails on all members, in the time that a suspicion takes', 
   expect(Math.max(...delays)).toBeLessThan(33_000);
 });
 
-test('the last of four nodes sees the others fail as fast as a node of Serf', () => {
+test("the last of four nodes detects the others' failures as fast as Serf does", () => {
   for (const seed of seedsFrom(1, 20)) {
     const steps = ['n2', 'n3', 'n4'].map((node) => ({ atMs: 20_000, do: 'crash', node }) as const);
 
     const result = play({ name: 'the last of four', nodes: 4, steps, runMs: 60_000 }, seed);
 
-    // 40 clusters of Serf took 25.5, 28.5 and 32.7 s (medians), and up to 44 s. The probes of the three take up to 2, 3
-    // and 4 s, and each suspicion 24 s.
+    // The medians over 40 Serf clusters were 25.5, 28.5 and 32.7 s, with a maximum of 44 s. The
+    // three probes take up to 2, 3 and 4 s, and each suspicion 24 s.
     const delays = eventsOf(result, 'member-failed').map(({ atMs }) => atMs - 20_000);
     expect(delays).toHaveLength(3);
     expect(delays[0]).toBeLessThanOrEqual(26_000);
@@ -102,7 +102,7 @@ test('indirect probes keep two nodes alive that cannot reach each other', () => 
   }
 });
 
-test('a node that no member can receive fails, and is back after the end of the cut', () => {
+test('a node whose packets reach nobody fails, and comes back when the cut is repaired', () => {
   const scenario: Scenario = {
     name: 'a mute node',
     nodes: 8,

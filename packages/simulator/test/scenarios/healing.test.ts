@@ -6,8 +6,11 @@ import { eventsOf, play, seedsFrom, witnesses } from '../runs.js';
 const minute = 60_000;
 const hour = 60 * minute;
 
-/** Rare probes and gossip, to simulate days in seconds. The intervals of the Serf layer are unchanged. */
-const unhurried = {
+/**
+ * Infrequent probes and gossip, so that days can be simulated in seconds. The Serf layer's
+ * intervals are unchanged.
+ */
+const slowProfile = {
   probeIntervalMs: 60_000,
   probeTimeoutMs: 5_000,
   gossipIntervalMs: 20_000,
@@ -32,10 +35,10 @@ function halves(cutMs: number, more: Partial<Scenario> & { steps?: readonly Step
 
 const withoutSeeds = { returnToSeeds: false } as const;
 
-describe('after a partition there is one cluster again without an operator', () => {
-  test('of 30 hours, which is longer than Serf remembers: by the lost peers', () => {
+describe('the cluster heals without an operator after a partition', () => {
+  test('of 30 hours, longer than Serf remembers, through the lost peers', () => {
     for (const seed of seedsFrom(1, 3)) {
-      const result = play(halves(30 * hour, { ...withoutSeeds, swim: unhurried }), seed);
+      const result = play(halves(30 * hour, { ...withoutSeeds, swim: slowProfile }), seed);
 
       expect(witnesses(result, 'member-reap', 'n1')).toEqual(['n2', 'n4', 'n6']);
       expect(witnesses(result, 'member-reap', 'n2')).toEqual(['n1', 'n3', 'n5']);
@@ -43,16 +46,16 @@ describe('after a partition there is one cluster again without an operator', () 
     }
   });
 
-  test('of 30 hours: by the seeds', () => {
+  test('of 30 hours, through the seeds', () => {
     for (const seed of seedsFrom(1, 3)) {
-      const result = play(halves(30 * hour, { swim: unhurried }), seed);
+      const result = play(halves(30 * hour, { swim: slowProfile }), seed);
 
       expect(witnesses(result, 'member-reap', 'n1')).toEqual(['n2', 'n4', 'n6']);
       expect(result.agreedAfterMs).toBeLessThan(20 * minute);
     }
   });
 
-  test('in which one half restarted at other addresses: by the seeds, looked up again', () => {
+  test('in which one half restarted at new addresses, by resolving the seeds again', () => {
     const steps = ['n2', 'n4', 'n6'].map(
       (node): Step => ({ atMs: 10 * minute, do: 'restart', node, address: 'new' }),
     );
@@ -63,19 +66,19 @@ describe('after a partition there is one cluster again without an operator', () 
     }
   });
 
-  test('in which one half restarted, after Serf had erased it', () => {
+  test('in which one half restarted, after Serf had removed it', () => {
     const steps = ['n2', 'n4', 'n6'].map(
       (node): Step => ({ atMs: 26 * hour, do: 'restart', node, address: 'new' }),
     );
     for (const seed of seedsFrom(1, 3)) {
-      const result = play(halves(30 * hour, { steps, swim: unhurried }), seed);
+      const result = play(halves(30 * hour, { steps, swim: slowProfile }), seed);
 
       expect(result.agreedAfterMs).toBeLessThan(20 * minute);
     }
   });
 });
 
-test('a pruned dead member stays erased while others join and a separated one returns', () => {
+test('a pruned dead member stays removed while others join and a separated one returns', () => {
   for (const seed of seedsFrom(1, 5)) {
     const result = play(
       {
@@ -116,7 +119,7 @@ test('in a healthy cluster no seeds are contacted', () => {
   const scenario: Scenario = {
     name: 'a quiet day',
     nodes: 8,
-    swim: unhurried,
+    swim: slowProfile,
     runMs: 24 * hour,
     settleMs: 0,
   };

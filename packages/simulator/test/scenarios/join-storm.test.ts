@@ -3,8 +3,9 @@ import { expect, test } from 'vitest';
 import type { Scenario } from '../../src/index.js';
 import { median, play } from '../runs.js';
 
-test('of 1,000 nodes that join within 2 s none fails, and each knows most others 3 s later', () => {
-  // Ends before all nodes know each other, which takes half a minute of virtual time and minutes of real time.
+test('when 1,000 nodes join within 2 s, none fails and each knows most others 3 s later', () => {
+  // Stops before all nodes know each other, which takes half a minute of virtual time and minutes
+  // of real time.
   const scenario: Scenario = {
     name: 'a large join storm',
     nodes: 1_000,

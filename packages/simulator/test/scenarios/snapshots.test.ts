@@ -37,7 +37,7 @@ test('a node that crashes and restarts from its snapshot gets the events that it
   }
 });
 
-test('after a failure of all nodes they find each other by their snapshots, without seeds', () => {
+test('after all nodes fail, they find each other through their snapshots, without seeds', () => {
   for (const seed of seedsFrom(1, 10)) {
     const names = nodeNames(8);
     const scenario: Scenario = {

@@ -3,15 +3,15 @@ import { expect, test } from 'vitest';
 import { nodeNames, type Scenario, type Step } from '../../src/index.js';
 import { eventsOf, median, play } from '../runs.js';
 
-/** When the events begin. Gossip about the joins has ended then. */
+/** When the events start. Gossip about the joins has died down by then. */
 const firstMs = 20_000;
 
 interface Spread {
-  /** For each event, the time until its last node had it, in order of length. */
+  /** For each event, the time until the last node received it, sorted in ascending order. */
   readonly lastMs: readonly number[];
   /** The number of deliveries that are missing. */
   readonly missed: number;
-  /** Packets of all nodes in the whole run. */
+  /** The number of packets that all nodes sent during the run. */
   readonly packets: number;
 }
 
@@ -56,7 +56,7 @@ function spread(
 const p95 = ({ lastMs }: Spread) => lastMs[Math.ceil(0.95 * lastMs.length) - 1] ?? Number.NaN;
 
 test.each([16, 40, 100])(
-  'an event reaches the last of %i nodes within milliseconds, also with packet loss',
+  'an event reaches the last of %i nodes within milliseconds, even with packet loss',
   (nodes) => {
     const calm = spread({ nodes });
     const lossy = spread({ nodes, network: { loss: 0.05 } });
@@ -69,7 +69,7 @@ test.each([16, 40, 100])(
   },
 );
 
-test('events need no more packets than when they wait for the gossip intervals', () => {
+test('bursts need no more packets than waiting for the gossip intervals', () => {
   const atIntervals: Partial<Scenario> = { serf: { disableBursts: true } };
   const idlePackets = (options: Partial<Scenario>) =>
     spread({ nodes: 40, runMs: 72_000, ...options }, { events: 0 }).packets;
@@ -82,7 +82,7 @@ test('events need no more packets than when they wait for the gossip intervals',
 });
 
 test.each([16, 40, 100])(
-  'in a cluster of %i, half of them Serf, an event is as fast if a node of tserf sends it',
+  'in a cluster of %i with half running Serf, an event sent by a tserf node spreads just as fast',
   (nodes) => {
     const names = nodeNames(nodes);
     const steps = Array.from(
@@ -117,7 +117,7 @@ test.each([16, 40, 100])(
   },
 );
 
-test('nodes that can receive nothing for 300 ms get an event soon afterwards', () => {
+test('nodes that can receive nothing for 300 ms get an event soon afterward', () => {
   const deaf = ['n3', 'n11', 'n27', 'n38'];
   const steps = Array.from({ length: 30 }, (_, index) =>
     deaf.map(

@@ -28,9 +28,9 @@ const mistakes: Readonly<Record<string, string>> = {
   'handler-plugin.yaml':
     "2:10: 'handlers[0].use': a handler cannot have both a script and a plugin",
   'key-size.json':
-    '1:3: key size must be 16, 24 or 32 bytes, got 3 (a key is base64 of 16, 24 or 32 bytes; "tserf keygen" creates a key)',
+    '1:3: key size must be 16, 24 or 32 bytes, got 3 (a key is 16, 24 or 32 bytes in base64; "tserf keygen" creates a key)',
   'key-text.yaml':
-    '1:1: Invalid encryption key: illegal base64 data at input byte 2 (a key is base64 of 16, 24 or 32 bytes; "tserf keygen" creates a key)',
+    '1:1: Invalid encryption key: illegal base64 data at input byte 2 (a key is 16, 24 or 32 bytes in base64; "tserf keygen" creates a key)',
   'key-twice.yaml': "2:1: 'bind' is set twice",
   'keys-twice.yaml':
     '1:1: Encryption key not allowed while using a keyring (the keyring file contains the keys: remove encrypt_key)',

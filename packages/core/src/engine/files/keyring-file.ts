@@ -4,7 +4,7 @@ import { withRemedy } from '../../common/remedy.js';
 import { decodeKeyText, KeyTextError } from '../../wire/key-text.js';
 import { Keyring, KeyringError } from '../../wire/keyring.js';
 
-/** A keyring file that cannot be used; the message is Serf's (protocol/agent §5.3). */
+/** The keyring file is unreadable or invalid. The message matches Serf's (protocol/agent §5.3). */
 export class KeyringFileError extends Error {
   override readonly name = 'KeyringFileError';
 }
@@ -16,12 +16,12 @@ export interface KeyringFile {
   readonly count: number;
 }
 
-/** Room for thousands of keys. A larger file cannot be a keyring. */
+/** Enough for thousands of keys. Anything larger can't be a keyring. */
 const fileLimitBytes = 1024 * 1024;
 
 /**
- * Reads a keyring file: a JSON array of base64 keys, the first one primary (protocol/agent §18). Rejects with a
- * KeyringFileError.
+ * Reads a keyring file, which is a JSON array of base64 keys with the primary key first
+ * (protocol/agent §18). Rejects with a KeyringFileError.
  */
 export async function readKeyringFile(path: string): Promise<KeyringFile> {
   const text = await readText(path);
@@ -43,7 +43,7 @@ async function readText(path: string): Promise<string> {
   });
   if (size > fileLimitBytes) {
     throw new KeyringFileError(
-      `Failed to read keyring file: ${path} has ${size} bytes, at most ${fileLimitBytes} are read`,
+      `Failed to read keyring file: ${path} is ${size} bytes, over the limit of ${fileLimitBytes}`,
     );
   }
   const bytes = await readFile(path).catch((cause: unknown) => {
@@ -54,16 +54,16 @@ async function readText(path: string): Promise<string> {
       'it must be a file that this user can read',
     );
   });
-  // Removes a byte order mark, which some editors write.
+  // TextDecoder strips the byte order mark that some editors write.
   return new TextDecoder().decode(bytes);
 }
 
 function decodeTexts(json: string): string[] {
   const value = parse(json);
   if (value === null) return [];
-  if (!Array.isArray(value)) throw wrongKind(value, '[]string');
+  if (!Array.isArray(value)) throw typeMismatch(value, '[]string');
   return value.map((text: unknown) => {
-    if (typeof text !== 'string') throw wrongKind(text, 'string');
+    if (typeof text !== 'string') throw typeMismatch(text, 'string');
     return text;
   });
 }
@@ -72,25 +72,25 @@ function parse(json: string): unknown {
   try {
     return JSON.parse(json);
   } catch (error) {
-    // The platform's error may quote a key, so it is not even the cause.
-    const isTorn = /end of JSON|Unterminated/.test(String(error));
-    const reason = isTorn
+    // The parser's error may quote a key, so it isn't attached as the cause.
+    const isTruncated = /end of JSON|Unterminated/.test(String(error));
+    const reason = isTruncated
       ? 'unexpected end of JSON input'
-      : `line ${brokenLine(json)} is not part of a JSON list of keys`;
+      : `line ${firstInvalidLine(json)} is not part of a JSON list of keys`;
     throw new KeyringFileError(`Failed to decode keyring file: ${reason}`);
   }
 }
 
-/** The line in which the text stops being a list of strings. */
-function brokenLine(json: string): number {
+/** Returns the number of the first line that isn't valid as part of an array of strings. */
+function firstInvalidLine(json: string): number {
   const [valid = ''] = /^\s*\[?(?:\s*"[^"\n]*"\s*,?)*\s*/.exec(json) ?? [];
   return valid.split('\n').length;
 }
 
-function wrongKind(value: unknown, wanted: string): KeyringFileError {
+function typeMismatch(value: unknown, expected: string): KeyringFileError {
   const kind = typeof value === 'boolean' ? 'bool' : Array.isArray(value) ? 'array' : typeof value;
   return new KeyringFileError(
-    `Failed to decode keyring file: json: cannot unmarshal ${kind} into Go value of type ${wanted}`,
+    `Failed to decode keyring file: json: cannot unmarshal ${kind} into Go value of type ${expected}`,
   );
 }
 

@@ -7,7 +7,7 @@ import type { LogLine } from '../log.js';
 /** Only the owner may read the file: its keys decrypt all messages of the cluster. */
 const ownerOnly = 0o600;
 
-/** The pauses between attempts after a failed write. The last one repeats. */
+/** Backoff schedule for failed writes. The last delay repeats. */
 const retryMs: readonly number[] = [1_000, 2_000, 5_000, 10_000, 30_000];
 
 export interface KeyringWriterParts {
@@ -18,12 +18,12 @@ export interface KeyringWriterParts {
 }
 
 /**
- * Writes the keyring to its file, in Serf's format (protocol/serf §15.2), in the background. A write that failed, for
- * example because the disk is full, is repeated until it succeeds or the node ends.
+ * Writes the keyring file in the background, in Serf's format (protocol/serf §15.2). A failed
+ * write, for example on a full disk, is retried until it succeeds or the node stops.
  */
 export class KeyringWriter {
   readonly #parts: KeyringWriterParts;
-  #wanted: string | undefined;
+  #unsaved: string | undefined;
   /** Callbacks for the result of the next write. */
   #waiting: ((error: string | undefined) => void)[] = [];
   #writing: Promise<void> | undefined;
@@ -35,7 +35,10 @@ export class KeyringWriter {
     this.#parts = parts;
   }
 
-  /** Logs a warning if changes could not be saved, as with a file that is mounted from a secret. Never rejects. */
+  /**
+   * Logs a warning if the file isn't writable, for example because it is a mounted secret. Never
+   * rejects.
+   */
   async warnIfReadOnly(): Promise<void> {
     const { path, log } = this.#parts;
     try {
@@ -49,14 +52,17 @@ export class KeyringWriter {
     }
   }
 
-  /** Takes raw keys, the primary first. Calls `tried` after the first attempt, unless the node ends before. */
-  save(keys: readonly Uint8Array[], tried: (error: string | undefined) => void = ignore): void {
-    this.#waiting.push(tried);
-    this.#wanted = JSON.stringify(keys.map(encodeKeyText), null, 2);
+  /**
+   * Saves raw keys, primary first. Calls `onAttempt` after the first write attempt, unless the node
+   * stops before then.
+   */
+  save(keys: readonly Uint8Array[], onAttempt: (error: string | undefined) => void = ignore): void {
+    this.#waiting.push(onAttempt);
+    this.#unsaved = JSON.stringify(keys.map(encodeKeyText), null, 2);
     this.#writeNow();
   }
 
-  /** Resolves when the keys are written, or the last attempt has failed. */
+  /** Resolves once the keys have been written or a final attempt has failed. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#writeNow();
@@ -64,20 +70,23 @@ export class KeyringWriter {
   }
 
   #writeNow(): void {
-    if (this.#writing !== undefined || this.#wanted === undefined) return;
+    if (this.#writing !== undefined || this.#unsaved === undefined) return;
     this.#retry?.cancel();
     const waiting = this.#waiting.splice(0);
-    this.#writing = this.#write(this.#wanted).then((error) => {
+    this.#writing = this.#write(this.#unsaved).then((error) => {
       this.#writing = undefined;
-      // The same keys may have been saved again meanwhile.
-      if (this.#wanted === undefined) waiting.push(...this.#waiting.splice(0));
-      if (!this.#isClosed) for (const tried of waiting) tried(error);
+      // The same keys may have been saved again in the meantime.
+      if (this.#unsaved === undefined) waiting.push(...this.#waiting.splice(0));
+      if (!this.#isClosed) for (const onAttempt of waiting) onAttempt(error);
       if (this.#failures === 0) this.#writeNow();
       else this.#retryLater();
     });
   }
 
-  /** Resolves to the message for the member that asked for the change, if writing failed. It begins as Serf's does. */
+  /**
+   * On failure, resolves to the error message for the member that requested the change. Its prefix
+   * matches Serf's message.
+   */
   async #write(content: string): Promise<string | undefined> {
     const { path, log, failed } = this.#parts;
     try {
@@ -97,7 +106,7 @@ export class KeyringWriter {
       });
       return `${reason}. The change is in effect, but a restart will undo it unless the file is updated`;
     }
-    if (this.#wanted === content) this.#wanted = undefined;
+    if (this.#unsaved === content) this.#unsaved = undefined;
     if (this.#failures > 0) log({ level: 'INFO', text: `serf: keyring file written: ${path}` });
     this.#failures = 0;
     return undefined;

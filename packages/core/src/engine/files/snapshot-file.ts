@@ -3,32 +3,33 @@ import { systemErrorText } from '../../common/error-text.js';
 import { withRemedy } from '../../common/remedy.js';
 import { openToAppend, replaceFile } from '../../common/replace-file.js';
 
-/** A snapshot that cannot be opened; the message is Serf's. */
+/** The snapshot cannot be opened. The message matches Serf's. */
 export class SnapshotError extends Error {
   override readonly name = 'SnapshotError';
 }
 
-/** The file of a snapshot. Every promise rejects with the system's error. */
+/** Storage for a snapshot. All methods reject with the system error. */
 export interface SnapshotDisk {
   readonly sizeBytes: number;
   append(text: string): Promise<void>;
-  /** Replaces the whole content. A reader sees the old or the new one, also after a power failure. */
+  /** Replaces the contents atomically and durably. */
   replace(text: string): Promise<void>;
-  /** Resolves when all content is on the disk. */
+  /** Flushes the contents to disk. */
   sync(): Promise<void>;
   close(): Promise<void>;
 }
 
-/** Names and addresses are much shorter. Of a longer line, only the start is read. */
-const longestLine = 8_192;
+/** Longer lines are truncated when read. Real names and addresses are much shorter. */
+const maxLineLength = 8_192;
 
 /**
- * A power failure can leave zero bytes in place of the last writes, and the next record follows them without a line break.
- * The zeros stay with the text before them, which marks it as damaged.
+ * A power failure can leave NUL bytes in place of the last writes, and the next record then follows
+ * without a line break. Splitting after the NULs keeps them with the preceding text, which marks
+ * that line as corrupt.
  */
 const lineEnd = /\n|(?<=\0)(?!\0)/;
 
-/** Readable by all users: every member of the cluster knows the content. */
+/** World-readable, because every cluster member knows the contents anyway. */
 const mode = 0o644;
 
 /** The snapshot file of this node. */
@@ -46,7 +47,7 @@ export class SnapshotFile implements SnapshotDisk {
     const file = new SnapshotFile(path);
     try {
       file.#handle = await openToAppend(path, mode);
-      // A compaction would replace a device by a file.
+      // Compaction would replace a device such as /dev/null with a regular file.
       if (!(await file.#handle.stat()).isFile()) throw new Error('not a regular file');
       await file.#read(line);
       return file;
@@ -55,7 +56,7 @@ export class SnapshotFile implements SnapshotDisk {
       const text = `failed to open snapshot: open ${path}: ${systemErrorText(cause)}`;
       throw withRemedy(
         new SnapshotError(text, { cause }),
-        'choose a file in an existing directory where this user can write',
+        'choose a file in an existing directory that this user can write to',
       );
     }
   }
@@ -75,7 +76,7 @@ export class SnapshotFile implements SnapshotDisk {
   }
 
   async replace(text: string): Promise<void> {
-    // The handle would belong to the old file, and Windows cannot replace a file that is open.
+    // The handle would keep pointing to the old file, and Windows can't replace an open file.
     await this.close();
     await replaceFile(this.#path, text, mode);
     this.#sizeBytes = Buffer.byteLength(text);
@@ -96,8 +97,8 @@ export class SnapshotFile implements SnapshotDisk {
     const content = await handle.readFile();
     this.#sizeBytes = content.lastIndexOf('\n') + 1;
     const lines = content.toString('utf8', 0, this.#sizeBytes).split(lineEnd);
-    for (const text of lines.slice(0, -1)) line(text.slice(0, longestLine));
-    // On Windows, a handle that appends cannot truncate.
+    for (const text of lines.slice(0, -1)) line(text.slice(0, maxLineLength));
+    // On Windows, a handle opened for appending can't truncate.
     if (content.length > this.#sizeBytes) await truncate(this.#path, this.#sizeBytes);
   }
 }

@@ -6,37 +6,40 @@ import type { LogLine } from '../log.js';
 import type { SnapshotDisk } from './snapshot-file.js';
 
 export interface SnapshotWriterOptions {
-  /** How much time a crash may lose. */
+  /** The flush delay, which is how much recent history a crash can lose. */
   readonly flushMs: number;
-  /** Lines that wait for a slow disk. Beyond it, they are dropped and the whole file is written again. */
+  /**
+   * Maximum size of the lines buffered for a slow disk. On overflow, they are dropped and the whole
+   * file is rewritten.
+   */
   readonly pendingLimitBytes: number;
-  /** The pause after a failed write. It doubles each time. */
+  /** The initial delay of the exponential backoff after a failed write. */
   readonly firstRetryMs: number;
-  readonly longestRetryMs: number;
-  /** The time between two log lines while writing fails. */
-  readonly complaintMs: number;
+  readonly maxRetryMs: number;
+  /** Minimum interval between log lines while writes keep failing. */
+  readonly errorLogIntervalMs: number;
 }
 
 const defaults: SnapshotWriterOptions = {
   flushMs: 100,
   pendingLimitBytes: 1024 * 1024,
   firstRetryMs: 1_000,
-  longestRetryMs: 30_000,
-  complaintMs: 300_000,
+  maxRetryMs: 30_000,
+  errorLogIntervalMs: 300_000,
 };
 
-/** What was written. */
+/** Write statistics. */
 export interface SnapshotCounters {
   readonly lines: number;
   readonly compactions: number;
   readonly errors: number;
-  /** Records whose names contain a line break. */
+  /** Number of records skipped because the name contains a line break. */
   readonly unwritable: number;
 }
 
 /**
- * Writes the snapshot in the background, so that a slow disk never delays packets. The file is a copy of the state in memory:
- * after any error, the whole file is written again.
+ * Writes the snapshot in the background, so that a slow disk never delays packets. The in-memory
+ * state is the source of truth, and the whole file is rewritten from it after any error.
  */
 export class SnapshotWriter {
   readonly #disk: SnapshotDisk;
@@ -46,11 +49,11 @@ export class SnapshotWriter {
   #pending: string[] = [];
   #pendingBytes = 0;
   #compactedBytes = 0;
-  /** The file differs from the state, and appending lines cannot repair it. */
+  /** Set when the file has diverged from the state in a way that appending can't fix. */
   #mustRewrite = false;
   #mustSync = false;
   #failures = 0;
-  #complainedMs = Number.NEGATIVE_INFINITY;
+  #errorLoggedMs = Number.NEGATIVE_INFINITY;
   #timer: Timer | undefined;
   #work: Promise<void> | undefined;
   #isClosed = false;
@@ -82,7 +85,7 @@ export class SnapshotWriter {
     this.#flushSoon();
   }
 
-  /** Writes at once, and syncs the file. */
+  /** Writes immediately and syncs the file. */
   writeThrough(records: readonly SnapshotRecord[]): void {
     this.#mustSync = true;
     this.write(records);
@@ -110,10 +113,10 @@ export class SnapshotWriter {
     if (this.#mustRewrite) return;
     this.#pending.push(line);
     this.#pendingBytes += line.length;
-    if (this.#pendingBytes > this.#options.pendingLimitBytes) this.#giveUpPending();
+    if (this.#pendingBytes > this.#options.pendingLimitBytes) this.#discardPending();
   }
 
-  #giveUpPending(): void {
+  #discardPending(): void {
     this.#mustRewrite = true;
     this.#pending = [];
     this.#pendingBytes = 0;
@@ -121,7 +124,7 @@ export class SnapshotWriter {
 
   #flushSoon(): void {
     if (this.#isClosed || this.#work !== undefined || this.#timer !== undefined) return;
-    this.#timer = after(this.#pauseMs, () => this.#flushNow());
+    this.#timer = after(this.#flushDelayMs, () => this.#flushNow());
   }
 
   #flushNow(): void {
@@ -137,10 +140,10 @@ export class SnapshotWriter {
     return this.#mustRewrite || this.#mustSync || this.#pending.length > 0;
   }
 
-  get #pauseMs(): number {
-    const { flushMs, firstRetryMs, longestRetryMs } = this.#options;
+  get #flushDelayMs(): number {
+    const { flushMs, firstRetryMs, maxRetryMs } = this.#options;
     if (this.#failures === 0) return flushMs;
-    return Math.min(firstRetryMs * 2 ** (this.#failures - 1), longestRetryMs);
+    return Math.min(firstRetryMs * 2 ** (this.#failures - 1), maxRetryMs);
   }
 
   async #attempt(): Promise<void> {
@@ -152,8 +155,8 @@ export class SnapshotWriter {
       this.#mustSync = false;
       this.#recovered();
     } catch (error) {
-      // The file may end with half a line, which the next record must not continue.
-      this.#giveUpPending();
+      // The file may now end in a partial line, so appending is no longer safe.
+      this.#discardPending();
       this.#failed(error);
     }
   }
@@ -167,7 +170,7 @@ export class SnapshotWriter {
   }
 
   async #rewrite(): Promise<void> {
-    // Records that arrive while the file is written are appended afterwards.
+    // Records that arrive during the rewrite are appended afterward.
     this.#mustRewrite = false;
     this.#takePending();
     const lines = this.#state.records().map(encodeSnapshotRecord);
@@ -186,28 +189,28 @@ export class SnapshotWriter {
   #recovered(): void {
     if (this.#failures === 0) return;
     this.#failures = 0;
-    this.#complainedMs = Number.NEGATIVE_INFINITY;
-    this.#log({ level: 'INFO', text: 'serf: Snapshot is written again' });
+    this.#errorLoggedMs = Number.NEGATIVE_INFINITY;
+    this.#log({ level: 'INFO', text: 'serf: Snapshot writes have recovered' });
   }
 
   #failed(error: unknown): void {
     this.#counts.errors += 1;
     this.#failures += 1;
     const nowMs = performance.now();
-    if (nowMs - this.#complainedMs < this.#options.complaintMs) return;
-    this.#complainedMs = nowMs;
+    if (nowMs - this.#errorLoggedMs < this.#options.errorLogIntervalMs) return;
+    this.#errorLoggedMs = nowMs;
     const text = `serf: Failed to update snapshot: ${systemErrorText(error)}; retrying until it succeeds`;
     this.#log({ level: 'ERR', text });
   }
 }
 
-/** A smaller file is never compacted (protocol/serf §19.3). */
-const smallestCompaction = 131_072;
+/** Files below this size are never compacted (protocol/serf §19.3). */
+const minCompactionBytes = 131_072;
 
-/** Bytes for each known node that a file may have before it is compacted. */
+/** File size allowed per known node before compaction. */
 const bytesPerNode = 256;
 
 /** The size in bytes above which a file is compacted. `compactedBytes` is its size after the last compaction. */
 export function compactionThreshold(knownNodes: number, compactedBytes: number): number {
-  return Math.max(smallestCompaction, bytesPerNode * knownNodes, 2 * compactedBytes);
+  return Math.max(minCompactionBytes, bytesPerNode * knownNodes, 2 * compactedBytes);
 }

@@ -25,27 +25,33 @@ export interface Recorded {
   coordinate(name: string): Coordinate | undefined;
 }
 
-/** The member limit of an engine, and a limit for failed members. */
+/** `aliveLimit` equals the engine's member limit. */
 const limits = { aliveLimit: 65_536, failedLimit: 8_192 } as const;
 
-/** How often clocks are checked that changed without an event, such as by a push/pull. This is Serf's interval. */
+/**
+ * How often to check for clock changes that happened without an event, such as through a push/pull.
+ * Serf uses the same interval.
+ */
 const clockIntervalMs = 500;
 
-/** Coordinates change slowly, and an old one is still a good start. */
+/** Coordinates change slowly, and a stale one is still a good starting point. */
 const coordinateIntervalMs = 600_000;
 
-/** How long the last write may take. A disk that hangs must not delay the shutdown. */
+/** Timeout for the final write, so that a hung disk can't block shutdown. */
 const closeMs = 1_000;
 
-/** A node's snapshot: the state from before the start, and a record of all changes since. */
+/**
+ * A node's snapshot. Provides the state saved by the previous run and records all changes from now
+ * on.
+ */
 export class Snapshot {
   readonly restored: RestoredState;
-  /** The members when the node ended, including itself. */
+  /** The live members at the end of the previous run, including this node. */
   readonly previous: readonly KnownPeer[];
   readonly #self: string;
   readonly #recorder: SnapshotRecorder;
   readonly #writer: SnapshotWriter;
-  readonly #log: HeldLog;
+  readonly #log: BufferedLog;
   #node: Recorded | undefined;
   #tick: Timer | undefined;
   #coordinateMs = performance.now();
@@ -55,12 +61,12 @@ export class Snapshot {
   static async open(options: SnapshotOptions): Promise<Snapshot> {
     const replay = new Replay({ ...limits, rejoinAfterLeave: options.rejoinAfterLeave });
     const file = await SnapshotFile.open(options.path, (line) => replay.line(line));
-    const log = new HeldLog();
+    const log = new BufferedLog();
     for (const line of replayLines(replay)) log.write(line);
     return new Snapshot(options.self, replay.state, file, log);
   }
 
-  private constructor(self: string, state: SnapshotState, file: SnapshotFile, log: HeldLog) {
+  private constructor(self: string, state: SnapshotState, file: SnapshotFile, log: BufferedLog) {
     this.restored = state.restored(self);
     this.previous = state.alive();
     this.#self = self;
@@ -72,7 +78,7 @@ export class Snapshot {
     );
   }
 
-  /** Records `node` from now on, and writes the log lines of the opening to `log`. */
+  /** Starts recording `node`, and flushes the log lines buffered during `open` to `log`. */
   follow(node: Recorded, log: (line: LogLine) => void): void {
     this.#node = node;
     this.#observe(node.metrics);
@@ -106,7 +112,7 @@ export class Snapshot {
     metrics.observe('snapshot_unwritable_names', () => writer.counters.unwritable);
   }
 
-  /** Writes the last records. Resolves within a second, also when writing fails. */
+  /** Writes the remaining records. Resolves within a second, even if writing fails. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -134,7 +140,7 @@ export class Snapshot {
   #writeCoordinate(): void {
     this.#coordinateMs = performance.now();
     const coordinate = this.#node?.coordinate(this.#self);
-    // Every node starts at the origin, so there is nothing to keep.
+    // Every node starts at the origin, so that isn't worth saving.
     if (coordinate !== undefined && coordinate !== origin)
       this.#writer.write(this.#recorder.coordinate(coordinate));
   }
@@ -142,7 +148,7 @@ export class Snapshot {
 
 type DiskMetric = 'serf.snapshot.appendLine' | 'serf.snapshot.compact';
 
-/** The same disk, with the milliseconds of its writes measured. */
+/** Wraps a disk to measure the duration of its writes. */
 function measuredDisk(
   disk: SnapshotDisk,
   measure: (name: DiskMetric, ms: number) => void,
@@ -163,8 +169,8 @@ function measuredDisk(
   };
 }
 
-/** Keeps log lines until the log exists. */
-class HeldLog {
+/** Buffers log lines until a log is available. */
+class BufferedLog {
   #held: LogLine[] = [];
   #log: ((line: LogLine) => void) | undefined;
 

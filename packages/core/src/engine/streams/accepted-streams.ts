@@ -15,28 +15,36 @@ import {
   ExchangeError,
   type Exchanges,
   isStreamFailure,
-  pauseFor,
   type StreamOptions,
   type StreamParts,
   sealState,
+  yieldIfLarge,
 } from './exchanges.js';
 
-/** Concurrent accepted streams. A further one displaces the oldest whose request is incomplete, or else is closed. */
+/**
+ * Maximum number of concurrent inbound streams. At the limit, a new stream evicts the oldest one
+ * with an incomplete request, or is closed if there is none.
+ */
 export const acceptedLimit = 512;
 
-/** Concurrent push/pulls on accepted streams (protocol/wire §12). */
+/** Maximum number of concurrent inbound push/pulls (protocol/wire §12). */
 export const exchangeLimit = 127;
 
-/** The size of all incomplete messages on accepted streams. */
+/** Maximum total size of incomplete messages on inbound streams. */
 const acceptedBytesLimit = 64 * 1024 * 1024;
 
-/** The streams that other nodes open. Each has one request, and at most one answer (protocol/wire §10.2). */
+/**
+ * Handles inbound streams. Each carries one request and at most one response (protocol/wire §10.2).
+ */
 export class AcceptedStreams {
   readonly #options: StreamOptions;
   readonly #parts: StreamParts;
   readonly #exchanges: Exchanges;
   readonly #accepted = new Set<Connection>();
-  /** The bytes of each incomplete request, oldest first. These need no key, so they must not keep members out. */
+  /**
+   * Bytes received for each incomplete request, oldest first. Anyone can send these without a key,
+   * so they must not be able to crowd out real members.
+   */
   readonly #incomplete = new Map<Connection, number>();
   #acceptedExchanges = 0;
   #acceptedBytes = 0;
@@ -47,7 +55,10 @@ export class AcceptedStreams {
     this.#exchanges = exchanges;
   }
 
-  /** Reads one request, answers it and closes the stream. Never rejects because of the other side. */
+  /**
+   * Reads one request, responds to it and closes the stream. Errors caused by the peer never make
+   * this reject.
+   */
   async accept(connection: Connection): Promise<void> {
     if (this.#accepted.size >= acceptedLimit) {
       const [oldest = connection] = this.#incomplete.keys();
@@ -80,7 +91,7 @@ export class AcceptedStreams {
     this.#incomplete.set(connection, bytes);
     try {
       for (;;) {
-        const chunk = await connection.read(decoder.lacking);
+        const chunk = await connection.read(decoder.missingBytes);
         if (!this.#incomplete.has(connection)) return undefined;
         if (chunk === undefined) {
           if (decoder.end() === 'truncated')
@@ -155,7 +166,7 @@ export class AcceptedStreams {
     const id = this.#exchanges.open();
     this.#acceptedExchanges += 1;
     try {
-      await pauseFor(state);
+      await yieldIfLarge(state);
       const from = connection.remote;
       const exchange = this.#exchanges.feed(id, {
         type: 'pushPullRequest',
@@ -164,7 +175,7 @@ export class AcceptedStreams {
         from,
       });
       if (exchange.state !== undefined) {
-        await pauseFor(exchange.state);
+        await yieldIfLarge(exchange.state);
         const answer = await sealState(exchange.state, this.#options.seal, 'accepted');
         this.#parts.metrics.set('memberlist.size.local', answer.length);
         await connection.write(answer);

@@ -15,7 +15,7 @@ import type { World } from '../world.js';
 
 export interface StreamOptions {
   readonly node: string;
-  /** The longest duration of a stream. */
+  /** The maximum lifetime of a stream. */
   readonly streamTimeoutMs: number;
   readonly seal: PacketSeal;
 }
@@ -25,16 +25,16 @@ export interface StreamParts {
   readonly log: Log;
   readonly metrics: NodeMetrics;
   readonly keyWatch: KeyWatch | undefined;
-  /** Passes an input to the core. All its outputs have been carried out when this returns. */
+  /** Passes an input to the core and executes all resulting outputs before returning. */
   readonly feed: (input: TransportInput) => void;
 }
 
-/** A failed exchange of states. The message follows `failed to join …: `. */
+/** A failed push/pull. The message is appended to `failed to join …: `. */
 export class ExchangeError extends Error {
   override readonly name = 'ExchangeError';
 }
 
-/** Whether the other side or the network caused the error. Any other error is a bug. */
+/** Whether the peer or the network caused the error. Any other error is a bug. */
 export function isStreamFailure(
   error: unknown,
 ): error is ConnectionError | ExchangeError | DecodeError {
@@ -45,11 +45,14 @@ export function isStreamFailure(
   );
 }
 
-/** The outputs of the core about one exchange. */
+/** The core's outputs for one exchange. */
 export interface Exchange {
   state: OwnPushPullState | undefined;
   refusal: string | undefined;
-  /** Resolves when the state of the other side was merged or refused, which takes a while if it is large. */
+  /**
+   * Resolves once the peer's state has been merged or rejected, which takes a while for a large
+   * state.
+   */
   readonly merged: Promise<void>;
 }
 
@@ -57,18 +60,21 @@ interface OpenExchange extends Exchange {
   readonly finish: () => void;
 }
 
-/** The running push/pulls: connects outputs of the core with their streams. */
+/** Tracks the push/pulls in progress and routes the core's outputs to their streams. */
 export class Exchanges {
   readonly #feed: (input: TransportInput) => void;
   readonly #open = new Map<ExchangeId, OpenExchange>();
   #last: ExchangeId = 0;
 
-  /** All outputs of the core must have been carried out when `feed` returns. */
+  /** `feed` must execute all of the core's outputs before it returns. */
   constructor(feed: (input: TransportInput) => void) {
     this.#feed = feed;
   }
 
-  /** Our state for an exchange: the request on a dialled stream, the answer on an accepted one. */
+  /**
+   * Stores the local state to send, as the request on an outbound stream or the response on an
+   * inbound one.
+   */
   stateFor(id: ExchangeId, state: OwnPushPullState): void {
     const exchange = this.#open.get(id);
     if (exchange !== undefined) exchange.state = state;
@@ -95,24 +101,27 @@ export class Exchanges {
     this.#open.delete(id);
   }
 
-  /** Passes an input about an exchange to the core and returns its outputs. */
+  /** Passes an input for an exchange to the core and returns the outputs. */
   feed(id: ExchangeId, input: TransportInput): Exchange {
     this.#feed(input);
     const exchange = this.#open.get(id);
-    if (exchange === undefined) throw new Error(`exchange ${id} ended while it was fed`);
+    if (exchange === undefined)
+      throw new Error(`exchange ${id} was closed while handling an input`);
     return exchange;
   }
 }
 
-/** Encoding, decoding and merging the states of smaller clusters takes less than a millisecond each. */
+/**
+ * Up to this many nodes, encoding, decoding and merging a state each take less than a millisecond.
+ */
 const smallState = 500;
 
-/** Lets packets and timers be handled before further work with a large state. */
-export async function pauseFor({ nodes }: Pick<PushPullState, 'nodes'>): Promise<void> {
+/** Yields to the event loop if the state is large, so that packets and timers aren't delayed. */
+export async function yieldIfLarge({ nodes }: Pick<PushPullState, 'nodes'>): Promise<void> {
   if (nodes.length > smallState) await nextTurn();
 }
 
-async function withPauses<T>(steps: Steps<T>): Promise<T> {
+async function runYielding<T>(steps: Steps<T>): Promise<T> {
   for (;;) {
     const step = steps.next();
     if (step.done) return step.value;
@@ -121,21 +130,24 @@ async function withPauses<T>(steps: Steps<T>): Promise<T> {
 }
 
 /**
- * Larger messages are not compressed: compressing a list of ten thousand members would block probes for a tenth of a second.
- * Every receiver accepts uncompressed messages.
+ * Larger messages are sent uncompressed, which every receiver accepts. Compressing a list of ten
+ * thousand members would block probes for 100 ms.
  */
 export const compressedLimitBytes = 128 * 1024;
 
-/** Encodes and seals a state, a large one with pauses. Rejects with an ExchangeError when Serf would refuse its size. */
+/**
+ * Encodes and seals a state, yielding to the event loop if it is large. Rejects with an
+ * ExchangeError if it exceeds Serf's size limit.
+ */
 export async function sealState(
   state: OwnPushPullState,
   seal: PacketSeal,
-  direction: 'dialled' | 'accepted',
+  direction: 'dialed' | 'accepted',
 ): Promise<Uint8Array> {
   try {
-    const userState = await withPauses(state.userState);
-    const message = await withPauses(encodePushPullInSteps({ ...state, userState }));
-    await pauseFor(state);
+    const userState = await runYielding(state.userState);
+    const message = await runYielding(encodePushPullInSteps({ ...state, userState }));
+    await yieldIfLarge(state);
     const isLarge = message.length > compressedLimitBytes;
     return sealStream(message, isLarge ? { ...seal, compression: false } : seal, direction);
   } catch (cause) {

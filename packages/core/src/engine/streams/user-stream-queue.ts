@@ -1,64 +1,65 @@
-/** What is on its way, or waits, to one address or to all. */
+/** The messages in flight or queued, either for one host or in total. */
 interface Load {
-  /** Streams that are open. */
+  /** Number of open streams. */
   open: number;
   messages: number;
   bytes: number;
 }
 
-/** Messages beyond `open` wait. Beyond the other limits there is no room. */
+/** At the `open` limit, messages are queued. At the other limits, they are rejected. */
 const limits = { open: 64, messages: 16_384, bytes: 64 * 1_024 * 1_024 } satisfies Load;
 
-/** The limits for one address are lower, so that a slow receiver leaves room for the others. */
-const limitsToOne = { open: 16, messages: 8_192, bytes: 32 * 1_024 * 1_024 } satisfies Load;
+/** The per-host limits are lower, so that one slow receiver can't starve the others. */
+const perHostLimits = { open: 16, messages: 8_192, bytes: 32 * 1_024 * 1_024 } satisfies Load;
 
-/** Limits the streams with user messages that are open at the same time. Further messages wait for their turn. */
+/** Limits how many user-message streams are open at once, and queues the excess messages. */
 export class UserStreamQueue {
   readonly #all: Load = { open: 0, messages: 0, bytes: 0 };
   readonly #byHost = new Map<string, Load>();
-  /** The oldest first. None of them could begin now. */
-  readonly #waiting: { readonly toOne: Load; readonly begin: () => void }[] = [];
+  /** Messages that are blocked by a limit, oldest first. */
+  readonly #waiting: { readonly hostLoad: Load; readonly start: () => void }[] = [];
 
   /**
-   * Takes a message of so many bytes for `host`. The promise resolves when its stream may be opened; afterwards, `end` must be called.
-   * Undefined when there is no room for it.
+   * Queues a message of `bytes` bytes for `host`. The promise resolves when its stream may be
+   * opened, after which the caller must call `release`. Returns undefined if the queue is full.
    */
-  begin(host: string, bytes: number): Promise<void> | undefined {
-    const toOne = this.#byHost.get(host) ?? { open: 0, messages: 0, bytes: 0 };
-    if (!hasRoom(this.#all, limits, bytes) || !hasRoom(toOne, limitsToOne, bytes)) return undefined;
-    this.#byHost.set(host, toOne);
-    for (const load of [this.#all, toOne]) {
+  acquire(host: string, bytes: number): Promise<void> | undefined {
+    const hostLoad = this.#byHost.get(host) ?? { open: 0, messages: 0, bytes: 0 };
+    if (!hasRoom(this.#all, limits, bytes) || !hasRoom(hostLoad, perHostLimits, bytes))
+      return undefined;
+    this.#byHost.set(host, hostLoad);
+    for (const load of [this.#all, hostLoad]) {
       load.messages += 1;
       load.bytes += bytes;
     }
-    return new Promise<void>((begin) => {
-      this.#waiting.push({ toOne, begin });
-      this.#beginNext();
+    return new Promise<void>((start) => {
+      this.#waiting.push({ hostLoad, start });
+      this.#startNext();
     });
   }
 
-  /** The stream of a message was closed. */
-  end(host: string, bytes: number): void {
-    const toOne = this.#byHost.get(host);
-    if (toOne === undefined) throw new Error(`no message to ${host} has begun`);
-    for (const load of [this.#all, toOne]) {
+  /** Frees a message's slot after its stream has closed. */
+  release(host: string, bytes: number): void {
+    const hostLoad = this.#byHost.get(host);
+    if (hostLoad === undefined) throw new Error(`no message to ${host} is in flight`);
+    for (const load of [this.#all, hostLoad]) {
       load.open -= 1;
       load.messages -= 1;
       load.bytes -= bytes;
     }
-    if (toOne.messages === 0) this.#byHost.delete(host);
-    this.#beginNext();
+    if (hostLoad.messages === 0) this.#byHost.delete(host);
+    this.#startNext();
   }
 
-  /** Begins the oldest message whose receiver has a free stream. */
-  #beginNext(): void {
+  /** Starts the oldest message whose host is below its stream limit. */
+  #startNext(): void {
     if (this.#all.open >= limits.open) return;
-    const at = this.#waiting.findIndex(({ toOne }) => toOne.open < limitsToOne.open);
+    const at = this.#waiting.findIndex(({ hostLoad }) => hostLoad.open < perHostLimits.open);
     const [next] = at === -1 ? [] : this.#waiting.splice(at, 1);
     if (next === undefined) return;
     this.#all.open += 1;
-    next.toOne.open += 1;
-    next.begin();
+    next.hostLoad.open += 1;
+    next.start();
   }
 }
 

@@ -3,10 +3,10 @@ export interface QueueLimits {
   readonly bytes: number;
 }
 
-/** Removed items are cut off in bulk, because shifting a long array is slow. */
+/** Consumed items are removed in bulk, because `shift` is slow on a long array. */
 const compactAt = 1_024;
 
-/** A queue with limits. Beyond them, the oldest items are dropped and counted. */
+/** A bounded queue. On overflow, the oldest items are dropped and counted. */
 export class DroppingQueue<T> {
   readonly #limits: QueueLimits;
   readonly #weigh: (item: T) => number;
@@ -15,7 +15,10 @@ export class DroppingQueue<T> {
   #bytes = 0;
   #dropped = 0;
 
-  /** `weigh` returns the size of an item in bytes. It must always return the same for an item. */
+  /**
+   * `weigh` returns the size of an item in bytes, and must always return the same size for the same
+   * item.
+   */
   constructor(limits: QueueLimits, weigh: (item: T) => number) {
     this.#limits = limits;
     this.#weigh = weigh;
@@ -41,14 +44,14 @@ export class DroppingQueue<T> {
   /** Removes and returns the oldest item. */
   shift(): T | undefined {
     if (this.size === 0) return undefined;
-    const item = this.#items[this.#start] as T; // the index is within
+    const item = this.#items[this.#start] as T; // the index is in range
     this.#start += 1;
     this.#bytes -= this.#weigh(item);
     if (this.#start >= compactAt && this.#start * 2 >= this.#items.length) this.#compact();
     return item;
   }
 
-  /** Removes and returns all items, the oldest first. */
+  /** Removes and returns all items, oldest first. */
   take(): readonly T[] {
     this.#compact();
     const taken = this.#items;

@@ -3,11 +3,13 @@ import { largeBuffer } from '../../wire/free-bytes.js';
 import type { EngineCommand, EngineNotice } from '../protocol.js';
 import { EngineServer } from './serve.js';
 
-// The entry of the engine's thread: connects the thread's port to an `EngineServer`.
+// Entry point of the engine thread. Connects the thread's port to an `EngineServer`.
 const port = parentPort;
 if (port === null) throw new Error('engine-thread.js must run in a worker thread');
 
-/** The bytes of a large answer to a query move to the other thread: this one does not need them any more. */
+/**
+ * Large query responses are transferred instead of copied, since this thread no longer needs them.
+ */
 function movedBytes(notice: EngineNotice): ArrayBuffer[] {
   return notice.type === 'queryResponse' ? largeBuffer(notice.payload) : [];
 }

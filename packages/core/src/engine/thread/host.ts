@@ -4,23 +4,23 @@ import { openThread } from './open-thread.js';
 
 /** The application's side of the engine. */
 export interface EngineHost {
-  /** The payload of `respond` belongs to the engine afterwards. */
+  /** The engine takes ownership of the payload of a `respond` command. */
   send(command: EngineCommand): void;
-  /** Terminates the engine's thread. Resolves when it has ended. */
+  /** Terminates the engine thread and waits for it to exit. */
   stop(): Promise<void>;
 }
 
 export interface HostListener {
   notices(batch: readonly EngineNotice[]): void;
-  /** The engine's thread has ended; `cause` is undefined after a shutdown. */
+  /** Called when the engine thread has exited. `cause` is undefined after a clean shutdown. */
   ended(cause: Error | undefined): void;
 }
 
 /**
- * Handled batches are confirmed in groups of this size, because each command wakes the engine's thread. The engine allows twice as
- * many unconfirmed batches.
+ * Processed batches are acknowledged in groups of this size, because every command wakes the engine
+ * thread. The engine allows twice as many unacknowledged batches.
  */
-const batchesPerReceipt = 4;
+const batchesPerAck = 4;
 
 /** Runs an engine in its own thread, so that a busy application does not make this node look failed. */
 export function workerHost(listener: HostListener): EngineHost {
@@ -43,7 +43,7 @@ export function workerHost(listener: HostListener): EngineHost {
   worker.on('message', (batch: readonly EngineNotice[]) => {
     listener.notices(batch);
     batches += 1;
-    if (batches < batchesPerReceipt) return;
+    if (batches < batchesPerAck) return;
     worker.postMessage([{ type: 'received', batches }] satisfies EngineCommand[]);
     batches = 0;
   });
@@ -69,7 +69,7 @@ export function inlineHost(listener: HostListener): EngineHost {
     isEnded = true;
     listener.ended(cause);
   };
-  // Loaded here, because an application whose engine has a thread does not need this code.
+  // Loaded lazily, because applications that run the engine in a worker don't need this code.
   const starting = import('./serve.js').then(({ EngineServer }) => {
     const server = new EngineServer({
       post: (batch) => {

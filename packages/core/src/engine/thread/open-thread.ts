@@ -3,25 +3,40 @@ import { dirname } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { engineProgram } from './engine-program.js';
 
-/** Less than by default. Under load, a thread then needs 20 MB less memory, and no more time. */
+/** Smaller than the default. This saves 20 MB under load with no measurable slowdown. */
 const maxYoungGenerationSizeMb = 12;
 
 let prepared: Worker | undefined;
 
-/** Starts the thread of the next engine, which then gets ready while the application loads its own code. */
+/**
+ * Starts the worker thread for the next `Cluster.start` ahead of time, so that it loads in parallel
+ * with the application's own code. Idempotent. The prepared thread doesn't keep the process alive.
+ *
+ * @example
+ * ```ts
+ * import { prepareThread } from '@tserf/core/engine-thread';
+ *
+ * prepareThread();
+ * await import('./app.js');
+ * ```
+ */
 export function prepareThread(): void {
   if (prepared !== undefined) return;
   const thread = startThread();
   prepared = thread;
-  // The process may end before it starts an engine.
+  // The process may exit without ever starting an engine.
   thread.unref();
-  // If this one fails too early, the engine gets a new one, and reports why that fails.
+  // If this thread fails before it is used, the engine starts a new one and reports that one's
+  // error.
   thread.on('error', () => {
     if (prepared === thread) prepared = undefined;
   });
 }
 
-/** The thread that was prepared, or else a new one. */
+/**
+ * Returns the prepared thread, or starts a new one. `Cluster.start` calls this; applications don't
+ * need to.
+ */
 export function openThread(): Worker {
   const thread = prepared ?? startThread();
   prepared = undefined;
@@ -39,19 +54,19 @@ function startThread(): Worker {
   });
 }
 
-/** Not in the types of the oldest supported Node. */
+/** Missing from the type definitions of the oldest supported Node.js version. */
 type WithCompileCache = typeof module & { readonly getCompileCacheDir?: () => string | undefined };
 
-/** Where the application keeps compiled modules. Threads do not inherit it. */
+/** Returns the application's compile cache directory, which worker threads don't inherit. */
 function compileCache(): string | undefined {
   const dir = (module as WithCompileCache).getCompileCacheDir?.();
-  // Node adds the directory of its version.
+  // Node.js appends a version-specific subdirectory.
   return dir === undefined ? undefined : dirname(dir);
 }
 
 /**
- * A thread inherits the Node options of the process, such as loaders. `--input-type` belongs to the text of `-e` or standard
- * input only: with it, a thread refuses to load a file.
+ * A worker inherits the process's Node.js options, such as loaders. `--input-type` only applies to
+ * `-e` and standard input, and would stop the worker from loading a file.
  */
 function inheritedArguments(): { execArgv?: string[] } {
   const { execArgv } = process;

@@ -2,12 +2,18 @@ import type { EngineNotice } from '../protocol.js';
 import { DroppingQueue } from './dropping-queue.js';
 
 export interface OutboxLimits {
-  /** Events that wait for a busy application. Beyond it, the oldest are dropped and counted. */
+  /**
+   * Maximum number of events buffered for a busy application. On overflow, the oldest are dropped
+   * and counted.
+   */
   readonly events: number;
-  /** The size of all names and payloads of these events. */
+  /** Maximum total size of the names and payloads of these events. */
   readonly eventBytes: number;
   readonly logs: number;
-  /** Acks and responses to queries of this node. Beyond it, the newest are dropped and counted. */
+  /**
+   * Maximum number of buffered acks and responses to this node's queries. On overflow, the newest
+   * are dropped and counted.
+   */
   readonly answers: number;
   readonly answerBytes: number;
 }
@@ -21,8 +27,9 @@ const defaultLimits: OutboxLimits = {
 };
 
 /**
- * The notices that wait for the application. Each member needs one entry, however often it changes. Events, log lines and answers
- * to queries have limits. The other notices are as many as the requests.
+ * Buffers notices for the application. Member changes are coalesced into one entry per member.
+ * Events, log lines and query responses have explicit limits. All other notices are bounded by the
+ * number of requests.
  */
 export class Outbox {
   readonly #limits: OutboxLimits;
@@ -30,7 +37,7 @@ export class Outbox {
   readonly #events: DroppingQueue<EventNotice>;
   readonly #logs: DroppingQueue<EngineNotice>;
   #started: EngineNotice[] = [];
-  /** Notices about requests, in order, so that the answers to a query come before its end. */
+  /** Notices about requests, kept in order so that a query's responses precede its completion. */
   #replies: EngineNotice[] = [];
   #answers = 0;
   #answerBytes = 0;
@@ -82,7 +89,7 @@ export class Outbox {
     this.#replies.push(notice);
   }
 
-  /** Only the latest notice about a member counts. */
+  /** Keeps only the latest notice for each member. */
   #replace(name: string, notice: EngineNotice): void {
     this.#members.delete(name);
     this.#members.set(name, notice);
@@ -108,8 +115,8 @@ export class Outbox {
   }
 
   /**
-   * Takes everything. The start and the members come first, so that a listener to an event finds the handle and its list of
-   * members up to date; replies come last.
+   * Drains the outbox. The start notice and member changes come first, so that event listeners see
+   * an up-to-date member list. Replies come last.
    */
   take(): EngineNotice[] {
     const batch = [
@@ -131,8 +138,8 @@ export class Outbox {
 type EventNotice = Extract<EngineNotice, { type: 'event' }>;
 
 /**
- * The size of what other members put into an event. Member events count nothing, because the number of members has its own
- * limit.
+ * Returns the size of an event's name and payload. Member events count as 0, because the number of
+ * members is limited separately.
  */
 export function eventBytes(event: EventNotice['event']): number {
   return 'payload' in event ? event.name.length + (event.payload?.length ?? 0) : 0;

@@ -5,56 +5,59 @@ import { EngineStartError } from '../engine-parts.js';
 import { type EngineCommand, type EngineNotice, shutdownRequest } from '../protocol.js';
 import { Outbox } from './outbox.js';
 
-/** The engine's side of the connection to the application. Batches cost less than half as much as single messages. */
+/**
+ * The engine's end of the channel to the application. Batching more than halves the cost per
+ * message.
+ */
 export interface EnginePort {
   post(batch: readonly EngineNotice[]): void;
-  /** Closes the port after the last batch, so that the thread can end. */
+  /** Closes the port after the last batch, so that the thread can exit. */
   close(): void;
 }
 
-/** Batches that the application has not handled yet. Beyond it, notices wait in the outbox, which is bounded. */
-const batchesUnderWay = 8;
+/** Maximum number of unacknowledged batches. Beyond that, notices wait in the bounded outbox. */
+const maxBatchesInFlight = 8;
 
-/** While many events arrive, they are gathered for this long, because each batch costs as much as dozens of events. */
+/** How long to accumulate events under load. Posting a batch costs as much as dozens of events. */
 const gatherMs = 10;
 
-/** Connects an engine with a port, in a worker thread or in the application's own thread. */
+/** Connects an engine to a port, either in a worker thread or in the application's thread. */
 export class EngineServer {
   readonly #port: EnginePort;
   readonly #outbox = new Outbox();
   #engine: Engine | undefined;
-  #underWay = 0;
+  #inFlight = 0;
   #isFlushing = false;
   #flushedMs = Number.NEGATIVE_INFINITY;
   #gathering: Timer | undefined;
-  #isEnding = false;
+  #isStopping = false;
 
   constructor(port: EnginePort) {
     this.#port = port;
   }
 
   receive(commands: readonly EngineCommand[]): void {
-    for (const command of commands) this.#carryOut(command);
+    for (const command of commands) this.#execute(command);
   }
 
-  #carryOut(command: EngineCommand): void {
+  #execute(command: EngineCommand): void {
     switch (command.type) {
       case 'start':
         void this.#start(command);
         break;
       case 'received':
-        this.#underWay -= command.batches;
+        this.#inFlight -= command.batches;
         this.#flushSoon();
         break;
       default:
-        // The application gets its handle after the start, so there is an engine.
+        // The application only sends other commands after startup, so the engine exists by now.
         this.#engine?.execute(command);
     }
   }
 
   async #start({ options }: Extract<EngineCommand, { type: 'start' }>): Promise<void> {
     try {
-      this.#engine = await Engine.start(options, (notice) => this.#tell(notice));
+      this.#engine = await Engine.start(options, (notice) => this.#notify(notice));
       const { metrics } = this.#engine;
       metrics.observe('dropped_events', () => this.#outbox.eventsDropped);
       metrics.observe('dropped_log_lines', () => this.#outbox.logsDropped);
@@ -62,25 +65,28 @@ export class EngineServer {
     } catch (error) {
       if (error instanceof EngineStartError) {
         const { code, message } = error;
-        this.#tell({ type: 'startFailed', code, message, remedy: remedyOf(error) });
+        this.#notify({ type: 'startFailed', code, message, remedy: remedyOf(error) });
       } else {
         const { message, stack } = error instanceof Error ? error : new Error(String(error));
-        this.#tell({ type: 'died', message, stack });
+        this.#notify({ type: 'died', message, stack });
       }
-      this.#isEnding = true;
+      this.#isStopping = true;
     }
   }
 
-  #tell(notice: EngineNotice): void {
+  #notify(notice: EngineNotice): void {
     this.#outbox.add(notice);
-    if (notice.type === 'done' && notice.request === shutdownRequest) this.#isEnding = true;
-    if (notice.type === 'died') this.#isEnding = true;
+    if (notice.type === 'done' && notice.request === shutdownRequest) this.#isStopping = true;
+    if (notice.type === 'died') this.#isStopping = true;
     const canWait = notice.type === 'event' || notice.type === 'log';
     if (!canWait || performance.now() - this.#flushedMs >= gatherMs) this.#flushSoon();
     else this.#gathering ??= after(gatherMs, () => this.#flush());
   }
 
-  /** Waits until the sockets were read, so that all notices of one turn of the event loop are one batch. */
+  /**
+   * Defers the flush until the sockets have been read, so that all notices from one event loop
+   * iteration form one batch.
+   */
   #flushSoon(): void {
     if (this.#isFlushing) return;
     this.#isFlushing = true;
@@ -93,11 +99,11 @@ export class EngineServer {
   #flush(): void {
     this.#gathering?.cancel();
     this.#gathering = undefined;
-    if (!this.#outbox.isEmpty && this.#underWay < batchesUnderWay) {
-      this.#underWay += 1;
+    if (!this.#outbox.isEmpty && this.#inFlight < maxBatchesInFlight) {
+      this.#inFlight += 1;
       this.#flushedMs = performance.now();
       this.#port.post(this.#outbox.take());
     }
-    if (this.#isEnding && this.#outbox.isEmpty) this.#port.close();
+    if (this.#isStopping && this.#outbox.isEmpty) this.#port.close();
   }
 }

@@ -8,24 +8,27 @@ import type { KnownPeer } from '../snapshot/restored-state.js';
 import { LostPeers } from './lost-peers.js';
 import { type Presence, Seeds } from './seeds.js';
 
-/** More than half of a very large cluster, in less memory than its member list. */
+/**
+ * Enough for more than half of a very large cluster, while using less memory than its member list.
+ */
 const lostPeerLimit = 8_192;
 
 /**
- * Reunites a cluster after a partition of any length, which Serf does not do. This node pings lost peers, and looks up and
- * contacts the seeds again for as long as they are missing.
+ * Heals partitions of any duration, which Serf doesn't do. This node pings lost peers, and keeps
+ * resolving and contacting the seeds for as long as they are missing.
  */
 export class Healing {
   readonly #context: SerfContext;
   readonly #members: Members;
   readonly #lost = new LostPeers(lostPeerLimit);
   readonly #seeds: Seeds;
-  /** Pings that were not answered yet. */
+  /** Outstanding pings, by token. */
   readonly #pinged = new Map<number, KnownPeer>();
   #lastToken = 0;
   /**
-   * Whether another node was ever a member here, before a restart too. Then a contact ends a partition, and events from the
-   * other side are wanted. Otherwise it is this node's first join, where the option `replaySeeds` decides.
+   * Whether this node has ever seen another member, including before a restart. If so, reaching a
+   * seed heals a partition, and the other side's events should be replayed. Otherwise it is the
+   * first join, and the `replaySeeds` option decides.
    */
   #hadMembers = false;
 
@@ -36,7 +39,7 @@ export class Healing {
     this.#seeds = new Seeds(seeds, context.random, healIntervalMs);
   }
 
-  /** Peers that are not members and that this node pings now and then. */
+  /** Number of former members that this node still pings occasionally. */
   get lostPeers(): number {
     return this.#lost.size;
   }
@@ -50,7 +53,7 @@ export class Healing {
     }
   }
 
-  /** Sees the outputs of the node, and notes the changes of the member list. */
+  /** Tracks membership changes by observing the node's outputs. */
   observe(output: SerfOutput): void {
     if (output.type !== 'event') return;
     const { event } = output;
@@ -68,7 +71,7 @@ export class Healing {
         }
         break;
       case 'member-reap':
-        // A member that left, or was forced to leave, does not come back.
+        // A member that left or was forced to leave isn't expected back.
         for (const member of event.members) {
           if (member.status !== 'failed') continue;
           this.#lost.add({ name: member.name, endpoint: endpointOfMember(member) });
@@ -78,8 +81,8 @@ export class Healing {
     }
   }
 
-  /** A leave intent names a node that is not a member. */
-  strangerLeft(name: string): void {
+  /** Called when a leave intent names a node that isn't a member. */
+  nonMemberLeft(name: string): void {
     if (this.#lost.forget(name)) this.#context.emit({ type: 'peerForgotten', name });
   }
 
@@ -89,13 +92,16 @@ export class Healing {
     const presence = this.#presence();
     const peers = this.#lost.choose(presence.members, random);
     for (const peer of peers) {
-      // A member with another name has this address now: it cannot answer for the lost peer.
+      // Skip the peer if a different member now has its address.
       if (!presence.has(peer.endpoint)) this.#ping(peer);
     }
     for (const address of this.#seeds.due(presence, nowMs)) emit({ type: 'lookUp', address });
   }
 
-  /** Contacts the missing members at a seed's addresses, which are `undefined` when the look-up failed. */
+  /**
+   * Contacts those of a seed's addresses that have no live member. `endpoints` is `undefined` if
+   * the lookup failed.
+   */
   seedFound(address: string, endpoints: readonly Endpoint[] | undefined): void {
     const { nowMs, options, emit } = this.#context;
     for (const to of this.#seeds.found(address, endpoints, this.#presence(), nowMs)) {
@@ -106,8 +112,9 @@ export class Healing {
   }
 
   /**
-   * Handles the result of a ping; false if it was not a ping of this part. The answer to a ping by name proves that the lost
-   * peer answered, and not another node that was given its address.
+   * Handles the result of a ping, and returns false if this class didn't send it. The ping is
+   * addressed by name, so an ack proves that the lost peer responded rather than another node that
+   * inherited its address.
    */
   pinged({ token, rttMs }: Extract<SwimNotice, { type: 'pingResult' }>): boolean {
     const peer = this.#pinged.get(token);
@@ -122,7 +129,7 @@ export class Healing {
   }
 
   #ping(peer: KnownPeer): void {
-    // Other waits have tokens from 0 up.
+    // Use negative tokens, because other components count up from 0.
     this.#lastToken -= 1;
     this.#pinged.set(this.#lastToken, peer);
     const { name: node, endpoint: to } = peer;

@@ -1,19 +1,19 @@
 import { choose, type Random } from '../../swim/random.js';
 import type { KnownPeer } from '../snapshot/restored-state.js';
 
-/** Limits the pings of one node in a round. */
-const asksPerRound = 3;
+/** Maximum number of pings that one node sends per round. */
+const pingsPerRound = 3;
 
 /**
- * Former members that this node still looks for: members that failed and were erased, and members from before a restart
- * that have not come back. With their help, two parts of a cluster find each other after a partition that was longer
- * than Serf remembers failed members.
+ * Former members that this node still tries to reach: failed members that were reaped, and members
+ * from before a restart that haven't come back. They let the two sides of a partition reconnect
+ * even after Serf would have forgotten the failed members.
  */
 export class LostPeers {
   readonly #limit: number;
   readonly #peers = new Map<string, KnownPeer>();
 
-  /** Keeps at most `limit` peers; beyond it the peer that was lost first is dropped. */
+  /** Keeps at most `limit` peers, evicting the oldest first. */
   constructor(limit: number) {
     this.#limit = limit;
   }
@@ -40,15 +40,15 @@ export class LostPeers {
   }
 
   /**
-   * Chooses the peers to ping in this round. As for failed members, the probability is the ratio of lost to present
-   * members, so that the whole cluster pings each peer about once in a round. A node that lost most of its cluster
-   * pings a few peers.
+   * Chooses the peers to ping in this round. As with reconnects to failed members, the probability
+   * is the ratio of lost peers to live members, so that the cluster as a whole pings each peer
+   * about once per round. A node that has lost most of its cluster pings several peers.
    */
   choose(presentMembers: number, random: Random): KnownPeer[] {
     if (this.#peers.size === 0) return [];
     const share = this.#peers.size / Math.max(1, presentMembers);
     if (random() > share) return [];
-    const count = Math.min(Math.max(1, Math.floor(share)), asksPerRound);
+    const count = Math.min(Math.max(1, Math.floor(share)), pingsPerRound);
     return choose(count, [...this.#peers.values()], () => true, random);
   }
 }

@@ -13,15 +13,15 @@ import { utf8Bytes, utf8Text } from '../../wire/utf8.js';
 import type { SerfContext } from '../context.js';
 import type { MemberStatus, SerfMember } from '../member.js';
 import type { Members } from '../members.js';
-import { conflictQuery, longestInternalResponseBytes } from './query-names.js';
+import { conflictQuery, maxInternalResponseBytes } from './query-names.js';
 import type { ReceivedQuery, Replies } from './replies.js';
 import { internalQuery, type QuerySink, type SentQueries } from './sent-queries.js';
 
-/** Each conflicting name is reported at most once in this time. */
+/** Minimum interval between reports about the same name. */
 const reportIntervalMs = 1_000;
-/** Names whose reports are limited one by one. */
+/** Maximum number of names that are rate-limited individually. */
 const reportedNameLimit = 1_024;
-/** The shortest time between two votes on this node's name. */
+/** Minimum interval between votes on this node's name. */
 const voteIntervalMs = 10_000;
 
 /** The token of the ping to a rival. Only one is sent at a time. */
@@ -34,8 +34,8 @@ export interface NameConflictsParts {
 }
 
 /**
- * Handles names that two nodes claim: reports them, and has the other members vote on this node's own name. They say at
- * which address they know it (protocol/serf §15.4).
+ * Reports name conflicts. If this node's own name is affected, it starts a vote in which the other
+ * members say which address they know the name under (protocol/serf §15.4).
  */
 export class NameConflicts {
   readonly #context: SerfContext;
@@ -43,7 +43,7 @@ export class NameConflicts {
   readonly #reports = new RateTable({ intervalMs: reportIntervalMs, limit: reportedNameLimit });
   #vote: ConflictVote | undefined;
   #nextVoteMs = Number.NEGATIVE_INFINITY;
-  /** The silent rival that was reported last. */
+  /** The last unresponsive rival that was reported. */
   #silentRival: string | undefined;
 
   constructor(context: SerfContext, parts: NameConflictsParts) {
@@ -105,13 +105,13 @@ export class NameConflicts {
     const vote = new ConflictVote(own, rival, () => this.#counted(vote));
     this.#vote = vote;
     const query = internalQuery(conflictQuery, utf8Bytes(self));
-    // Without a vote this node keeps its name.
+    // If the vote can't be started, this node keeps its name.
     if (this.#parts.queries().start(query, vote) !== undefined) this.#vote = undefined;
   }
 
   /**
-   * Before this node gives up its name, it pings the rival: the other members still know a node that was killed at its old
-   * address, and vote for it.
+   * Pings the rival before giving up the name. If this node was killed and restarted at a new
+   * address, the other members still know the old one and vote for it.
    */
   #counted(vote: ConflictVote): void {
     const context = this.#context;
@@ -135,7 +135,7 @@ export class ConflictVote implements QuerySink {
   readonly rival: Endpoint;
   readonly #own: Pick<SerfMember, 'address' | 'port'>;
   readonly #counted: () => void;
-  /** Members that sent a valid response, whether they know the name or not. */
+  /** Number of members that sent a valid response, whether or not they know the name. */
   responses = 0;
   matching = 0;
 
@@ -146,15 +146,15 @@ export class ConflictVote implements QuerySink {
   }
 
   /**
-   * Without any response the node keeps its name. In a cluster of two rivals, Serf makes both quit (protocol/serf §24,
-   * 10).
+   * With no responses at all, the node keeps its name. In Serf, a cluster of just the two rivals
+   * loses both (protocol/serf §24, 10).
    */
   get isWon(): boolean {
     return this.responses === 0 || this.matching >= Math.floor(this.responses / 2) + 1;
   }
 
   response(_from: string, payload: Uint8Array = new Uint8Array()): void {
-    if (payload.length > longestInternalResponseBytes) return;
+    if (payload.length > maxInternalResponseBytes) return;
     const response = readMessage(payload);
     if (!('type' in response) || response.type !== 'conflictResponse') return;
     this.responses += 1;

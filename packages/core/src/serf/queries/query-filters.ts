@@ -11,7 +11,7 @@ import { tserfTag } from './targeted-event.js';
 type Subject = Pick<SerfMember, 'name' | 'tags'>;
 type Filters = Pick<QueryRequest, 'filterNodes' | 'filterTags'>;
 
-/** The filters of a query, encoded: the names first, then one filter for each tag (protocol/serf §14.3). */
+/** Encodes a query's filters: the names first, then one filter per tag (protocol/serf §14.3). */
 export function encodeFilters({ filterNodes, filterTags }: Filters): Uint8Array[] | undefined {
   const filters: QueryFilter[] = [];
   if (filterNodes.length > 0) filters.push({ type: 'node', nodes: filterNodes });
@@ -48,7 +48,10 @@ export function filtersMatch(
   return true;
 }
 
-/** Tells for which members a query of this node is. An invalid expression matches no member. */
+/**
+ * Returns a predicate for the members that an outgoing query targets. An invalid expression matches
+ * no member.
+ */
 export function memberFilter({ filterNodes, filterTags }: Filters): (subject: Subject) => boolean {
   const names = new Set(filterNodes);
   const expressions = new TagExpressions();
@@ -69,24 +72,28 @@ function readFilter(bytes: Uint8Array): QueryFilter | DecodeError {
   }
 }
 
-/** The value of a missing tag is the empty text. */
+/** A missing tag counts as an empty string. */
 function tagValue(tags: Tags, tag: string): string {
   if (tag === tserfTag.name) return tserfTag.value;
   return Object.hasOwn(tags, tag) ? (tags[tag] ?? '') : '';
 }
 
 /**
- * For all expressions of one query: the sizes of the compiled expressions times the characters that they are matched with. The
- * sender chooses both. This allows about ten milliseconds, far more than any useful expression needs.
+ * The matching budget for all expressions of one query, measured as compiled size times input
+ * length. The sender controls both. This allows about 10 ms, far more than any useful expression
+ * needs.
  */
 const matchCostLimit = 100_000;
 
-/** Matches tag values with the expressions of one query. All together have the limits of one. */
+/**
+ * Matches tag values against the expressions of one query, which share one compile budget and one
+ * matching budget.
+ */
 class TagExpressions {
   #compileCost = 0;
   #matchCost = 0;
 
-  /** The compiled expression, or why it cannot be used. */
+  /** Returns the compiled expression or an error message. */
   compile(expression: string): GoRegex | string {
     this.#compileCost += compileCost(expression);
     if (this.#compileCost > compileCostLimit) return 'it would take too long to compile';
@@ -98,7 +105,7 @@ class TagExpressions {
     }
   }
 
-  /** Whether a value matches, or why the expression cannot be used. */
+  /** Returns whether the value matches, or an error message. */
   matches(expression: string, value: string): boolean | string {
     const regex = this.compile(expression);
     if (typeof regex === 'string') return regex;

@@ -1,15 +1,16 @@
 import type { KeyOperation } from '../input.js';
 
-/** Queries whose name begins with this prefix are answered by the nodes themselves (protocol/serf §15). */
+/** Queries with this prefix are handled internally by the node (protocol/serf §15). */
 export const internalPrefix = '_serf_';
 
 /**
- * Queries with this prefix are for the programs of the members, such as their agents. They are no events: only a responder for
- * their name sees them. A member of Serf acknowledges them and logs a warning.
+ * Queries with this prefix are reserved for tserf applications, such as the agent. They aren't
+ * emitted as events and only reach the responder registered for their name. Serf members
+ * acknowledge them and log a warning.
  */
 export const programPrefix = '_serf_tserf_';
 
-/** Asks which members are there: the ack is the whole answer. */
+/** Checks which members are reachable. Members only send an ack. */
 export const pingQuery = '_serf_ping';
 
 /** Asks for the address of a member whose name two nodes claim. */
@@ -26,5 +27,5 @@ export const keyOperations: ReadonlyMap<string, KeyOperation> = new Map(
   Object.entries(keyQueries).map(([operation, name]) => [name, operation as KeyOperation]),
 );
 
-/** Longer responses to internal queries are refused: Serf's fit into a packet. */
-export const longestInternalResponseBytes = 65_507;
+/** Larger responses to internal queries are rejected. Serf's always fit in a packet. */
+export const maxInternalResponseBytes = 65_507;

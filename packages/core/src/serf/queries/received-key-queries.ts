@@ -6,31 +6,34 @@ import type { SerfContext } from '../context.js';
 import type { KeyOperation, KeyringChangeId } from '../input.js';
 import type { ReceivedQuery, Replies, ReplyTo } from './replies.js';
 
-/** From this size on a list of the keys is truncated, and agents of Serf 0.9.4 crash when they are asked for one. */
+/** At this many keys, listings are truncated and crash Serf 0.9.4 agents. */
 const manyKeys = 20;
-/** Each packet that cannot be decrypted is tried with every key. */
+/** The keyring is limited because an undecryptable packet is tried against every key. */
 const keyLimit = 256;
-/** Serf's estimate of the bytes that a listed key takes in a response; it takes more. */
+/** Serf's estimate of the bytes per key in a listing. The real size is larger. */
 const bytesPerListedKey = 25;
 
-/** Changes whose keys are being written to the keyring file. With more, responses do not wait for the file. */
+/**
+ * Maximum number of responses waiting for a keyring file write. Beyond that, responses are sent
+ * without waiting.
+ */
 const unwrittenLimit = 64;
 
 type KeyChange = Exclude<KeyOperation, 'list'>;
 
 export interface ReceivedKeyQueriesParts {
-  /** Without keys there is no encryption. */
+  /** An empty keyring means no encryption. */
   readonly keyring: Keyring;
-  /** Whether the shell writes changed keys to a file and reports the result with `keyringKept`. */
-  readonly keepsKeys: boolean;
+  /** Whether the shell writes changed keys to a file and reports the result with `keyringSaved`. */
+  readonly persistsKeys: boolean;
   readonly replies: Replies;
 }
 
-/** Changes or lists the keys of this node when a member asks for it (protocol/serf §15.1). */
+/** Changes or lists this node's keys at another member's request (protocol/serf §15.1). */
 export class ReceivedKeyQueries {
   readonly #context: SerfContext;
   readonly #parts: ReceivedKeyQueriesParts;
-  /** The queries whose changed keys are being written. */
+  /** Queries that are waiting for their change to be written. */
   readonly #unwritten = new Map<KeyringChangeId, ReplyTo>();
   #lastChange: KeyringChangeId = 0;
 
@@ -49,8 +52,8 @@ export class ReceivedKeyQueries {
     }
   }
 
-  /** The keys of a change were written to the keyring file, or could not be: the response is sent now. */
-  kept(change: KeyringChangeId, error: string | undefined): void {
+  /** Sends the deferred response once the keyring file write has succeeded or failed. */
+  saved(change: KeyringChangeId, error: string | undefined): void {
     const query = this.#unwritten.get(change);
     if (query === undefined) return;
     this.#unwritten.delete(change);
@@ -61,9 +64,9 @@ export class ReceivedKeyQueries {
     this.#parts.replies.respond(query, encodeSerfMessage(response));
   }
 
-  /** `undefined` when the response waits until the new keys are written. */
+  /** Returns `undefined` if the response is deferred until the new keys are written. */
   #change(operation: KeyChange, query: ReceivedQuery): KeyResponse | undefined {
-    const { keyring, keepsKeys } = this.#parts;
+    const { keyring, persistsKeys } = this.#parts;
     const { emit } = this.#context;
     const key = requestedKey(query.payload);
     if (key === undefined) return responseOf(false);
@@ -76,12 +79,12 @@ export class ReceivedKeyQueries {
     this.#lastChange += 1;
     const change = this.#lastChange;
     emit({ type: 'keyringChanged', keys: keyring.keys, change });
-    if (!keepsKeys || this.#unwritten.size >= unwrittenLimit) return responseOf(true);
+    if (!persistsKeys || this.#unwritten.size >= unwrittenLimit) return responseOf(true);
     this.#unwritten.set(change, query);
     return undefined;
   }
 
-  /** Returns why the keyring refuses the change, or `undefined` when it is done. */
+  /** Returns why the keyring rejected the change, or `undefined` on success. */
   #apply(operation: KeyChange, key: Uint8Array): string | undefined {
     const { keyring } = this.#parts;
     try {
@@ -130,9 +133,9 @@ export class ReceivedKeyQueries {
 }
 
 /**
- * The response with as many keys of the list as fit, first ones first; `undefined` when not even one fits. Members that
- * ask for a list expect it to be truncated in this way. `atMost` is the number that Serf tries first when the whole list is
- * too long.
+ * Encodes a response with the longest prefix of the key list that fits, which is how requesters
+ * expect it to be truncated. Returns `undefined` if not even one key fits. `atMost` is the count
+ * that Serf tries first when the full list is too long.
  */
 export function fittingKeyList(
   list: KeyResponse & { readonly keys: readonly string[] },

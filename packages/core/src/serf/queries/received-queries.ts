@@ -1,4 +1,4 @@
-import { longestNameBytes } from '../../wire/member-name.js';
+import { maxNameBytes } from '../../wire/member-name.js';
 import type { QueryMessage } from '../../wire/serf-messages.js';
 import type { SerfContext } from '../context.js';
 import type { QueryHandle } from '../event.js';
@@ -17,25 +17,28 @@ import type { ReceivedKeyQueries } from './received-key-queries.js';
 import type { ReceivedQuery, Replies, ReplyTo } from './replies.js';
 import { carriedEvent } from './targeted-event.js';
 
-/** Queries of this many Lamport times are remembered (protocol/serf §14.4). */
+/** The size of the deduplication window, in Lamport times (protocol/serf §14.4). */
 const bufferSlots = 512;
 
-/** Queries that may share one Lamport time. */
+/** Maximum number of queries with the same Lamport time. */
 const slotLimit = 1_024;
 
-/** Queries that may wait for the application's response; beyond it the oldest can no longer be answered. */
+/**
+ * Maximum number of queries awaiting a response from the application. Beyond that, the oldest is
+ * evicted.
+ */
 const openLimit = 4_096;
 
 /** Bits of a query's `flags`. */
 export const queryFlags = {
   ackWanted: 1,
-  /** The query was sent to each receiver directly and must not be passed on. */
+  /** The query was sent directly to each recipient and must not be rebroadcast. */
   noBroadcast: 2,
 } as const;
 
 const nanosecondsPerMs = 1e6;
 
-/** Serf uses these words for every failed response. */
+/** Serf uses this prefix for every failed response, not just for key queries. */
 const errorPrefix = 'failed to respond to key query: ';
 
 export interface ReceivedQueriesParts {
@@ -52,14 +55,14 @@ interface OpenQuery {
 }
 
 /**
- * The queries that reach this node, its own included. Each is handled once: acked, and then answered by the node itself
- * or handed to the application (protocol/serf §14.4, §14.5).
+ * Handles incoming queries, including this node's own. Each query is processed once: it is acked,
+ * and then either answered internally or delivered to the application (protocol/serf §14.4, §14.5).
  */
 export class ReceivedQueries {
   readonly seen: SeenMessages<number>;
   readonly #context: SerfContext;
   readonly #parts: ReceivedQueriesParts;
-  /** Queries that the application may answer, oldest first. */
+  /** Queries that the application can still respond to, oldest first. */
   readonly #open = new Map<QueryHandle, OpenQuery>();
   #lastHandle: QueryHandle = 0;
   #handled = 0;
@@ -76,30 +79,34 @@ export class ReceivedQueries {
     });
   }
 
-  /** Queries that were for this node, its own included. */
+  /** Number of queries addressed to this node, including its own. */
   get handled(): number {
     return this.#handled;
   }
 
-  /** Handles a query if it is new; returns whether it is to be passed on. */
+  /** Handles a query if it is new. Returns whether to rebroadcast it. */
   take(query: QueryMessage): boolean {
     const { ltime, id, name, sourceNode } = query;
     const context = this.#context;
-    // A direct query arrives once. It doesn't move the clock: the other members don't see it, and would fall behind.
+    // A direct query needs no deduplication. It doesn't advance the clock, because the other
+    // members never see it and would fall behind.
     const isDirect = (query.flags & queryFlags.noBroadcast) !== 0;
     if (!isDirect && !this.seen.witness(ltime)) return false;
-    // The name is kept for as long as the query may be answered.
-    if (sourceNode.length > longestNameBytes) {
-      context.refuse(`the sender of a query has a name of ${sourceNode.length} characters`);
+    // Limit the sender's name, because it stays in memory for as long as the query is open.
+    if (sourceNode.length > maxNameBytes) {
+      context.refuse(`the sender name in a query is too long (${sourceNode.length} characters)`);
       return false;
     }
     if (!isDirect && !this.seen.add(ltime, id, name)) return false;
     const subject = { name: context.self, tags: this.#parts.tags() };
     if (filtersMatch(query.filters, subject, context)) this.#handle(query, isDirect);
-    return !isDirect && !endsOldAgents(query);
+    return !isDirect && !crashesOldAgents(query);
   }
 
-  /** Sends the application's response to a query: one for each, before its deadline. */
+  /**
+   * Sends the application's response to a query. Only one response is allowed, and only before the
+   * deadline.
+   */
   respond(request: RequestId, handle: QueryHandle, payload: Uint8Array | undefined): void {
     const problem = this.#respond(handle, payload);
     const error = problem === undefined ? undefined : errorPrefix + problem;
@@ -128,7 +135,7 @@ export class ReceivedQueries {
     else this.#askApplication(query);
   }
 
-  /** Its ack was the whole answer. */
+  /** Delivers a targeted event. It gets an ack, but no response. */
   #deliver(name: string, { ltime, id, payload, sourceNode: from }: ReceivedQuery): void {
     const event = { type: 'user', ltime, id, name, payload, from, coalesce: false } as const;
     this.#context.emit({ type: 'event', event });
@@ -182,10 +189,10 @@ export class ReceivedQueries {
 }
 
 /**
- * A change of keys without a payload ends every agent of Serf 0.9.4 that reads it (protocol/serf §15.1). No agent sends
- * one, so it is never passed on.
+ * A key change without a payload crashes every Serf 0.9.4 agent that receives it (protocol/serf
+ * §15.1). No real agent sends one, so it is never rebroadcast.
  */
-function endsOldAgents({ name, payload }: QueryMessage): boolean {
+function crashesOldAgents({ name, payload }: QueryMessage): boolean {
   const operation = keyOperations.get(name);
   const isChange = operation !== undefined && operation !== 'list';
   return isChange && (payload === undefined || payload.length === 0);

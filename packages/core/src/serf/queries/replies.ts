@@ -12,14 +12,14 @@ import { endpointOfMember, isAt, type SerfMember } from '../member.js';
 import type { Members } from '../members.js';
 import { programPrefix } from './query-names.js';
 
-/** A query that this node received. Responses after the deadline do not count. */
+/** A query that this node received. Responses after the deadline are ignored. */
 export interface ReceivedQuery extends QueryMessage {
   readonly deadlineMs: number;
-  /** The sender contacted this node itself, by stream. */
+  /** Whether the sender delivered the query directly over a stream. */
   readonly isDirect: boolean;
 }
 
-/** What is needed to respond to a query. */
+/** The fields needed to respond to a query. */
 export type ReplyTo = Pick<
   ReceivedQuery,
   | 'name'
@@ -35,9 +35,9 @@ export type ReplyTo = Pick<
 
 export interface RepliesParts {
   readonly members: Members;
-  /** Takes a response to one of this node's own queries. */
+  /** Delivers a response to one of this node's own queries. */
   readonly deliver: (response: QueryResponse) => void;
-  /** Takes a relayed message that is for this node. */
+  /** Delivers a relayed message that is addressed to this node. */
   readonly receive: (body: Uint8Array) => void;
 }
 
@@ -48,25 +48,25 @@ interface Reply {
   readonly encoded: Uint8Array;
 }
 
-/** Bit of a response's `flags`: it is an ack. */
+/** The bit in a response's `flags` that marks it as an ack. */
 const ackFlag = 1;
 
 /** A larger response does not fit into a datagram together with its framing. */
 const packetLimitBytes = 60_000;
 
 /**
- * In larger clusters, replies are delayed. The receive buffer of a socket has room for 185 small packets, and each
- * member may send an ack and a response.
+ * Replies are delayed in clusters above this size. A socket's receive buffer holds 185 small
+ * packets, and each member may send both an ack and a response.
  */
-const calmMembers = 50;
+const jitterAboveMembers = 50;
 
-/** The longest delay, for each member. */
+/** The maximum delay grows by this much per member. */
 const delayMsPerMember = 0.1;
 
-/** Further replies are sent at once. */
+/** Maximum number of delayed replies. Any more are sent immediately. */
 const delayedLimit = 1_024;
 
-/** Members relay from this memberlist version on (protocol/serf §14.8). */
+/** The first memberlist protocol version that supports relaying (protocol/serf §14.8). */
 const relayingVersion = 5;
 
 /**
@@ -84,17 +84,17 @@ export class Replies {
     this.#parts = parts;
   }
 
-  /** Confirms that the query arrived and is for this node. */
+  /** Acknowledges that the query arrived and matched this node. */
   ack(query: ReplyTo): void {
     this.#send(query, this.#response(query, ackFlag, undefined));
   }
 
-  /** A response as it is sent, type byte included. */
+  /** Encodes a response for the wire, including the type byte. */
   encode(query: ReplyTo, payload: Uint8Array): Uint8Array {
     return encodeSerfMessage(this.#response(query, 0, payload));
   }
 
-  /** Sends a copy of `payload` as a response; returns why it cannot be sent, in Serf's words. */
+  /** Sends a copy of `payload` as a response. On failure, returns the error in Serf's wording. */
   respond(query: ReplyTo, payload: Uint8Array | undefined): string | undefined {
     if (this.#isFromImpostor(query)) return `the query did not come from ${query.sourceNode}`;
     const response = this.#response(query, 0, payload);
@@ -127,8 +127,9 @@ export class Replies {
   }
 
   /**
-   * Whether the name and the address in a query belong to different members. Queries between programs of tserf can have answers that
-   * only certain members may read, so these are not sent then. Other queries are answered as in Serf.
+   * Whether the sender's name in a query doesn't match its address. Responses to tserf's reserved
+   * queries may be meant for certain members only, so they are withheld in that case. Other queries
+   * are answered as in Serf.
    */
   #isFromImpostor({ name, sourceNode, address, port }: ReplyTo): boolean {
     const member = this.#parts.members.get(sourceNode);
@@ -159,7 +160,7 @@ export class Replies {
     this.#context.schedule({ type: 'reply', reply: this.#lastDelayed }, delayMs);
   }
 
-  /** A `reply` timer is due. */
+  /** Handles the `reply` timer. */
   due(id: number): void {
     const reply = this.#delayed.get(id);
     this.#delayed.delete(id);
@@ -167,13 +168,14 @@ export class Replies {
   }
 
   /**
-   * A random delay in large clusters. All members get a query within milliseconds, and the sender would lose most of their
-   * replies if they came at once. Streams are not lost that way.
+   * Adds jitter in large clusters. All members receive a query within milliseconds, and the sender
+   * would drop most replies if they arrived simultaneously. Replies over TCP don't have this
+   * problem.
    */
   #delayMs({ deadlineMs, isDirect }: ReplyTo): number {
     if (isDirect) return 0;
     const { swim, random, nowMs } = this.#context;
-    if (swim.aliveCount <= calmMembers || this.#delayed.size >= delayedLimit) return 0;
+    if (swim.aliveCount <= jitterAboveMembers || this.#delayed.size >= delayedLimit) return 0;
     const longestMs = Math.min(delayMsPerMember * swim.aliveCount, (deadlineMs - nowMs) / 4);
     return Math.max(0, longestMs) * random();
   }
@@ -182,13 +184,14 @@ export class Replies {
     const { options, emit } = this.#context;
     const { sourceNode: node, deadlineMs, isDirect, relayFactor } = query;
     const fitsPacket = encoded.length <= Math.min(options.queryResponseSizeLimit, packetLimitBytes);
-    // A direct query is answered the way it came, so that it works for a member that receives no UDP.
+    // A direct query is also answered over TCP, so that it works for a member that can't receive
+    // UDP.
     if (fitsPacket && !isDirect) this.#sendPacket(to, node, encoded);
     else emit({ type: 'streamUser', to, node, message: encoded, deadlineMs });
     if (fitsPacket && relayFactor > 0) this.#askForRelays(query, to, encoded);
   }
 
-  /** Sends copies through other members: only the direct path from this node may be broken. */
+  /** Sends copies through other members, in case only the direct path from this node is broken. */
   #askForRelays(query: ReplyTo, to: Endpoint, inner: Uint8Array): void {
     const { self, random, options, emit } = this.#context;
     const { members } = this.#parts;

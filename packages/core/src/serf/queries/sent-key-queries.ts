@@ -3,17 +3,18 @@ import { type KeyResponse, serfMessageType } from '../../wire/serf-messages.js';
 import type { SerfContext } from '../context.js';
 import type { KeyOperation, RequestId, SerfInput } from '../input.js';
 import type { KeyReport } from '../output.js';
-import { keyQueries, longestInternalResponseBytes } from './query-names.js';
+import { keyQueries, maxInternalResponseBytes } from './query-names.js';
 import { internalQuery, type QuerySink, type SentQueries } from './sent-queries.js';
 
 type KeyRequest = Extract<SerfInput, { type: 'keys' }>;
 
-/** Requests that may wait for earlier ones, each of which takes seconds. */
+/** Maximum number of queued key operations. Each one takes seconds. */
 const waitingLimit = 64;
 
 /**
- * Asks all members to change or list their keys and counts their responses (protocol/serf §15.3). Changes run one at a
- * time, so that each reaches members that have made the previous change; lists may run at the same time.
+ * Asks all members to change or list their keys and aggregates the responses (protocol/serf §15.3).
+ * Changes run serially, so that members have applied one before the next arrives. Listings can run
+ * concurrently.
  */
 export class SentKeyQueries {
   readonly #context: SerfContext;
@@ -79,7 +80,7 @@ export class SentKeyQueries {
   }
 }
 
-/** Adds up the responses of the members. */
+/** Aggregates the members' responses. */
 class KeyTally {
   readonly #numNodes: number;
   #numResponses = 0;
@@ -123,12 +124,12 @@ class KeyTally {
   }
 }
 
-/** A member's response, or why it cannot be read, in Serf's words. */
+/** Decodes a member's response, or returns the error in Serf's wording. */
 function readResponse(payload: Uint8Array = new Uint8Array()): KeyResponse | string {
   if (payload[0] !== serfMessageType.keyResponse) {
     return `Invalid key query response type: ${payload[0] ?? 'none'}`;
   }
-  if (payload.length > longestInternalResponseBytes) {
+  if (payload.length > maxInternalResponseBytes) {
     return `Failed to decode key query response: ${payload.length} bytes do not fit into a packet`;
   }
   const message = readMessage(payload);

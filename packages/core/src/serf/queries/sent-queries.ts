@@ -12,13 +12,13 @@ import { queryFlags, type ReceivedQueries } from './received-queries.js';
 
 /** Receives the results of one query. */
 export interface QuerySink {
-  /** Set for a query of the application. */
+  /** Set if the query came from the application. */
   readonly request?: RequestId;
   /** The query was sent. Called first, unless the query cannot be sent. */
   started?(deadlineMs: number): void;
   ack?(from: string): void;
   response(from: string, payload: Uint8Array | undefined): void;
-  /** No more results follow. `early`: before the deadline. */
+  /** Called after the last result. `early` is true if the deadline hadn't been reached yet. */
   done(summary: {
     readonly acks: number;
     readonly responses: number;
@@ -29,25 +29,30 @@ export interface QuerySink {
 export interface SentQueriesParts {
   readonly members: Members;
   readonly queue: BroadcastQueue;
-  /** This node's own queries reach it in the same way as those of others. */
+  /** This node's own queries go through the same receive path as those of other members. */
   readonly received: ReceivedQueries;
 }
 
-/** Queries of this node that may run at the same time. */
+/** Maximum number of concurrent outgoing queries. */
 const runningLimit = 1_024;
-/** Members that are not known here yet may respond too, so twice the known members are accepted. */
+/**
+ * Members that this node doesn't know yet may also respond, so it accepts up to twice the member
+ * count.
+ */
 const responsesPerMember = 2;
-const fewestResponses = 64;
-/** A direct query travels by stream, but a receiver of Serf's messages expects no more than a packet holds. */
+const minResponseLimit = 64;
+/**
+ * A direct query is sent over TCP, but receivers don't accept Serf messages larger than a packet.
+ */
 const directQueryLimitBytes = 60_000;
-/** Limit for the payloads of all responses to one query. */
+/** Maximum total payload size of the responses to one query. */
 const responseBytesLimit = 64 * 1_024 * 1_024;
 
-/** Bit of a response's `flags`: it is an ack. */
+/** The bit in a response's `flags` that marks it as an ack. */
 const ackFlag = 1;
 const nanosecondsPerMs = 1e6;
 /** The longest timeout that is exact in nanoseconds: 104 days. */
-const longestTimeoutMs = 2 ** 53 / nanosecondsPerMs - 1;
+const maxTimeoutMs = 2 ** 53 / nanosecondsPerMs - 1;
 
 interface RunningQuery {
   readonly key: string;
@@ -57,11 +62,13 @@ interface RunningQuery {
   readonly acked: Set<string>;
   readonly responded: Set<string>;
   responseBytes: number;
-  /** Members whose answer is awaited; `undefined` for a query that always runs to its deadline. */
+  /**
+   * Members that have yet to respond. Undefined for a query that always runs until its deadline.
+   */
   readonly missing: Set<string> | undefined;
-  /** Members answer with an ack only. */
+  /** Whether members only send an ack and no response. */
   readonly ackSuffices: boolean;
-  isOver: boolean;
+  isFinished: boolean;
 }
 
 /** Totals over all queries of this node. */
@@ -76,11 +83,14 @@ export interface ResultCounts {
 export class SentQueries {
   readonly #context: SerfContext;
   readonly #parts: SentQueriesParts;
-  /** By Lamport time and id: two queries can have the same Lamport time (protocol/serf §24, 8). */
+  /**
+   * Keyed by Lamport time and ID, because two queries can have the same Lamport time (protocol/serf
+   * §24, 8).
+   */
   readonly #byKey = new Map<string, RunningQuery>();
   readonly #byNumber = new Map<number, RunningQuery>();
   #lastNumber = 0;
-  /** The queries of the application, by request. */
+  /** The application's queries, by request ID. */
   readonly #requests = new Map<RequestId, QuerySink>();
   readonly counts: ResultCounts = {
     acks: 0,
@@ -94,7 +104,7 @@ export class SentQueries {
     this.#parts = parts;
   }
 
-  /** Sends a query of the application. */
+  /** Sends a query for the application. */
   request(request: RequestId, query: QueryRequest): void {
     const sink = this.#applicationSink(request);
     this.#requests.set(request, sink);
@@ -104,14 +114,14 @@ export class SentQueries {
     this.#context.emit({ type: 'done', request, error });
   }
 
-  /** Ends a query of the application before its deadline. */
+  /** Finishes one of the application's queries before its deadline. */
   endRequest(request: RequestId, query: RequestId): void {
     const sink = this.#requests.get(query);
     if (sink !== undefined) this.stop(sink);
     this.#context.emit({ type: 'done', request, error: undefined });
   }
 
-  /** Sends a query. Returns why it cannot be sent, where possible in Serf's words. */
+  /** Sends a query. On failure, returns the error, in Serf's wording where possible. */
   start(request: QueryRequest, sink: QuerySink): string | undefined {
     const { options, emit } = this.#context;
     if (options.protocol < 4) return 'Feature not supported';
@@ -144,28 +154,28 @@ export class SentQueries {
     return undefined;
   }
 
-  /** Takes an ack or a response that came by packet, by stream or through a relay. */
+  /** Handles an ack or a response, whether it arrived by packet, by stream or through a relay. */
   receive(response: QueryResponse): void {
     const { ltime, id, from, flags } = response;
     const query = this.#byKey.get(keyOf(ltime, id));
     if (query === undefined) {
-      this.#context.refuse(`a query response from ${from} belongs to no query of this node`);
+      this.#context.refuse(`a query response from ${from} does not match any running query`);
       return;
     }
-    if (query.isOver || this.#context.nowMs > query.deadlineMs) return;
+    if (query.isFinished || this.#context.nowMs > query.deadlineMs) return;
     if ((flags & ackFlag) !== 0) this.#ack(query, from);
     else this.#response(query, from, response.payload);
     this.#endIfComplete(query);
   }
 
-  /** A member left or failed: its answer is no longer awaited. */
+  /** Stops waiting for a member that left or failed. */
   memberGone(name: string): void {
     for (const query of this.#byNumber.values()) {
-      if (!query.isOver && query.missing?.delete(name)) this.#endIfComplete(query);
+      if (!query.isFinished && query.missing?.delete(name)) this.#endIfComplete(query);
     }
   }
 
-  /** A `queryDeadline` timer is due. */
+  /** Handles the `queryDeadline` timer. */
   deadline(number: number): void {
     const query = this.#byNumber.get(number);
     if (query === undefined) return;
@@ -173,7 +183,7 @@ export class SentQueries {
     this.#end(query, false);
   }
 
-  /** Ends the query of a sink before its deadline. */
+  /** Finishes a sink's query before its deadline. */
   stop(sink: QuerySink): void {
     for (const query of this.#byNumber.values()) {
       if (query.sink === sink) this.#end(query, true);
@@ -208,10 +218,13 @@ export class SentQueries {
     };
   }
 
-  /** The default grows with the cluster, as the time does that gossip takes (protocol/serf §14.1). */
-  #timeoutMs(wantedMs: number): number {
-    if (wantedMs !== 0 && Number.isFinite(wantedMs)) {
-      return Math.max(0, Math.min(wantedMs, longestTimeoutMs));
+  /**
+   * The default grows with the cluster size, as does the time that gossip needs to spread
+   * (protocol/serf §14.1).
+   */
+  #timeoutMs(requestedMs: number): number {
+    if (requestedMs !== 0 && Number.isFinite(requestedMs)) {
+      return Math.max(0, Math.min(requestedMs, maxTimeoutMs));
     }
     const { options, swim } = this.#context;
     const scale = Math.ceil(Math.log10(swim.aliveCount + 1));
@@ -257,7 +270,7 @@ export class SentQueries {
       responseBytes: 0,
       missing: canEndEarly ? this.#receivers(request) : undefined,
       ackSuffices,
-      isOver: false,
+      isFinished: false,
     };
     this.#lastNumber += 1;
     this.#byNumber.set(this.#lastNumber, query);
@@ -269,7 +282,8 @@ export class SentQueries {
   #receivers(request: QueryRequest): Set<string> {
     const matches = memberFilter(request);
     const known = this.#parts.members;
-    // A rollout sends thousands of queries to single members, so these must not look at all the others.
+    // A rollout sends thousands of queries to single members, so avoid scanning the whole member
+    // list.
     const { filterNodes } = request;
     const members =
       filterNodes.length > 0 ? filterNodes.flatMap((name) => known.get(name) ?? []) : known.all();
@@ -299,7 +313,9 @@ export class SentQueries {
     if (!this.#hasRoom(query.responded, from)) return;
     const bytes = payload?.length ?? 0;
     if (query.responseBytes + bytes > responseBytesLimit) {
-      this.#context.refuse(`response of ${from} dropped: limit of ${responseBytesLimit} bytes`);
+      this.#context.refuse(
+        `response from ${from} dropped: over the limit of ${responseBytesLimit} bytes`,
+      );
       return;
     }
     query.responded.add(from);
@@ -310,9 +326,9 @@ export class SentQueries {
   }
 
   #hasRoom(senders: ReadonlySet<string>, from: string): boolean {
-    const limit = Math.max(fewestResponses, responsesPerMember * this.#parts.members.size);
+    const limit = Math.max(minResponseLimit, responsesPerMember * this.#parts.members.size);
     if (senders.size < limit) return true;
-    this.#context.refuse(`response of ${from} dropped: limit of ${limit} responses`);
+    this.#context.refuse(`response from ${from} dropped: over the limit of ${limit} responses`);
     return false;
   }
 
@@ -327,18 +343,21 @@ export class SentQueries {
     if (query.missing?.size === 0) this.#end(query, true);
   }
 
-  /** The query stays in the maps until its deadline, so that late copies of answers are recognised. */
+  /** The query stays in the maps until its deadline, so that late duplicates are recognized. */
   #end(query: RunningQuery, early: boolean): void {
-    if (query.isOver) return;
-    query.isOver = true;
+    if (query.isFinished) return;
+    query.isFinished = true;
     const { acked, responded, sink } = query;
     sink.done({ acks: acked.size, responses: responded.size, early });
   }
 
-  /** Makes room by dropping a query that ended early. False when all queries are still running. */
+  /**
+   * Makes room by evicting a query that finished early. Returns false if all queries are still
+   * running.
+   */
   #dropFinished(): boolean {
     for (const [number, query] of this.#byNumber) {
-      if (!query.isOver) continue;
+      if (!query.isFinished) continue;
       this.#drop(number, query);
       return true;
     }
@@ -356,8 +375,8 @@ function keyOf(ltime: number, id: number): string {
 }
 
 /**
- * An application may send a ping query without a payload, not even an empty one (protocol/rpc §8.11). The other queries
- * with this prefix are reserved for the nodes.
+ * Applications may send a ping query, but only without a payload, not even an empty one
+ * (protocol/rpc §8.11). Other names with this prefix are reserved for internal use.
  */
 function reservedProblem({ name, payload }: QueryRequest): string | undefined {
   if (!name.startsWith(internalPrefix) || name.startsWith(programPrefix)) return undefined;
@@ -365,7 +384,7 @@ function reservedProblem({ name, payload }: QueryRequest): string | undefined {
   return `Queries cannot contain the '${internalPrefix}' prefix`;
 }
 
-/** A query that a node sends on its own behalf, to all members. */
+/** Builds an internal query to all members. */
 export function internalQuery(name: string, payload: Uint8Array, relayFactor = 0): QueryRequest {
   return {
     name,

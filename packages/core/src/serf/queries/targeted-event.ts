@@ -1,20 +1,24 @@
 /*
- * A user event for some members only. Serf has no such message, so it travels as a query: gossip carries it through every
- * member, its filters select the receivers, and their acks tell the sender who they were.
+ * A targeted event is a user event for selected members only. Serf has no such message, so it is
+ * sent as a query. Gossip carries it to every member, its filters select the recipients, and their
+ * acks tell the sender who received it.
  *
- * One more filter asks for a tag that no member publishes. Members that run Serf do not match and skip the query without a
- * trace; tserf counts the tag as its own and delivers a user event.
+ * An extra filter requires a tag that no member publishes. Serf members don't match it and silently
+ * skip the query. tserf members have the tag implicitly and deliver a user event.
  */
 
-/** The tag that only tserf has, without publishing it. */
+/** The implicit tag that every tserf member has but doesn't publish. */
 export const tserfTag = { name: '_tserf', value: '1' } as const;
 
-/** The filter of a query that no member with Serf may see. */
+/** A query filter that excludes Serf members. */
 export const onlyTserf = { [tserfTag.name]: `^${tserfTag.value}$` } as const;
 
 const namePrefix = '_tserf_event:';
 
-/** The name and the filter of the query for an event. The sender adds filters for its receivers and asks for acks. */
+/**
+ * Returns the name and filter of the query that carries an event. The sender adds the recipient
+ * filters and requests acks.
+ */
 export function targetedEvent(event: string): {
   readonly name: string;
   readonly filterTags: Readonly<Record<string, string>>;

@@ -14,7 +14,7 @@ export class Replay {
     this.#rejoinAfterLeave = options.rejoinAfterLeave;
   }
 
-  /** Lines that could not be read. */
+  /** Number of lines that could not be parsed. */
   get unknownLines(): number {
     return this.#unknownLines;
   }
@@ -23,7 +23,7 @@ export class Replay {
     return this.#firstUnknown;
   }
 
-  /** Whether the snapshot has a leave that was ignored, as the option `rejoinAfterLeave` asks for. */
+  /** Whether the snapshot contains a leave that was ignored because of `rejoinAfterLeave`. */
   get hasIgnoredLeave(): boolean {
     return this.#hasIgnoredLeave;
   }

@@ -7,13 +7,13 @@ export interface KnownPeer {
   readonly endpoint: Endpoint;
 }
 
-/** What a snapshot says about the time before a restart (protocol/serf §19.4). */
+/** The state from before a restart, as restored from a snapshot (protocol/serf §19.4). */
 export interface RestoredState {
   /** The Lamport times of the latest intent, event and query; 0 means none. */
   readonly clock: number;
   readonly eventClock: number;
   readonly queryClock: number;
-  /** Members, and failed members that had not come back yet. */
+  /** The live members, plus failed members that hadn't come back yet. */
   readonly peers: readonly KnownPeer[];
   /** This node's last coordinate. */
   readonly coordinate: Coordinate | undefined;

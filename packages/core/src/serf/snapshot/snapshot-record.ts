@@ -1,6 +1,6 @@
 import { type Coordinate, coordinateProblem, dimensions } from '../../coordinates/coordinate.js';
 import { formatEndpoint, parseEndpoint } from '../../wire/endpoint.js';
-import { farthestLamportTime } from '../lamport-clock.js';
+import { maxCatchUpTime } from '../lamport-clock.js';
 import type { KnownPeer } from './restored-state.js';
 
 export type ClockName = 'clock' | 'event-clock' | 'query-clock';
@@ -20,8 +20,9 @@ const failedPrefix = '# failed: ';
 const coordinatePrefix = '# coordinate: ';
 
 /**
- * The line for a record, with its line break; `undefined` for a name with a line break or a zero byte, either of which
- * ends a line. The format has no escapes, so a member with such a name could write any lines.
+ * Encodes a record as a line, including the line break. Returns `undefined` if the name contains a
+ * line break or a NUL byte. Both terminate a line and the format has no escaping, so such a name
+ * could inject arbitrary records.
  */
 export function encodeSnapshotRecord(record: SnapshotRecord): string | undefined {
   const line = lineOf(record);
@@ -82,7 +83,7 @@ export function decodeSnapshotLine(line: string): SnapshotRecord | NoRecord {
   }
 }
 
-/** Other comments, and damaged comments of our own, are skipped. */
+/** Unrecognized comments are skipped, as are corrupt records of our own. */
 function decodeComment(line: string): SnapshotRecord | 'comment' {
   if (line.startsWith(failedPrefix)) {
     const record = decodePeer('failed', line.slice(failedPrefix.length));
@@ -93,7 +94,7 @@ function decodeComment(line: string): SnapshotRecord | 'comment' {
   return coordinate === undefined ? 'comment' : { type: 'coordinate', coordinate };
 }
 
-/** A name may contain spaces: the address follows the last one. */
+/** A name may contain spaces, so split at the last one. */
 function decodePeer(type: 'alive' | 'failed', text: string): SnapshotRecord | 'unknown' {
   const space = text.lastIndexOf(' ');
   const name = text.slice(0, Math.max(space, 0));
@@ -103,12 +104,12 @@ function decodePeer(type: 'alive' | 'failed', text: string): SnapshotRecord | 'u
 }
 
 /**
- * Too high a time, such as the 2^64 − 1 that Serf may write, is ignored: with it, this node's events would never be
- * delivered (protocol/serf §24, 1).
+ * Ignores out-of-range times, such as the 2^64 − 1 that Serf may write. With such a clock, this
+ * node's events would never be delivered (protocol/serf §24, 1).
  */
 function decodeClock(type: ClockName, text: string): SnapshotRecord | 'unknown' {
   const time = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
-  return time <= farthestLamportTime ? { type, time } : 'unknown';
+  return time <= maxCatchUpTime ? { type, time } : 'unknown';
 }
 
 function parseCoordinate(json: string): Coordinate | undefined {

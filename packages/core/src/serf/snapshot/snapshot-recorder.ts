@@ -42,8 +42,9 @@ export class SnapshotRecorder {
   }
 
   /**
-   * The clocks that have advanced, less one: the times of the latest messages. The clocks are recorded, and not the
-   * times of delivered messages, so that queries for other members are not handled again after a restart
+   * Returns records for the clocks that have advanced. Each stores the clock minus one, which is
+   * the time of the latest message. Recording the clocks rather than the times of delivered
+   * messages means that queries for other members aren't processed again after a restart
    * (protocol/serf §24, 17).
    */
   clocks(times: ClockTimes): readonly SnapshotRecord[] {
@@ -65,8 +66,8 @@ export class SnapshotRecorder {
   }
 
   /**
-   * Serf's line, so that Serf does not dial the member after a restart, and our own line, which Serf reads as a comment
-   * (protocol/serf §19.3).
+   * Writes two records: Serf's `not-alive`, so that Serf doesn't dial the member after a restart,
+   * and our own `failed`, which Serf reads as a comment (protocol/serf §19.3).
    */
   #failure(member: SerfMember): SnapshotRecord[] {
     const { name } = member;

@@ -3,14 +3,14 @@ import type { KnownPeer, RestoredState } from './restored-state.js';
 import type { ClockName, SnapshotRecord } from './snapshot-record.js';
 
 export interface SnapshotStateOptions {
-  /** Whether the members are kept after a leave, so that the next start joins them again. */
+  /** Whether to keep the members after a leave, so that the node rejoins them on the next start. */
   readonly rejoinAfterLeave: boolean;
-  /** Limits for the members and the failed members that are kept. Beyond them the oldest are dropped. */
+  /** Maximum numbers of live and failed members to keep. The oldest are evicted first. */
   readonly aliveLimit: number;
   readonly failedLimit: number;
 }
 
-/** The state that the records of a snapshot add up to, for a file that is read and for one that is being written. */
+/** The state that results from applying a snapshot's records. Used for both reading and writing. */
 export class SnapshotState {
   readonly #options: SnapshotStateOptions;
   readonly #alive = new Map<string, KnownPeer>();
@@ -22,12 +22,12 @@ export class SnapshotState {
     this.#options = options;
   }
 
-  /** Members and failed members. */
+  /** Number of live and failed members. */
   get size(): number {
     return this.#alive.size + this.#failed.size;
   }
 
-  /** The members, including this node if it was one. */
+  /** The live members, which may include this node. */
   alive(): KnownPeer[] {
     return [...this.#alive.values()];
   }
@@ -79,7 +79,7 @@ export class SnapshotState {
     ];
   }
 
-  /** The state for the restart of the node `self`. */
+  /** Returns the state with which the node named `self` restarts. */
   restored(self: string): RestoredState {
     const peers = [...this.#alive.values(), ...this.#failed.values()];
     return {

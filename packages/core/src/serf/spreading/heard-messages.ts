@@ -1,18 +1,21 @@
 import type { Endpoint } from '../../wire/endpoint.js';
 
-/** A repair comes 25 ms after a burst, so this leaves room for slow members. */
+/** Repairs happen 25 ms after a burst, so this leaves plenty of margin for slow members. */
 const memoryMs = 1_000;
 
-/** Messages that are remembered within `memoryMs`. One that finds no room is treated as if all members had sent it. */
+/**
+ * Maximum number of messages tracked per `memoryMs`. An untracked message is treated as if every
+ * member had sent it.
+ */
 const limit = 4_096;
 
 /** The senders of each message. Most messages have few, so a list is faster than a set. */
 type Senders = Map<number, Endpoint[]>;
 
 /**
- * Who sent which message to this node in the last seconds. Members pass on messages byte for byte, so their bytes identify
- * them. There are two maps, and the older one is dropped as a whole, because a map is slow when its oldest entries are
- * deleted one by one.
+ * Tracks which members recently sent which messages to this node. Members forward messages byte for
+ * byte, so the bytes identify a message. Entries are kept in two generations and the older one is
+ * dropped wholesale, because deleting a Map's oldest entries one by one is slow.
  */
 export class HeardMessages {
   #recent: Senders = new Map();
@@ -46,8 +49,8 @@ function includes(senders: readonly Endpoint[], { host, port }: Endpoint): boole
 }
 
 /**
- * A hash of 30 bits, because maps are fast with small integers. If two messages have the same one, which is rare, a repair is
- * left out.
+ * A 30-bit hash, because Maps are fastest with small integer keys. A rare collision only means that
+ * a repair is skipped.
  */
 function keyOf(message: Uint8Array): number {
   let hash = 0x811c9dc5;

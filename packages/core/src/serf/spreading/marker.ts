@@ -2,10 +2,13 @@ import { DecodeError } from '../../wire/decode-error.js';
 import { MsgpackReader } from '../../wire/msgpack-reader.js';
 import { metaLimitBytes } from '../../wire/tags.js';
 
-/** The first byte of metadata with tags. */
+/** The magic byte that starts metadata containing tags. */
 const magic = 0xff;
 
-/** Stands behind the tags of a member that forwards new messages at once. Serf ignores whatever follows the tags. */
+/**
+ * Appended to the tags of a member that forwards new messages immediately. Serf ignores anything
+ * after the tags.
+ */
 const marker = 0x01;
 
 /** Adds the marker to encoded tags, if there is room. */
@@ -20,7 +23,7 @@ export function withMarker(meta: Uint8Array): Uint8Array {
 export function hasMarker(meta: Uint8Array): boolean {
   if (meta[0] !== magic || meta.at(-1) !== marker) return false;
   try {
-    // A tag may end with the same byte.
+    // A tag value could end with the same byte, so parse the tags to be sure.
     const reader = new MsgpackReader(meta, 1);
     reader.skip();
     return reader.remaining === 1;

@@ -1,44 +1,51 @@
 import type { Member } from '../../swim/member.js';
 import { hasMarker } from './marker.js';
 
-export interface Neighbours {
+export interface Neighbors {
   /** The members that this node sends new messages to. */
   readonly targets: readonly Member[];
   /** The forwarders that send new messages to this node. */
   readonly feeders: readonly Member[];
 }
 
-/** Rings of the largest cluster. */
+/** Maximum number of rings. */
 const ringLimit = 5;
 
-/** A forwarder reaches at most so many members behind it on one ring. */
+/** Maximum number of successors that a forwarder sends to on one ring. */
 const targetsPerRing = 9;
 
-/** The number of rings if each message is sent `transmits` times. The rest of the transmissions is for repairs. */
+/**
+ * Returns the number of rings for a retransmit limit of `transmits`. The remaining transmissions
+ * are reserved for repairs.
+ */
 export function ringCount(transmits: number): number {
   return Math.min(ringLimit, 1 + Math.floor(transmits / 4));
 }
 
-/** The positions of a name. They must never change: members of different versions share the rings. */
+/**
+ * Returns a name's position on each ring. This must never change, because members running different
+ * versions share the rings.
+ */
 export function positionsOf(name: string): number[] {
   return Array.from({ length: ringLimit }, (_, ring) => hash(ring, name));
 }
 
-/** The members next to this node on one ring. Distances are measured from this node onwards. */
+/** This node's neighbors on one ring. Distances are measured clockwise from this node. */
 interface Ring {
   /** The nearest forwarder. */
   next: Member | undefined;
   nextDistance: number;
-  /** The farthest forwarder: the nearest in the other direction. */
+  /** The farthest forwarder, which is the nearest one counterclockwise. */
   feeder: Member | undefined;
   feederDistance: number;
-  /** The nearest members that do not forward, the nearest first. */
+  /** The nearest non-forwarding members, sorted by distance. */
   readonly others: { readonly member: Member; readonly distance: number }[];
 }
 
 /**
- * This node's neighbours on a few hash rings. On each ring it sends to the members behind it, up to and including the first
- * forwarder. So each member is the target of exactly one forwarder on each ring, as long as all have the same list.
+ * This node's neighbors on a few hash rings. On each ring, it sends to its successors up to and
+ * including the first forwarder. As long as the member lists agree, every member is therefore the
+ * target of exactly one forwarder per ring.
  */
 export class Rings {
   readonly #self: string;
@@ -51,12 +58,15 @@ export class Rings {
     this.#origins = positionsOf(self);
   }
 
-  /** A neighbour has gone or changed, or there were none yet: `rebuild` finds the next one in the whole member list. */
+  /**
+   * Whether a `rebuild` is needed, because a neighbor departed or changed or the rings haven't been
+   * built yet.
+   */
   get isOutdated(): boolean {
     return this.#isOutdated;
   }
 
-  /** Whether some members do not forward at once. */
+  /** Whether some members aren't forwarders. */
   get isMixed(): boolean {
     return this.#rings.some(({ others }) => others.length > 0);
   }
@@ -92,8 +102,8 @@ export class Rings {
     );
   }
 
-  /** The neighbours on the first `count` rings, and at most `limit` targets. */
-  neighbours(count: number, limit: number): Neighbours {
+  /** Returns the neighbors on the first `count` rings, with at most `limit` targets. */
+  neighbors(count: number, limit: number): Neighbors {
     const forwarders = new Set<Member>();
     const others = new Set<Member>();
     const feeders = new Set<Member>();
@@ -103,7 +113,7 @@ export class Rings {
       if (ring.next !== undefined && reached.length < targetsPerRing) forwarders.add(ring.next);
       if (ring.feeder !== undefined) feeders.add(ring.feeder);
     }
-    // Forwarders first: they reach further members.
+    // Forwarders come first, because they pass the message on to other members.
     return { targets: [...forwarders, ...others].slice(0, limit), feeders: [...feeders] };
   }
 }
@@ -127,7 +137,10 @@ function place(ring: Ring, member: Member, isForwarder: boolean, distance: numbe
   if (others.length > targetsPerRing) others.pop();
 }
 
-/** FNV-1a over the UTF-16 units, then the last steps of MurmurHash3, which spread similar names. */
+/**
+ * FNV-1a over the UTF-16 code units, followed by the MurmurHash3 finalizer to scatter similar
+ * names.
+ */
 function hash(ring: number, name: string): number {
   let value = Math.imul(0x811c9dc5 ^ ring, 0x01000193);
   for (let index = 0; index < name.length; index += 1)

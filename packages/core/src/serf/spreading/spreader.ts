@@ -8,33 +8,33 @@ import { serfMessageType } from '../../wire/serf-messages.js';
 import type { BroadcastQueues } from '../broadcast-queues.js';
 import type { SerfContext } from '../context.js';
 import { HeardMessages } from './heard-messages.js';
-import { type Neighbours, Rings, ringCount } from './rings.js';
+import { type Neighbors, Rings, ringCount } from './rings.js';
 
-/** Bursts per second, and how many may follow each other at once. */
+/** The refill rate and capacity of the token bucket that limits bursts. */
 const burstsPerSecond = 50;
 const burstDepth = 10;
 
 /** Messages that arrive within this time share a packet. */
 const gatherMs = 2;
 
-/** Packets for each target in one burst. */
+/** Maximum number of packets per target in one burst. */
 const packetsPerBurst = 8;
 
-/** After this time, all feeders should have sent the message, too. */
+/** By this time, all feeders should have sent the message as well. */
 const silenceMs = 25;
 
-/** With fewer transmissions than this, some are kept for the ticks. */
+/** If the retransmit limit is below this, some transmissions are reserved for the gossip ticks. */
 const fewTransmits = 6;
-const keptTransmits = 2;
+const reservedTransmits = 2;
 
 /**
- * In larger clusters with members of Serf, queries go out on the ticks only. These members reply at once, and many
- * replies would be lost if all came within milliseconds.
+ * In larger clusters that include Serf members, queries are only sent on gossip ticks. Serf members
+ * reply without jitter, and many replies would be lost if all of them arrived within milliseconds.
  */
 const queryBurstMembers = 200;
 
-/** While many members leave, their places are filled only now and then. A list that is a little old does no harm. */
-const patienceMsPerMember = 0.1;
+/** Throttles ring rebuilds while many members are leaving. Slightly stale rings do no harm. */
+const rebuildDelayMsPerMember = 0.1;
 
 interface Sent {
   readonly broadcast: Broadcast;
@@ -47,10 +47,11 @@ interface Burst {
 }
 
 /**
- * Spreads user events, queries and news of live members. A new message goes at once to the next members on a few hash
- * rings, which all members derive from the same list; so it reaches each of them within milliseconds. A member that
- * should have sent the message to this node, and did not, lacks it and gets a copy. The remaining transmissions of each
- * message go out on the gossip ticks, because some members may have been unable to receive.
+ * Spreads user events, queries and alive messages. A new message is sent immediately to this node's
+ * successors on a few hash rings, which all members derive from the same list, so it reaches
+ * everyone within milliseconds. If a member should have sent the message to this node but didn't,
+ * it is assumed to have missed it and gets a copy. The remaining transmissions go out on the gossip
+ * ticks, in case some members were temporarily unable to receive.
  */
 export class Spreader {
   readonly #context: SerfContext;
@@ -65,7 +66,7 @@ export class Spreader {
   #dueMs: number | undefined;
   /** Bursts whose feeders were not checked yet, oldest first. */
   #unchecked: Burst[] = [];
-  /** Feeders that lacked a message at the last checks, and have sent nothing since. */
+  /** Feeders that were missing a message in recent checks and have sent nothing since. */
   readonly #silent = new Map<string, Member>();
   #latest: string[] = [];
 
@@ -75,7 +76,7 @@ export class Spreader {
     this.#rings = new Rings(context.self);
   }
 
-  /** A member is new or has changed. */
+  /** Called when a member joins or changes. */
   found(member: Member): void {
     this.#rings.remove(member);
     this.#rings.add(member);
@@ -85,7 +86,7 @@ export class Spreader {
     this.#rings.remove(member);
   }
 
-  /** A message arrived by packet. */
+  /** Called when a message arrives in a packet. */
   heard(message: Uint8Array, from: Endpoint): void {
     if (message[0] === serfMessageType.queryResponse) return;
     this.#heard.add(message, from, this.#context.nowMs);
@@ -94,10 +95,10 @@ export class Spreader {
       if (endpoint.port === from.port && endpoint.host === from.host) this.#silent.delete(name);
   }
 
-  /** Sends new messages, now or soon. Call it after each input. */
+  /** Sends new messages, or schedules a burst for them. Call this after every input. */
   flush(): void {
     const { nowMs, swim } = this.#context;
-    if (swim.aliveCount < 2 || !this.#isEnabled || !this.#hasNews) return;
+    if (swim.aliveCount < 2 || !this.#isEnabled || !this.#hasUnsent) return;
     const dueMs = this.#nextBurstMs();
     if (dueMs <= nowMs) this.#burst();
     else if (this.#dueMs === undefined || dueMs < this.#dueMs) {
@@ -106,24 +107,30 @@ export class Spreader {
     }
   }
 
-  /** A `burst` timer is due. `flush` follows. */
+  /** Handles the `burst` timer. The caller then calls `flush`. */
   burstDue(): void {
     if (this.#dueMs !== undefined && this.#context.nowMs >= this.#dueMs) this.#dueMs = undefined;
   }
 
-  /** A `silence` timer is due: sends the messages of a burst to the feeders that have not sent them. */
+  /**
+   * Handles the `silence` timer by sending a burst's messages to the feeders that haven't sent
+   * them.
+   */
   silenceDue(): void {
     const { nowMs } = this.#context;
     while ((this.#unchecked[0]?.atMs ?? Number.POSITIVE_INFINITY) + silenceMs <= nowMs) {
       const { messages } = this.#unchecked.shift() as Burst;
-      for (const feeder of this.#findNeighbours().feeders) this.#repair(feeder, messages);
+      for (const feeder of this.#findNeighbors().feeders) this.#repair(feeder, messages);
     }
   }
 
-  /** A gossip tick: sends messages again, to one member each time, so that they last for a while. */
+  /**
+   * Retransmits messages on a gossip tick, to one member at a time so that the transmissions are
+   * spread over time.
+   */
   tick(): void {
     if (!this.#isEnabled) return;
-    // If nobody is left to get them again, they are dropped.
+    // If there is no receiver left, the messages are dropped.
     const repeats = this.#queues.collect(this.#context.swim.memberCount, (queue) =>
       this.#burstQueues.includes(queue) ? 'repeats' : 'none',
     );
@@ -132,8 +139,9 @@ export class Spreader {
   }
 
   /**
-   * Messages for the free space of a packet of the membership layer. Those that spread by bursts go out again with probes
-   * and acks only; in a small cluster they have one transmission for each member, which must not go to a random one.
+   * Returns messages to piggyback on a membership packet. Messages that spread in bursts are only
+   * retransmitted with probes and acks. In a small cluster, they have just one transmission per
+   * member, which must not be wasted on a random one.
    */
   fill(limitBytes: number, isProbe: boolean): Uint8Array[] {
     const { swim } = this.#context;
@@ -151,15 +159,15 @@ export class Spreader {
     return !disableBursts && swim.gossipNodes > 0 && swim.gossipIntervalMs > 0;
   }
 
-  /** How often each message is sent. */
+  /** How many times each message is sent. */
   get #transmitLimit(): number {
     const { swim, options } = this.#context;
     return retransmitLimit(options.swim.retransmitMult, swim.memberCount);
   }
 
   /**
-   * The queues whose messages go out at once. A leave intent need not hurry, because the message of the membership layer that
-   * follows it waits for the gossip interval, too.
+   * The queues whose messages are sent immediately. Leave intents aren't urgent, because the
+   * membership message that follows them also waits for the gossip interval.
    */
   get #burstQueues(): readonly BroadcastQueue[] {
     const { queries, events } = this.#queues;
@@ -171,13 +179,16 @@ export class Spreader {
     return !this.#rings.isMixed || this.#context.swim.aliveCount <= queryBurstMembers;
   }
 
-  get #hasNews(): boolean {
+  get #hasUnsent(): boolean {
     const { queries, events } = this.#queues;
     if (events.unsentCount > 0 || (queries.unsentCount > 0 && this.#burstsQueries)) return true;
     return this.#context.swim.freshAlive().length > 0;
   }
 
-  /** When the bucket has a token again, and the last burst is a moment ago. A full packet need not wait for a token. */
+  /**
+   * Returns when the next burst is allowed: once the bucket has a token and `gatherMs` has passed
+   * since the last one. A full packet doesn't need a token.
+   */
   #nextBurstMs(): number {
     const { nowMs } = this.#context;
     const refill = ((nowMs - this.#refilledMs) * burstsPerSecond) / 1_000;
@@ -190,13 +201,13 @@ export class Spreader {
 
   #burst(): void {
     const { nowMs, swim } = this.#context;
-    const { targets } = this.#findNeighbours();
+    const { targets } = this.#findNeighbors();
     if (targets.length === 0) return;
     const alive = swim.freshAlive();
     const messages = this.#burstQueues.flatMap((queue) =>
       queue.unsent().map((broadcast) => ({ broadcast, queue, message: broadcast.message })),
     );
-    // Members come first, so that a flood of events cannot hold them up.
+    // Alive messages go first, so that a flood of events can't delay them.
     for (const packet of this.#queues.pack(alive))
       this.#context.feedSwim({ type: 'spread', to: targets, alive: packet, bodies: [] });
     const packets = this.#queues.pack(messages).slice(0, packetsPerBurst);
@@ -209,23 +220,23 @@ export class Spreader {
       queue.sent(broadcast, targets.length, swim.memberCount);
     this.#unchecked.push({ atMs: nowMs, messages: sent });
     this.#context.schedule({ type: 'silence' }, silenceMs);
-    // The rest of a flood follows.
+    // Schedule the rest of a flood.
     if (sent.length < messages.length) this.flush();
   }
 
   #repair(feeder: Member, messages: readonly Sent[]): void {
     const { memberCount } = this.#context.swim;
     const limit = this.#transmitLimit;
-    const most = limit < fewTransmits ? limit - keptTransmits : limit;
-    const lacking = messages.filter(
+    const maxTransmits = limit < fewTransmits ? limit - reservedTransmits : limit;
+    const missing = messages.filter(
       ({ broadcast: { message, transmits } }) =>
-        transmits < most && !this.#heard.hasSent(feeder.endpoint, message),
+        transmits < maxTransmits && !this.#heard.hasSent(feeder.endpoint, message),
     );
-    if (lacking.length === 0) return;
+    if (missing.length === 0) return;
     this.#silent.set(feeder.name, feeder);
-    for (const packet of this.#queues.pack(lacking.map(({ broadcast }) => broadcast)))
+    for (const packet of this.#queues.pack(missing.map(({ broadcast }) => broadcast)))
       this.#send([feeder], packet.map(messageOf));
-    for (const { broadcast, queue } of lacking) queue.sent(broadcast, 1, memberCount);
+    for (const { broadcast, queue } of missing) queue.sent(broadcast, 1, memberCount);
   }
 
   #send(to: readonly Member[], bodies: readonly Uint8Array[]): void {
@@ -234,7 +245,7 @@ export class Spreader {
     this.#context.feedSwim({ type: 'spread', to, alive: [], bodies });
   }
 
-  /** A silent feeder, or else a random member that was not chosen recently. */
+  /** Picks a silent feeder, or else a random member that wasn't picked recently. */
   #nextReceiver(): Member | undefined {
     const { swim, random, self } = this.#context;
     for (const [name] of this.#silent) {
@@ -243,7 +254,7 @@ export class Spreader {
       if (member !== undefined && isPresent(member)) return member;
     }
     const members = swim.allMembers();
-    const { targets } = this.#findNeighbours();
+    const { targets } = this.#findNeighbors();
     const isOther = (member: Member) => member.name !== self && isPresent(member);
     const isNew = (member: Member) =>
       isOther(member) && !targets.includes(member) && !this.#latest.includes(member.name);
@@ -253,17 +264,17 @@ export class Spreader {
     return chosen;
   }
 
-  #findNeighbours(): Neighbours {
+  #findNeighbors(): Neighbors {
     const { nowMs, swim } = this.#context;
-    const isDue = nowMs - this.#rebuiltMs >= swim.memberCount * patienceMsPerMember;
+    const isDue = nowMs - this.#rebuiltMs >= swim.memberCount * rebuildDelayMsPerMember;
     if (this.#rings.isOutdated && isDue) {
       this.#rings.rebuild(swim.members());
       this.#rebuiltMs = nowMs;
     }
     const transmits = this.#transmitLimit;
-    // The last transmission is kept for a repair, unless Serf's members need it.
+    // Reserve the last transmission for a repair, unless it is needed to reach Serf members.
     const limit = Math.max(1, this.#rings.isMixed ? transmits : transmits - 1);
-    return this.#rings.neighbours(ringCount(transmits), limit);
+    return this.#rings.neighbors(ringCount(transmits), limit);
   }
 }
 

@@ -1,12 +1,12 @@
 import type { SnapshotDisk } from '../../../src/engine/files/snapshot-file.js';
 
-/** A disk in memory that can be full. */
+/** An in-memory disk that can simulate being full. */
 export class FakeDisk implements SnapshotDisk {
   text = '';
   syncs = 0;
   attempts = 0;
   isClosed = false;
-  /** The error of every write. */
+  /** If set, every write fails with this error. */
   broken: Error | undefined;
   /** The number of characters that a failed append still writes. */
   tornAt = 0;

@@ -6,14 +6,14 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { readKeyringFile } from '../../../src/engine/files/keyring-file.js';
 import { encodeKeyText } from '../../../src/wire/key-text.js';
 
-let folder = '';
+let dir = '';
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'tserf-keyring-'));
+  dir = await mkdtemp(join(tmpdir(), 'tserf-keyring-'));
 });
-afterAll(() => rm(folder, { recursive: true }));
+afterAll(() => rm(dir, { recursive: true }));
 
 async function fileOf(content: string): Promise<string> {
-  const path = join(folder, 'keyring');
+  const path = join(dir, 'keyring');
   await writeFile(path, content);
   return path;
 }
@@ -28,7 +28,8 @@ test('the first key is the primary one, and duplicates are dropped', async () =>
   expect(await readKeyringFile(path)).toEqual({ keys: [second, first], count: 3 });
 });
 
-// As a real Serf refuses the same files, behind `Failed to setup the Serf agent: `.
+// Real Serf rejects the same files with these messages, prefixed by `Failed to setup the Serf
+// agent: `.
 test.each([
   [
     '{}',
@@ -48,13 +49,13 @@ test.each([
     'Failed to restore keyring: key size must be 16, 24 or 32 bytes',
   ],
   ['[""]', 'Failed to restore keyring: empty primary key not allowed'],
-])('a file that holds %s says what is wrong with it', async (content, message) => {
+])('the error for a file that contains %s describes the problem', async (content, message) => {
   await expect(readKeyringFile(await fileOf(content))).rejects.toThrow(
     new RegExp(`^${escaped(message)}$`),
   );
 });
 
-test('the message about invalid JSON has the line, but never a part of a key', async () => {
+test('the error for invalid JSON names the line but never includes part of a key', async () => {
   const key = encodeKeyText(first);
   for (const [content, reason] of [
     [`["${key}"\n"${key}"]`, /line 2 is not part/],
@@ -74,15 +75,15 @@ test('a byte order mark is ignored', async () => {
   expect(keys).toEqual([first]);
 });
 
-test('a missing file, a folder and a file that is too large have different messages', async () => {
+test('a missing file, a directory and a file that is too large have different messages', async () => {
   await expect(readKeyringFile('/no/such/file')).rejects.toThrow(
     'stat /no/such/file: no such file or directory',
   );
-  await expect(readKeyringFile(folder)).rejects.toThrow(
-    `Failed to read keyring file: read ${folder}: is a directory`,
+  await expect(readKeyringFile(dir)).rejects.toThrow(
+    `Failed to read keyring file: read ${dir}: is a directory`,
   );
   const large = await fileOf(' '.repeat(1024 * 1024 + 1));
-  await expect(readKeyringFile(large)).rejects.toThrow(/1048577 bytes, at most/);
+  await expect(readKeyringFile(large)).rejects.toThrow(/1048577 bytes, over the limit/);
 });
 
 function escaped(text: string): string {

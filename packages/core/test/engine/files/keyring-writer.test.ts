@@ -8,11 +8,11 @@ import { KeyringWriter } from '../../../src/engine/files/keyring-writer.js';
 const first = new Uint8Array(16).fill(1);
 const second = new Uint8Array(32).fill(2);
 
-let folder = '';
+let dir = '';
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'tserf-keyring-writer-'));
+  dir = await mkdtemp(join(tmpdir(), 'tserf-keyring-writer-'));
 });
-afterEach(() => rm(folder, { recursive: true }));
+afterEach(() => rm(dir, { recursive: true }));
 
 function writerOf(path: string) {
   const lines: string[] = [];
@@ -28,7 +28,7 @@ function writerOf(path: string) {
 const modeOf = async (path: string) => (await stat(path)).mode & 0o777;
 
 test("the file has Serf's format and is readable only by its owner", async () => {
-  const path = join(folder, 'keyring');
+  const path = join(dir, 'keyring');
   const { writer, lines } = writerOf(path);
 
   writer.save([second, first]);
@@ -42,8 +42,8 @@ test("the file has Serf's format and is readable only by its owner", async () =>
 });
 
 test('an existing file keeps its mode, and a link stays a link', async () => {
-  const path = join(folder, 'keyring');
-  const link = join(folder, 'link');
+  const path = join(dir, 'keyring');
+  const link = join(dir, 'link');
   await writeFile(path, '[]');
   await chmod(path, 0o640);
   await symlink(path, link);
@@ -57,8 +57,8 @@ test('an existing file keeps its mode, and a link stays a link', async () => {
   expect((await readKeyringFile(link)).keys).toEqual([first]);
 });
 
-test('after many changes the file has the last one', async () => {
-  const path = join(folder, 'keyring');
+test('after many changes the file contains the last one', async () => {
+  const path = join(dir, 'keyring');
   const { writer } = writerOf(path);
 
   for (let count = 1; count <= 50; count += 1) writer.save([new Uint8Array(16).fill(count), first]);
@@ -67,14 +67,14 @@ test('after many changes the file has the last one', async () => {
   expect((await readKeyringFile(path)).keys).toEqual([new Uint8Array(16).fill(50), first]);
 });
 
-test('a failed write is logged, counted, and repeated until it succeeds', async () => {
-  const path = join(folder, 'later', 'keyring');
+test('a failed write is logged, counted, and retried until it succeeds', async () => {
+  const path = join(dir, 'later', 'keyring');
   const { writer, lines, failures } = writerOf(path);
 
   writer.save([first]);
   await vi.waitFor(() => expect(failures()).toBe(1), 15_000);
   writer.save([second, first]);
-  await mkdir(join(folder, 'later'));
+  await mkdir(join(dir, 'later'));
 
   await vi.waitFor(async () => expect((await readKeyringFile(path)).keys[0]).toEqual(second), {
     timeout: 15_000,
@@ -89,7 +89,7 @@ test('a failed write is logged, counted, and repeated until it succeeds', async 
 });
 
 test('saving reports the result of the first attempt', async () => {
-  const path = join(folder, 'later', 'keyring');
+  const path = join(dir, 'later', 'keyring');
   const { writer } = writerOf(path);
   const received: (string | undefined)[] = [];
   const saved = () =>
@@ -98,7 +98,7 @@ test('saving reports the result of the first attempt', async () => {
     });
 
   await saved();
-  await mkdir(join(folder, 'later'));
+  await mkdir(join(dir, 'later'));
   await Promise.all([saved(), saved()]);
   await writer.close();
 
@@ -110,8 +110,8 @@ test('saving reports the result of the first attempt', async () => {
   ]);
 });
 
-test('a failed write at the end logs that a restart will use old keys', async () => {
-  const path = join(folder, 'nowhere', 'keyring');
+test('a failed write during shutdown logs that a restart will use old keys', async () => {
+  const path = join(dir, 'nowhere', 'keyring');
   const { writer, lines, failures } = writerOf(path);
 
   writer.save([first]);
@@ -122,8 +122,8 @@ test('a failed write at the end logs that a restart will use old keys', async ()
 });
 
 test('a file that cannot be written causes a warning before any change', async () => {
-  const writable = writerOf(join(folder, 'keyring'));
-  const unwritable = writerOf(join(folder, 'missing', 'keyring'));
+  const writable = writerOf(join(dir, 'keyring'));
+  const unwritable = writerOf(join(dir, 'missing', 'keyring'));
 
   await Promise.all([writable.writer.warnIfReadOnly(), unwritable.writer.warnIfReadOnly()]);
 

@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { SnapshotError, SnapshotFile } from '../../../src/engine/files/snapshot-file.js';
 
-let folder: string;
+let dir: string;
 let path: string;
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'snapshot-'));
-  path = join(folder, 'serf.snapshot');
+  dir = await mkdtemp(join(tmpdir(), 'snapshot-'));
+  path = join(dir, 'serf.snapshot');
 });
-afterEach(() => rm(folder, { recursive: true, force: true }));
+afterEach(() => rm(dir, { recursive: true, force: true }));
 
 async function linesOf(text: string | Uint8Array) {
   await writeFile(path, text);
@@ -68,14 +68,14 @@ test('a replaced file keeps its mode and can be appended to (weakness 15)', asyn
 
   expect(await readFile(path, 'utf8')).toBe('clock: 2\nclock: 3\n');
   expect((await stat(path)).mode & 0o777).toBe(0o600);
-  expect(await readdir(folder)).toEqual(['serf.snapshot']);
+  expect(await readdir(dir)).toEqual(['serf.snapshot']);
 });
 
 test.each([
-  ['a folder that is not there', () => join(folder, 'none', 'x'), 'no such file or directory'],
-  ['a folder', () => folder, 'is a directory'],
+  ['a missing directory', () => join(dir, 'none', 'x'), 'no such file or directory'],
+  ['a directory', () => dir, 'is a directory'],
   ['a device', () => '/dev/null', 'not a regular file'],
-])('%s is refused in words of Serf', async (_, where, reason) => {
+])("%s is rejected with Serf's message", async (_, where, reason) => {
   const opening = SnapshotFile.open(where(), () => undefined);
 
   await expect(opening).rejects.toThrow(SnapshotError);

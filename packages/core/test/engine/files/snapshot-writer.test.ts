@@ -35,7 +35,7 @@ test('records are written together after a short delay', async () => {
   expect(writer.counters).toMatchObject({ lines: 3, errors: 0 });
 });
 
-test('a leave is written and synced at once', async () => {
+test('a leave is written and synced immediately', async () => {
   const { disk, writer } = writing();
   writer.write([clock(4)]);
 
@@ -88,11 +88,11 @@ test('after a full disk the whole file is written again, without an incomplete l
   expect(disk.text).toBe('alive: a 10.0.0.1:7946\nalive: b 10.0.0.1:7946\nclock: 9\n');
   expect(log).toEqual([
     'ERR serf: Failed to update snapshot: no space left on device; retrying until it succeeds',
-    'INFO serf: Snapshot is written again',
+    'INFO serf: Snapshot writes have recovered',
   ]);
 });
 
-test('writing to a broken disk is retried with growing pauses and rarely logged', async () => {
+test('writes to a broken disk are retried with exponential backoff and rarely logged', async () => {
   const { disk, log, writer } = writing();
   disk.broken = diskFull();
 
@@ -107,7 +107,7 @@ test('writing to a broken disk is retried with growing pauses and rarely logged'
   expect(log.length).toBeLessThanOrEqual(2);
 });
 
-test('while a disk hangs, memory use is limited, and the whole state is written afterwards', async () => {
+test('while a disk hangs, memory use is limited, and the whole state is written afterward', async () => {
   const { disk, writer } = writing({ pendingLimitBytes: 100 });
   let release: () => void = () => undefined;
   disk.gate = new Promise((resolve) => {

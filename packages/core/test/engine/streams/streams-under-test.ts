@@ -1,6 +1,6 @@
 import { Log } from '../../../src/engine/log.js';
 import { AcceptedStreams } from '../../../src/engine/streams/accepted-streams.js';
-import { DialledStreams } from '../../../src/engine/streams/dialled-streams.js';
+import { DialedStreams } from '../../../src/engine/streams/dialed-streams.js';
 import { Exchanges } from '../../../src/engine/streams/exchanges.js';
 import type { TransportInput } from '../../../src/serf/input.js';
 import { Metrics } from '../../../src/swim/metrics.js';
@@ -53,13 +53,13 @@ export function setUp(
   const exchanges = new Exchanges(feed);
   const streamOptions = { node: 'me', streamTimeoutMs: 5_000, seal };
   const parts = { world, log, metrics, keyWatch: undefined, feed };
-  const dialled = new DialledStreams(streamOptions, parts, exchanges);
+  const dialed = new DialedStreams(streamOptions, parts, exchanges);
   const accepted = new AcceptedStreams(streamOptions, parts, exchanges);
-  return { world, metrics, inputs, dialled, accepted };
+  return { world, metrics, inputs, dialed, accepted };
 }
 
 export function readWith(
-  role: 'accepting' | 'dialling',
+  role: 'accepting' | 'dialing',
   written: readonly Uint8Array[],
   seal = plainSeal,
 ) {
@@ -72,4 +72,4 @@ export function readWith(
 export const answerOf = (message: Uint8Array, seal = plainSeal) =>
   sealStream(message, seal, 'accepted');
 export const requestOf = (message: Uint8Array, seal = plainSeal) =>
-  sealStream(message, seal, 'dialled');
+  sealStream(message, seal, 'dialed');

@@ -19,12 +19,12 @@ import {
   theirs,
 } from './streams-under-test.js';
 
-test("an exchange sends this node's state and passes on the other one", async () => {
-  const { world, inputs, dialled } = setUp();
+test("an exchange sends this node's state and passes the peer's state to the core", async () => {
+  const { world, inputs, dialed } = setUp();
   const connection = new FakeConnection(answerOf(encodePushPull(theirs)));
   world.connection = connection;
 
-  await dialled.pushPull(remote, true, true);
+  await dialed.pushPull(remote, true, true);
 
   expect(readWith('accepting', connection.written)).toEqual({ type: 'pushPull', state: ours });
   expect(inputs).toEqual([
@@ -34,10 +34,10 @@ test("an exchange sends this node's state and passes on the other one", async ()
   expect(connection.ending).toBe('destroyed');
 });
 
-test('a state of many members lets packets and timers be handled while it is encoded', async () => {
+test('encoding a large state yields to packets and timers', async () => {
   const nodes = Array.from({ length: 1_000 }, (_, index) => nodeOf(`m${index}`, index));
   const large = { join: true, nodes, userState: new Uint8Array(9) };
-  const { world, dialled } = setUp({ state: large });
+  const { world, dialed } = setUp({ state: large });
   const connection = new FakeConnection(answerOf(encodePushPull(theirs)));
   world.connection = connection;
   let turns = 0;
@@ -47,7 +47,7 @@ test('a state of many members lets packets and timers be handled while it is enc
   };
   count();
 
-  await dialled.pushPull(remote, true, true);
+  await dialed.pushPull(remote, true, true);
 
   expect(turns).toBeGreaterThanOrEqual(4);
   expect(readWith('accepting', connection.written)).toEqual({ type: 'pushPull', state: large });
@@ -56,11 +56,11 @@ test('a state of many members lets packets and timers be handled while it is enc
 test('a large state is sent uncompressed', async () => {
   const seal = { ...plainSeal, compression: true };
   const large = stateOf('x'.repeat(200 * 1024));
-  const { world, dialled } = setUp({ seal, state: large });
+  const { world, dialed } = setUp({ seal, state: large });
   const connection = new FakeConnection(answerOf(encodePushPull(theirs), seal));
   world.connection = connection;
 
-  await dialled.pushPull(remote, false, false);
+  await dialed.pushPull(remote, false, false);
 
   expect(connection.written[0]?.[0]).toBe(6);
   const sent = readWith('accepting', connection.written, seal);
@@ -91,31 +91,31 @@ test.each([
     new FakeConnection(new ConnectionError('read tcp 10.0.0.9:7946: i/o timeout')),
     'read tcp 10.0.0.9:7946: i/o timeout',
   ],
-])('an exchange that ends in %s says so', async (_what, connection, message) => {
-  const { world, dialled } = setUp();
+])('an exchange reports when it ends in %s', async (_what, connection, message) => {
+  const { world, dialed } = setUp();
   world.connection = connection;
 
-  await expect(dialled.pushPull(remote, true, true)).rejects.toThrow(message);
+  await expect(dialed.pushPull(remote, true, true)).rejects.toThrow(message);
   if (connection instanceof FakeConnection) expect(connection.ending).toBe('destroyed');
 });
 
 test('an exchange fails when the core refuses the state', async () => {
-  const { world, dialled } = setUp({
+  const { world, dialed } = setUp({
     refusal: "Node 'x' protocol version (9) is incompatible: [9, 5]",
   });
   world.connection = new FakeConnection(answerOf(encodePushPull(theirs)));
 
-  await expect(dialled.pushPull(remote, true, true)).rejects.toThrow(
+  await expect(dialed.pushPull(remote, true, true)).rejects.toThrow(
     new ExchangeError("Node 'x' protocol version (9) is incompatible: [9, 5]"),
   );
 });
 
 test('an exchange ends when the core has no state', async () => {
-  const { world, dialled } = setUp({ state: undefined });
+  const { world, dialed } = setUp({ state: undefined });
   const connection = new FakeConnection();
   world.connection = connection;
 
-  await expect(dialled.pushPull(remote, true, true)).rejects.toThrow(
+  await expect(dialed.pushPull(remote, true, true)).rejects.toThrow(
     'this node has left the cluster',
   );
   expect(connection.written).toEqual([]);
@@ -128,7 +128,7 @@ test("a request is answered with this node's state", async () => {
   await accepted.accept(connection);
 
   expect(inputs).toEqual([{ type: 'pushPullRequest', exchange: 1, state: theirs, from: remote }]);
-  expect(readWith('dialling', connection.written)).toEqual({ type: 'pushPull', state: ours });
+  expect(readWith('dialing', connection.written)).toEqual({ type: 'pushPull', state: ours });
   expect(connection.ending).toBe('finished');
 });
 
@@ -157,7 +157,7 @@ test.each(['me', ''])('a ping for %j is answered over the stream', async (node) 
 
   await accepted.accept(connection);
 
-  expect(readWith('dialling', connection.written)).toEqual({
+  expect(readWith('dialing', connection.written)).toEqual({
     type: 'ack',
     ack: { type: 'ack', sequence: 7, payload: undefined },
   });
@@ -194,7 +194,7 @@ test('a node without keys answers an encrypted stream with an error', async () =
 
   await accepted.accept(connection);
 
-  expect(readWith('dialling', connection.written)).toMatchObject({ type: 'error' });
+  expect(readWith('dialing', connection.written)).toMatchObject({ type: 'error' });
   expect(connection.ending).toBe('finished');
   expect(metrics.total('refused_stream', 'NO_KEYRING')).toBe(1);
 });
@@ -275,34 +275,34 @@ test.each([
   ['no answer', false, new FakeConnection(undefined)],
   ['garbage', false, new FakeConnection(Uint8Array.of(2, 0xc1))],
   ['a refused dial', false, new ConnectionError('dial tcp: connect: connection refused')],
-])('a stream probe that meets %s has contact: %j', async (_what, contact, connection) => {
-  const { world, inputs, dialled } = setUp();
+])('a stream probe that encounters %s reports contact: %j', async (_what, contact, connection) => {
+  const { world, inputs, dialed } = setUp();
   world.connection = connection;
 
-  await dialled.probe(remote, ping, 1_400);
+  await dialed.probe(remote, ping, 1_400);
 
   expect(inputs).toEqual([{ type: 'streamProbeResult', sequence: 7, contact }]);
-  expect(world.dialled).toEqual([{ to: remote, timeoutMs: 400 }]);
+  expect(world.dialed).toEqual([{ to: remote, timeoutMs: 400 }]);
   if (connection instanceof FakeConnection) {
     expect(readWith('accepting', connection.written)).toEqual({ type: 'ping', ping });
   }
 });
 
-/** Begins like a query, whose bytes must stay usable for other members. */
+/** Starts like a query, whose buffer must stay usable for other members. */
 const large = new Uint8Array(200_000).fill(4);
 const toRemote = { to: remote, node: 'n9', deadlineMs: 9_000 };
 
 test.each([
   ['small, packed', { ...plainSeal, compression: true }, large.subarray(0, 2_000)],
   ['large, as it is', { ...plainSeal, compression: true }, large],
-])('a user message is sent complete: %s', async (_, seal, message) => {
-  const { dialled, world, metrics } = setUp({ seal });
+])('a user message is sent in full: %s', async (_, seal, message) => {
+  const { dialed, world, metrics } = setUp({ seal });
   const connection = new FakeConnection();
   world.connection = connection;
 
-  await dialled.sendUser({ ...toRemote, message });
+  await dialed.sendUser({ ...toRemote, message });
 
-  expect(world.dialled).toEqual([{ to: remote, timeoutMs: 8_000 }]);
+  expect(world.dialed).toEqual([{ to: remote, timeoutMs: 8_000 }]);
   expect(readWith('accepting', connection.written, seal)).toEqual({ type: 'user', body: message });
   expect(connection.ending).toBe('finished');
   expect(metrics.total('sent_user_streams')).toBe(1);
@@ -312,19 +312,19 @@ test.each([
   ['the time until its deadline', 2_000, 1_000],
   ['at most a minute', 2 ** 50, 60_000],
 ])('the timeout of a user message is %s', async (_, deadlineMs, timeoutMs) => {
-  const { dialled, world } = setUp();
+  const { dialed, world } = setUp();
   world.connection = new FakeConnection();
 
-  await dialled.sendUser({ ...toRemote, message: large, deadlineMs });
+  await dialed.sendUser({ ...toRemote, message: large, deadlineMs });
 
-  expect(world.dialled).toEqual([{ to: remote, timeoutMs }]);
+  expect(world.dialed).toEqual([{ to: remote, timeoutMs }]);
 });
 
 test('a message that cannot be delivered is logged and counted', async () => {
-  const { dialled, world, metrics } = setUp();
+  const { dialed, world, metrics } = setUp();
   world.connection = new ConnectionError('dial tcp 10.0.0.9:7946: connect: connection refused');
 
-  await dialled.sendUser({ ...toRemote, message: large });
+  await dialed.sendUser({ ...toRemote, message: large });
 
   expect(metrics.total('failed_user_streams')).toBe(1);
   expect(world.lines).toEqual([
@@ -334,20 +334,19 @@ test('a message that cannot be delivered is logged and counted', async () => {
 });
 
 test('64 user messages are sent at the same time, 16 of them to one address, and the others wait', async () => {
-  const { dialled, world, metrics } = setUp();
+  const { dialed, world, metrics } = setUp();
   const ends: (() => void)[] = [];
   const slow = new FakeConnection();
   slow.write = () => new Promise((end) => ends.push(end));
   world.connection = slow;
-  const send = (host: string) =>
-    dialled.sendUser({ ...toRemote, to: { ...remote, host }, message });
+  const send = (host: string) => dialed.sendUser({ ...toRemote, to: { ...remote, host }, message });
   const message = large.subarray(0, 100);
   const hosts = Array.from({ length: 60 }, (_, count) => `10.0.1.${count}`);
 
   const sending = [...Array(20).fill('10.0.0.9'), ...hosts].map(send);
   await settled();
   expect(ends).toHaveLength(64);
-  expect(world.dialled.filter(({ to }) => to.host === '10.0.0.9')).toHaveLength(16);
+  expect(world.dialed.filter(({ to }) => to.host === '10.0.0.9')).toHaveLength(16);
 
   while (ends.length > 0) {
     for (const end of ends.splice(0)) end();
@@ -359,35 +358,35 @@ test('64 user messages are sent at the same time, 16 of them to one address, and
 });
 
 test('a user message is not sent after its deadline', async () => {
-  const { dialled, world, metrics } = setUp();
+  const { dialed, world, metrics } = setUp();
   world.connection = new FakeConnection();
 
-  await dialled.sendUser({ ...toRemote, message: large, deadlineMs: 500 });
+  await dialed.sendUser({ ...toRemote, message: large, deadlineMs: 500 });
 
-  expect(world.dialled).toEqual([]);
+  expect(world.dialed).toEqual([]);
   expect(metrics.total('failed_user_streams')).toBe(1);
   expect(world.lines).toEqual([expect.stringMatching(/by stream: its deadline has passed$/)]);
 });
 
 test('a user message waits for at most a minute, whatever its deadline', async () => {
-  const { dialled, world } = setUp();
+  const { dialed, world } = setUp();
   world.connection = new FakeConnection();
 
-  const sending = dialled.sendUser({ ...toRemote, message: large, deadlineMs: 2 ** 50 });
+  const sending = dialed.sendUser({ ...toRemote, message: large, deadlineMs: 2 ** 50 });
   world.nowMs = () => 100_000;
   await sending;
 
-  expect(world.dialled).toEqual([]);
+  expect(world.dialed).toEqual([]);
 });
 
-test('user messages that wait are limited by size, and messages to one address leave room for others', async () => {
-  const { dialled, world, metrics } = setUp();
+test('queued user messages are limited by size, and one address cannot starve the others', async () => {
+  const { dialed, world, metrics } = setUp();
   const stuck = new FakeConnection();
   stuck.write = () => new Promise(() => undefined);
   world.connection = stuck;
   const sixteenMiB = new Uint8Array(16 * 1_024 * 1_024);
   const send = (host: string) =>
-    void dialled.sendUser({ ...toRemote, to: { ...remote, host }, message: sixteenMiB });
+    void dialed.sendUser({ ...toRemote, to: { ...remote, host }, message: sixteenMiB });
 
   for (let count = 0; count < 3; count += 1) send('10.0.0.8');
   await settled();

@@ -28,14 +28,14 @@ const options: EngineOptions = {
   startOffline: false,
 };
 
-const patient = { timeout: 30_000, interval: 10 };
+const longTimeout = { timeout: 30_000, interval: 10 };
 
 test('a thread that crashes is reported with its cause', async () => {
   const ended = vi.fn();
   const host = workerHost({ notices: () => undefined, ended });
 
-  host.send(undefined as never); // no command at all: the thread falls over it
-  await vi.waitFor(() => expect(ended).toHaveBeenCalled(), patient);
+  host.send(undefined as never); // not a command at all, which crashes the thread
+  await vi.waitFor(() => expect(ended).toHaveBeenCalled(), longTimeout);
 
   expect(ended.mock.calls[0]?.[0]).toBeInstanceOf(TypeError);
   await host.stop();
@@ -45,15 +45,15 @@ test.each([
   ['a thread', workerHost],
   ['the same thread', inlineHost],
 ])(
-  'an engine in %s reports an internal error and ends',
+  'an engine in %s reports an internal error and stops',
   async (_where, makeHost) => {
     const notices: EngineNotice[] = [];
     const ended = vi.fn();
     const host = makeHost({ notices: (batch) => notices.push(...batch), ended });
 
-    // Checked options never have this value, so it causes an internal error.
+    // Validated options never have this value, so it causes an internal error.
     host.send({ type: 'start', options: { ...options, allowedNetworks: undefined as never } });
-    await vi.waitFor(() => expect(ended).toHaveBeenCalled(), patient);
+    await vi.waitFor(() => expect(ended).toHaveBeenCalled(), longTimeout);
 
     expect(notices.at(-1)).toMatchObject({
       type: 'died',
@@ -73,7 +73,7 @@ test('a busy application gets a limited number of batches until it has handled t
     await new Promise((resolve) => setImmediate(resolve));
   };
   server.receive([{ type: 'start', options }]);
-  await vi.waitFor(() => expect(batches.flat()[0]?.type).toBe('started'), patient);
+  await vi.waitFor(() => expect(batches.flat()[0]?.type).toBe('started'), longTimeout);
 
   for (let request = 1; request <= 50; request += 1) await send({ type: 'stats', request });
   const answered = () => batches.flat().filter(({ type }) => type === 'done').length;
@@ -83,5 +83,5 @@ test('a busy application gets a limited number of batches until it has handled t
   expect(answered()).toBe(50);
 
   await send({ type: 'shutdown', request: shutdownRequest });
-  await vi.waitFor(() => expect(closed).toHaveBeenCalled(), patient);
+  await vi.waitFor(() => expect(closed).toHaveBeenCalled(), longTimeout);
 });

@@ -68,7 +68,7 @@ test('events and log lines are limited: the oldest are dropped and counted; resu
   expect(outbox.logsDropped).toBe(8);
 });
 
-test('names and payloads of waiting events have their own limit', () => {
+test('the names and payloads of buffered events have their own limit', () => {
   const outbox = new Outbox({ eventBytes: 12 });
   const user = (name: string, bytes: number): EngineNotice => ({
     type: 'event',
@@ -85,7 +85,7 @@ test('names and payloads of waiting events have their own limit', () => {
   expect(outbox.take()).toEqual([user('second', 0), user('third', 0)]);
 });
 
-test('answers to queries stay before the end of their query; beyond the limit the newest are dropped', () => {
+test("a query's responses precede its completion, and the newest are dropped beyond the limit", () => {
   const outbox = new Outbox({ answers: 3, answerBytes: 10 });
   const ack = (from: string): EngineNotice => ({ type: 'queryAck', request: 1, from });
   const response = (from: string, bytes: number): EngineNotice => ({

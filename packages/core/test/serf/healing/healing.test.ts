@@ -23,8 +23,8 @@ const restoredPeers = (names: readonly [string, number][]): RestoredState => ({
   coordinate: undefined,
 });
 
-describe('a failed member that was erased', () => {
-  test('is pinged now and then, and joins again when it answers', () => {
+describe('a failed member that was reaped', () => {
+  test('is pinged occasionally, and rejoins when it responds', () => {
     const { network, alpha, beta } = pair();
     beta.isUp = false;
     network.runFor(300_000);
@@ -79,7 +79,7 @@ describe('a failed member that was erased', () => {
   });
 });
 
-test('a member that left or was pruned is not looked for', () => {
+test('a member that left or was pruned is not pinged', () => {
   const network = new Network();
   const [alpha, beta, gamma] = ['alpha', 'beta', 'gamma'].map((name) =>
     network.start(name, shortMemory),
@@ -98,7 +98,7 @@ test('a member that left or was pruned is not looked for', () => {
   expect(alpha.node.counters.lostPeers).toBe(0);
 });
 
-test('a peer that answers a node which is leaving does not join it', () => {
+test('a leaving node does not join a peer that responds', () => {
   const network = new Network();
   network.start('beta', {}, 7_001);
   const alpha = network.start('alpha', {}, 7_000, restoredPeers([['beta', 7_001]]));
@@ -142,7 +142,7 @@ describe('seeds', () => {
       address: 'seed.example',
       endpoints: [to],
     });
-    // Without any member before, this is its first join, and older events are not wanted.
+    // The node has never had any peers, so this is its first join and past events aren't replayed.
     expect(found).toContainEqual({ type: 'contact', to, replay: false });
 
     const ltime = alpha.node.stats()['member_time'];
@@ -150,7 +150,7 @@ describe('seeds', () => {
     expect(Number(alpha.node.stats()['member_time'])).toBeGreaterThan(Number(ltime));
   });
 
-  test('are contacted soon again after they answered while leaving', () => {
+  test('are retried soon if they responded while leaving', () => {
     const network = new Network();
     const alpha = network.start('alpha', { seeds: ['seed.example'] });
     const address = 'seed.example';
@@ -165,7 +165,7 @@ describe('seeds', () => {
     }
   });
 
-  test('are asked for older events at the first contact if that is wanted', () => {
+  test('replay past events on first contact if configured', () => {
     const alpha = new Network().start('alpha', { seeds: ['seed.example'], replaySeeds: true });
     const endpoints = [{ host: '10.0.0.1', port: 7_900 }];
 
@@ -196,7 +196,7 @@ describe('seeds', () => {
     expect(found.filter(({ type }) => type === 'contact')).toEqual([]);
   });
 
-  test('an interval of 0 switches healing off', () => {
+  test('an interval of 0 disables healing', () => {
     const network = new Network();
     const restored = restoredPeers([['beta', 7_900]]);
     const alpha = network.start(

@@ -36,7 +36,7 @@ test('a node that lost nearly all others pings a few in each round', () => {
   expect(new Set(asked).size).toBe(3);
 });
 
-test('beyond the limit the peer that was lost first is dropped', () => {
+test('beyond the limit the oldest peer is evicted', () => {
   const lost = new LostPeers(2);
   for (const name of ['a', 'b', 'a', 'c']) lost.add(peer(name));
 

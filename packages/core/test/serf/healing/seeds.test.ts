@@ -22,7 +22,7 @@ test('seeds that are all members are looked up every ten minutes and not contact
   expect(seeds.due(all, 10 * minute)).toEqual(['a', 'b']);
 });
 
-test('a missing seed is contacted without end, with growing pauses', () => {
+test('a missing seed is retried indefinitely, with exponential backoff', () => {
   const seeds = new Seeds(['a'], half);
   const alone = present(9);
   const contactsMs: number[] = [];
@@ -70,7 +70,7 @@ test('a name that cannot be resolved does not affect other seeds, and is looked 
   expect(seeds.due(alone, minute)).toContain('dead');
 });
 
-test('a seed is not looked up again during a look-up', () => {
+test('a seed is not looked up again during a lookup', () => {
   const seeds = new Seeds(['slow'], half);
 
   expect(seeds.due(present(9), 0)).toEqual(['slow']);

@@ -54,7 +54,7 @@ test('a node with name resolution disabled holds no vote', () => {
   expect(votes(rival)).toEqual([]);
 });
 
-test('there is one vote at a time, and not one for each message', () => {
+test('only one vote runs at a time, rather than one per message', () => {
   const { network, alpha, beta, rival } = withRival();
   network.join(rival, alpha);
   network.carried.length = 0;

@@ -9,15 +9,15 @@ import { Network } from '../nodes-under-test.js';
 const key = (byte: number, length = 32) => new Uint8Array(length).fill(byte);
 const text = (byte: number) => encodeKeyText(key(byte));
 
-/** A node with keys, and its responses to key queries of others. */
+/** A node with keys, and its responses to other members' key queries. */
 function holder(...keys: Uint8Array[]) {
   return holderOf(keys, false);
 }
 
-function holderOf(keys: readonly Uint8Array[], keepsKeys: boolean) {
+function holderOf(keys: readonly Uint8Array[], persistsKeys: boolean) {
   const network = new Network();
   network.keys = keys;
-  network.keepsKeys = keepsKeys;
+  network.persistsKeys = persistsKeys;
   const under = network.start('n');
   let id = 0;
 
@@ -80,7 +80,7 @@ describe('a node that is asked to', () => {
   test('change keys responds when they are written to the keyring file, with the error if there is one', () => {
     const { under, receive, request } = holderOf([key(1)], true);
     const kept = (change: number, error: string | undefined) =>
-      answerBytes(under.feed({ type: 'keyringKept', change, error })).map((bytes) =>
+      answerBytes(under.feed({ type: 'keyringSaved', change, error })).map((bytes) =>
         decodeSerfMessage(bytes),
       );
 
@@ -113,7 +113,7 @@ describe('a node that is asked to', () => {
     expect(answerBytes(receive('use-key', request(key(1))))).toHaveLength(1);
   });
 
-  test('install a key that it has confirms it and changes nothing', () => {
+  test('install a key that it already has confirms it and changes nothing', () => {
     const { receive, answer, request } = holder(key(1), key(2));
 
     expect(answer('install-key', request(key(2)))).toMatchObject({ result: true, message: '' });
@@ -226,7 +226,7 @@ describe('a list of keys that is too long', () => {
     keys: Array.from({ length: count }, (_, index) => text(index)),
     primaryKey: '',
   });
-  /** Serf's own tests use no name, no numbers and a limit of 1,024 bytes. */
+  /** Serf's own tests use an empty name, zero IDs and a limit of 1,024 bytes. */
   const encoded = (payload: Uint8Array) =>
     encodeSerfMessage({ type: 'queryResponse', ltime: 0, id: 0, from: '', flags: 0, payload });
   const fits = (payload: Uint8Array) => encoded(payload).length <= 1_024;

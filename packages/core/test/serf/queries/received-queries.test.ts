@@ -41,7 +41,7 @@ const query: QueryMessage = {
   payload: undefined,
 };
 
-test('queries with one Lamport time are distinguished by their id, and each is passed on once', () => {
+test('queries with one Lamport time are distinguished by their id, and each is rebroadcast once', () => {
   const { take } = queries();
 
   expect(take({ ltime: 1, id: 1, flags: 0 })).toBe(true);
@@ -50,7 +50,7 @@ test('queries with one Lamport time are distinguished by their id, and each is p
   expect(take({ ltime: 1, id: 3, flags: 1 })).toBe(true);
 });
 
-test('a direct query is not passed on, and does not move the clock', () => {
+test('a direct query is not rebroadcast, and does not move the clock', () => {
   const { take, known, asked } = queries();
 
   expect(take({ ltime: 7, id: 1, flags: 2 })).toBe(false);
@@ -97,7 +97,7 @@ test('the number of queries with one Lamport time is limited', () => {
   expect(context.badMessages).toBe(2_000 - 1_024);
 });
 
-test('a query for this node is acked if wanted and delivered to the application', () => {
+test('a query for this node is acked on request and delivered to the application', () => {
   const { take, acked, asked } = queries();
 
   take({ id: 1, flags: 1 });
@@ -160,7 +160,7 @@ describe('filters', () => {
     expect(isPassedOn).toBe(true);
   });
 
-  test('an invalid filter matches no member and is counted, and the query is passed on', () => {
+  test('an invalid filter matches no member and is counted, and the query is rebroadcast', () => {
     const { take, asked, context } = queries();
     const garbage = [[0], [1, 0xc1], [7, 0x90], [1], [0, 0xdd, 0xff, 0xff, 0xff, 0xff]];
 
@@ -217,7 +217,7 @@ describe('filters', () => {
     expect(asked()).toEqual([]);
   });
 
-  test('the cost of all expressions of a query is limited, not only of each one', () => {
+  test("the cost limit applies to all of a query's expressions combined", () => {
     const { take, asked, reports } = queries({ role: 'a'.repeat(500) });
     const costly = encodeFilter(byTag('role', 'a{90}'));
 
@@ -229,7 +229,7 @@ describe('filters', () => {
   });
 });
 
-describe('a user event for some members', () => {
+describe('a targeted user event', () => {
   const { name, filterTags } = targetedEvent('deploy');
   const payload = Uint8Array.of(1);
   const filters = (more: Tags) =>
@@ -246,7 +246,7 @@ describe('a user event for some members', () => {
     ]);
   });
 
-  test('is passed on but not delivered where the tags do not match', () => {
+  test('is rebroadcast but not delivered where the tags do not match', () => {
     const { take, events, acked } = queries();
 
     expect(take({ flags: 1, name, payload, filters: filters({ role: '^db$' }) })).toBe(true);

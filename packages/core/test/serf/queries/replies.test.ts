@@ -81,7 +81,7 @@ describe('a response', () => {
   });
 });
 
-test('a response between programs of tserf goes only to the member that the query names as its sender', () => {
+test('a response to a reserved tserf query only goes to the member that the query names as its sender', () => {
   const { beta } = three();
   const query = (changes: object) => {
     const alpha = { sourceNode: 'alpha', address: Uint8Array.of(10, 0, 0, 1), port: 7_946 };
@@ -230,7 +230,7 @@ describe('relays', () => {
   }
 });
 
-test('in a large cluster, replies are delayed by different times: the sender would lose many if all came at once', () => {
+test('in a large cluster, replies are jittered so that they do not overwhelm the sender', () => {
   const network = new Network();
   const under = network.start('alpha');
   for (let index = 2; index <= 101; index += 1) {

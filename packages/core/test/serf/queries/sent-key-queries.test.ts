@@ -11,7 +11,7 @@ const text = (byte: number) => encodeKeyText(key(byte));
 const keysAfter = (outputs: readonly SerfOutput[]) =>
   outputs.flatMap((output) => (output.type === 'keyringChanged' ? [output.keys] : []));
 
-describe('the node that asks', () => {
+describe('the node that requests a key operation', () => {
   function clusterWith(keys: readonly Uint8Array[]) {
     const network = new Network();
     network.keys = keys;
@@ -34,7 +34,7 @@ describe('the node that asks', () => {
     return done?.type === 'keysDone' ? done.report : undefined;
   };
 
-  test('learns how many members have which keys, and ends when all have responded', () => {
+  test('learns how many members have each key, and finishes when all have responded', () => {
     const { network, alpha } = clusterWith([key(1), key(2)]);
     const request = ask(alpha, 'list');
 
@@ -167,7 +167,7 @@ describe('the node that asks', () => {
     expect(alpha.outputs.some(({ type }) => type === 'keysDone')).toBe(false);
   });
 
-  test('has a limit for waiting requests', () => {
+  test('limits the number of queued requests', () => {
     const { alpha } = clusterWith([key(1)]);
     const requests = Array.from({ length: 66 }, () => ask(alpha, 'install', key(2)));
 

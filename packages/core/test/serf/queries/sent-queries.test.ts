@@ -21,7 +21,7 @@ function three(): {
 const carried = (network: Network, type: SerfMessage['type']) =>
   network.carried.filter(({ message }) => message.type === type);
 
-test('a query reaches every member once; all acks and responses arrive, those of this node too', () => {
+test("a query reaches every member once, and all acks and responses arrive, including this node's", () => {
   const { network, alpha, beta, gamma } = three();
   for (const node of [alpha, beta, gamma]) node.answer = bytes(`I am ${node.node.local.name}`);
 
@@ -54,14 +54,14 @@ test('the notices of a query are in order: started, request done, results, query
   expect(told.at(-1)).toBe('queryDone');
 });
 
-test('the default timeout grows with the cluster; an explicit one is used', () => {
+test('the default timeout grows with the cluster, and an explicit one overrides it', () => {
   const { network, alpha } = three();
   const startMs = network.nowMs;
 
   expect(alpha.ask('who')).toContainEqual({
     type: 'queryStarted',
     request: 1,
-    // 100 ms, sixteen times, for up to nine members.
+    // 16 intervals of 100 ms, for up to nine members.
     deadlineMs: startMs + 1_600,
   });
   expect(alpha.ask('who', { timeoutMs: 250 })).toContainEqual({
@@ -102,7 +102,7 @@ test('a sent query has the same fields as Serf’s', () => {
   });
 });
 
-describe('a query is refused in Serf’s words and not sent', () => {
+describe('a query is rejected with Serf’s message and not sent', () => {
   const refused = (changes: Parameters<NodeUnderTest['ask']>[1], name = 'who', options = {}) => {
     const under = new Network().start('alpha', options);
     under.ask(name, changes);
@@ -131,7 +131,7 @@ describe('a query is refused in Serf’s words and not sent', () => {
   });
 });
 
-test('a query between programs reaches the programs, although its name is internal', () => {
+test('a reserved tserf query reaches the applications, although its name is internal', () => {
   const { network, alpha, beta } = three();
   beta.answer = bytes('fine');
 
@@ -207,7 +207,7 @@ describe('a received result', () => {
     });
   });
 
-  test('is refused if it belongs to no query of this node', () => {
+  test('is rejected if it matches no running query', () => {
     const { alpha, id } = asking();
 
     alpha.receive(response({ id: id + 1 }));
@@ -227,7 +227,7 @@ describe('a received result', () => {
     expect(alpha.ended()).toMatchObject({ acks: 1, responses: 0 });
   });
 
-  test('is ignored if it is an ack and none was wanted', () => {
+  test('is ignored if it is an ack that was not requested', () => {
     const { alpha, id } = asking({ requestAck: false });
 
     alpha.receive(response({ id, flags: 1 }));
@@ -296,7 +296,7 @@ describe('a direct query', () => {
     expect(gamma.queries).toEqual([]);
   });
 
-  test('gets its ack and its answer by stream, however small, and so needs no packets', () => {
+  test('gets its ack and response over TCP regardless of size, and so needs no UDP', () => {
     const { network, alpha, beta } = three();
     beta.answer = bytes('yes');
     network.carried.length = 0;
@@ -309,7 +309,7 @@ describe('a direct query', () => {
     expect(network.carried.map(({ message }) => message.type)).not.toContain('queryResponse');
   });
 
-  test('does not move the Lamport clocks, so that queries by gossip still reach everybody', () => {
+  test('does not advance the Lamport clocks, so that gossiped queries still reach everyone', () => {
     const { network, alpha, beta, gamma } = three();
     beta.answer = bytes('yes');
     for (let count = 0; count < 3_000; count += 1) {
@@ -336,8 +336,8 @@ describe('a direct query', () => {
   });
 });
 
-describe('a query that may end early', () => {
-  test('ends when all members have acked and responded', () => {
+describe('a query that may finish early', () => {
+  test('finishes when all members have acked and responded', () => {
     const { network, alpha, beta, gamma } = three();
     for (const node of [alpha, beta, gamma]) node.answer = bytes('yes');
     const startMs = network.nowMs;
@@ -351,7 +351,7 @@ describe('a query that may end early', () => {
     expect(alpha.outputs.filter(({ type }) => type === 'queryDone')).toHaveLength(1);
   });
 
-  test('does not wait for members that the filters exclude, and ends at once if they exclude all', () => {
+  test('does not wait for members that the filters exclude, and finishes immediately if they exclude all', () => {
     const { alpha } = three();
     alpha.answer = bytes('yes');
 
@@ -382,7 +382,7 @@ describe('a query that may end early', () => {
     expect(under.ended()).toMatchObject({ acks: 1, responses: 0, early: true });
   });
 
-  test('ignores late copies without counting them as invalid', () => {
+  test('ignores late duplicates without counting them as invalid', () => {
     const under = new Network().start('alpha');
     under.answer = bytes('yes');
     under.ask('who', { endEarly: true });

@@ -29,32 +29,32 @@ function ofSerf(name: string, rejoinAfterLeave = false) {
 }
 
 describe('a snapshot that a Serf agent wrote', () => {
-  test('of a node that saw others leave, fail and come back', () => {
+  test('records members that left, failed and came back', () => {
     expect(ofSerf('local-n0')).toEqual({
       clocks: [7, 14, 9],
       peers: ['local-n0 127.0.0.1:27100', 'local-n1 127.0.0.1:27101', 'local-n3 127.0.0.1:27103'],
     });
   });
 
-  test('of a node that left has no members and no clocks, except for the clock after the leave', () => {
+  test('has no members and no clocks after a leave, except for the clock written after it', () => {
     expect(ofSerf('lan-n0-after-own-leave')).toEqual({ clocks: [4, 0, 0], peers: [] });
   });
 
-  test('of a node that left and must rejoin keeps everything', () => {
+  test('keeps everything after a leave with rejoinAfterLeave', () => {
     expect(ofSerf('lan-n0-after-own-leave', true)).toEqual({
       clocks: [4, 14, 9],
       peers: ['lan-n0 127.0.0.1:27000', 'lan-n1 127.0.0.1:27001', 'lan-n4 127.0.0.1:27004'],
     });
   });
 
-  test('of a node that left and started again', () => {
+  test('is replayed after a leave and a restart', () => {
     expect(ofSerf('rejoin-n1-back')).toEqual({
       clocks: [2, 0, 0],
       peers: ['rejoin-n1 127.0.0.1:28501'],
     });
   });
 
-  test('of a node that was killed', () => {
+  test('is replayed after the node was killed', () => {
     expect(ofSerf('rejoin-n2-killed')).toEqual({
       clocks: [2, 2, 1],
       peers: [

@@ -71,7 +71,7 @@ test.each([
   expect(decodeSnapshotLine(line)).toBe('unknown');
 });
 
-test('a name with a line break or a zero byte has no line, because it could add lines of its own', () => {
+test('a name with a line break or a NUL byte is not written, because it could inject records', () => {
   const peer = { name: 'x 1.2.3.4:5\nleave', endpoint };
 
   expect(encodeSnapshotRecord({ type: 'alive', peer })).toBeUndefined();
@@ -79,7 +79,7 @@ test('a name with a line break or a zero byte has no line, because it could add 
   expect(encodeSnapshotRecord({ type: 'not-alive', name: 'x\0leave' })).toBeUndefined();
 });
 
-test('any other name is read as it was written', () => {
+test('any other name round-trips', () => {
   const name = fc.string({ unit: 'grapheme', minLength: 1 }).filter((text) => !/[\n\0]/.test(text));
   fc.assert(
     fc.property(name, (text) => {

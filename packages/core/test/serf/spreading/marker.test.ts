@@ -15,11 +15,11 @@ test.each([
   ['an old member, whose metadata is its role', encodeTags({ role: 'web\x01' }, 2)],
   ['no metadata', new Uint8Array()],
   ['damaged metadata', Uint8Array.of(0xff, 0xdf, 1)],
-])('%s has none', (_what, meta) => {
+])('%s has no marker', (_what, meta) => {
   expect(hasMarker(meta)).toBe(false);
 });
 
-test('metadata without room stays without a marker', () => {
+test('no marker is added to metadata that is full', () => {
   const full = new Uint8Array(512).fill(0xff);
 
   expect(withMarker(full)).toBe(full);

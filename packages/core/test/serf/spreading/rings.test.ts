@@ -31,7 +31,7 @@ test('on one ring each member is the target of exactly one forwarder, its feeder
   const cluster = fc.uniqueArray(fc.record({ name: fc.string(), isForwarder: fc.boolean() }), {
     selector: ({ name }) => name,
     minLength: 2,
-    // Above, nine targets might not reach the next forwarder.
+    // With more members, nine targets might not reach the next forwarder.
     maxLength: 10,
   });
   fc.assert(
@@ -40,10 +40,10 @@ test('on one ring each member is the target of exactly one forwarder, its feeder
       const sendersOf = new Map(members.map(({ name }) => [name, [] as string[]]));
       for (const { name, isForwarder } of members) {
         if (!isForwarder) continue;
-        const { targets, feeders } = ringsOf(name, all).neighbours(1, 100);
+        const { targets, feeders } = ringsOf(name, all).neighbors(1, 100);
         for (const target of names(targets)) sendersOf.get(target)?.push(name);
         for (const feeder of names(feeders)) {
-          expect(names(ringsOf(feeder, all).neighbours(1, 100).targets)).toContain(name);
+          expect(names(ringsOf(feeder, all).neighbors(1, 100).targets)).toContain(name);
         }
       }
       const forwarders = members.filter(({ isForwarder }) => isForwarder).length;
@@ -59,7 +59,7 @@ test('on one ring each member is the target of exactly one forwarder, its feeder
 test('members that do not forward are reached, but forwarders come first', () => {
   const members = ['a', 'b', 'c', 'd'].map((name) => memberOf(name, name === 'd'));
 
-  const { targets, feeders } = ringsOf('self', members).neighbours(5, 3);
+  const { targets, feeders } = ringsOf('self', members).neighbors(5, 3);
 
   expect(targets[0]?.name).toBe('d');
   expect(targets).toHaveLength(3);
@@ -71,22 +71,22 @@ test('without a forwarder, the nine nearest members on a ring are reached', () =
   const [origin = 0] = positionsOf('self');
   const distance = ({ name }: Member) => ((positionsOf(name)[0] ?? 0) - origin) >>> 0;
 
-  const { targets, feeders } = ringsOf('self', members).neighbours(1, 100);
+  const { targets, feeders } = ringsOf('self', members).neighbors(1, 100);
 
   const sorted = members.toSorted((one, other) => distance(one) - distance(other));
   expect(names(targets)).toEqual(names(sorted.slice(0, 9)));
   expect(feeders).toEqual([]);
 });
 
-test('a member that comes or goes changes the neighbours', () => {
+test('the neighbors change when a member joins or departs', () => {
   const members = Array.from({ length: 40 }, (_, index) => memberOf(`m${index}`));
   const [last = memberOf('none'), ...others] = members;
   const rings = ringsOf('self', others);
 
   rings.add(last);
-  expect(rings.neighbours(5, 9)).toEqual(ringsOf('self', members).neighbours(5, 9));
+  expect(rings.neighbors(5, 9)).toEqual(ringsOf('self', members).neighbors(5, 9));
 
-  const { targets } = rings.neighbours(5, 9);
+  const { targets } = rings.neighbors(5, 9);
   const strangers = members.filter((member) => !targets.includes(member));
   rings.remove(memberOf('unknown'));
   expect(rings.isOutdated).toBe(false);
@@ -94,5 +94,5 @@ test('a member that comes or goes changes the neighbours', () => {
   expect(rings.isOutdated).toBe(true);
   rings.rebuild(strangers);
   expect(rings.isOutdated).toBe(false);
-  expect(rings.neighbours(5, 9)).toEqual(ringsOf('self', strangers).neighbours(5, 9));
+  expect(rings.neighbors(5, 9)).toEqual(ringsOf('self', strangers).neighbors(5, 9));
 });

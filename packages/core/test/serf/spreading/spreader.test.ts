@@ -15,7 +15,7 @@ function send(node: NodeUnderTest | undefined, name: string, request: number): v
   node?.feed({ type: 'userEvent', request, name, payload: undefined, coalesce: false });
 }
 
-test('an event reaches all members within milliseconds, and each sends it as often as before', () => {
+test('an event reaches all members within milliseconds, without extra transmissions', () => {
   const { network, nodes } = cluster();
 
   send(nodes[3], 'deploy', 1);

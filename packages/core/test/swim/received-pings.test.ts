@@ -114,7 +114,7 @@ describe('a ping for another node', () => {
     expect(engine.refusals).toEqual({ wrongPing: 2 });
   });
 
-  test('that advertises this node’s address makes it suspected', () => {
+  test('that advertises this node’s address causes that node to be suspected', () => {
     const engine = quietEngineWith(['b']);
     engine.receive(aliveOf('before', 1));
 
@@ -126,13 +126,13 @@ describe('a ping for another node', () => {
 
   test('that has another address or port, or is dead, has no effect', () => {
     const engine = quietEngineWith(['b']);
-    engine.receive(aliveOf('neighbour', 1, { port: 7947 }));
+    engine.receive(aliveOf('neighbor', 1, { port: 7947 }));
     engine.receive(aliveOf('dead', 1, { port: 7946 }));
     engine.receive(deadOf('dead', 1, 'b'));
 
-    for (const node of ['b', 'neighbour', 'dead', 'unknown']) engine.receive({ ...ping, node });
+    for (const node of ['b', 'neighbor', 'dead', 'unknown']) engine.receive({ ...ping, node });
 
     const states = engine.swim.allMembers().map(({ name, state }) => `${name} ${state}`);
-    expect(states.sort()).toEqual(['b alive', 'dead dead', 'neighbour alive', 'self alive']);
+    expect(states.sort()).toEqual(['b alive', 'dead dead', 'neighbor alive', 'self alive']);
   });
 });

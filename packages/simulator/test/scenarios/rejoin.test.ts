@@ -22,7 +22,7 @@ test.each(['same', 'new'] as const)(
   },
 );
 
-test('a container that crashes and restarts at once at a new address is alive as soon as its end is known', () => {
+test('a container that crashes and restarts immediately at a new address is alive as soon as its failure is detected', () => {
   for (const seed of seedsFrom(1, 5)) {
     const steps: Step[] = [
       { atMs: 10_000, do: 'crash', node: 'n5' },
@@ -44,7 +44,7 @@ function returning(goes: Step, address: 'same' | 'new' = 'new'): Scenario {
   };
 }
 
-test('after a mass restart all are alive, although members know higher incarnations of them as dead', () => {
+test('after a mass restart all nodes are alive, even though members list them as dead with higher incarnations', () => {
   for (const seed of seedsFrom(1, 5)) {
     const scenario: Scenario = {
       name: 'a mass restart',

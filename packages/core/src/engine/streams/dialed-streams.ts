@@ -22,10 +22,10 @@ import {
   ExchangeError,
   type Exchanges,
   isStreamFailure,
-  pauseFor,
   type StreamOptions,
   type StreamParts,
   sealState,
+  yieldIfLarge,
 } from './exchanges.js';
 import { UserStreamQueue } from './user-stream-queue.js';
 
@@ -33,17 +33,20 @@ import { UserStreamQueue } from './user-stream-queue.js';
 export interface UserStream {
   readonly to: Endpoint;
   readonly node: string;
-  /** A large response to a query is freed when it is sent. */
+  /** The buffer of a large query response is freed after sending. */
   readonly message: Uint8Array;
   /** The message is useless after this time. */
   readonly deadlineMs: number;
 }
 
-/** The receiver chooses the deadline, and must not occupy a stream or the queue for hours. */
-const longestUserStreamMs = 60_000;
+/**
+ * Caps the deadline, which the receiver chose, so that it can't tie up a stream or the queue for
+ * hours.
+ */
+const maxUserStreamMs = 60_000;
 
-/** The streams that this node opens. Each has one request and its answer (protocol/wire §10.3). */
-export class DialledStreams {
+/** Handles outbound streams. Each carries one request and its response (protocol/wire §10.3). */
+export class DialedStreams {
   readonly #options: StreamOptions;
   readonly #world: StreamParts['world'];
   readonly #feed: (input: TransportInput) => void;
@@ -78,12 +81,12 @@ export class DialledStreams {
     try {
       const exchange = this.#exchanges.feed(id, { type: 'pushPullReady', exchange: id, join });
       if (exchange.state === undefined) throw new ExchangeError('this node has left the cluster');
-      await pauseFor(exchange.state);
-      const request = await sealState(exchange.state, this.#options.seal, 'dialled');
+      await yieldIfLarge(exchange.state);
+      const request = await sealState(exchange.state, this.#options.seal, 'dialed');
       this.#parts.metrics.set('memberlist.size.local', request.length);
       await connection.write(request);
       const state = await this.#readAnswer(connection);
-      await pauseFor(state);
+      await yieldIfLarge(state);
       this.#exchanges.feed(id, {
         type: 'pushPullAnswer',
         exchange: id,
@@ -100,7 +103,7 @@ export class DialledStreams {
   }
 
   async #readAnswer(connection: Connection): Promise<PushPullState> {
-    const answer = await this.#readAsDialler(connection);
+    const answer = await this.#readAsDialer(connection);
     switch (answer.type) {
       case 'pushPull':
         return answer.state;
@@ -122,8 +125,8 @@ export class DialledStreams {
     try {
       const leftMs = Math.max(0, deadlineMs - this.#world.nowMs());
       connection = await this.#world.dial(to, leftMs);
-      await connection.write(sealStream(encodeMessage(ping), this.#options.seal, 'dialled'));
-      const answer = await this.#readAsDialler(connection);
+      await connection.write(sealStream(encodeMessage(ping), this.#options.seal, 'dialed'));
+      const answer = await this.#readAsDialer(connection);
       return answer.type === 'ack' && answer.ack.sequence === ping.sequence;
     } catch (error) {
       if (!isStreamFailure(error)) throw error;
@@ -133,7 +136,10 @@ export class DialledStreams {
     }
   }
 
-  /** Sends a message in the background. The result is logged and counted. Resolves to the reason if it fails. */
+  /**
+   * Sends a message in the background, and logs and counts the outcome. Resolves to the error
+   * message on failure.
+   */
   async sendUser({ to, node, message, deadlineMs }: UserStream): Promise<string | undefined> {
     const { metrics, log } = this.#parts;
     const { length } = message;
@@ -143,12 +149,12 @@ export class DialledStreams {
       log.write({ level: 'WARN', text, limit: 'user stream' });
       return reason;
     };
-    const turn = this.#userStreams.begin(to.host, length);
+    const turn = this.#userStreams.acquire(to.host, length);
     if (turn === undefined) {
       metrics.add('dropped_user_streams');
       return fail('too many other messages are being sent');
     }
-    const endMs = Math.min(deadlineMs, this.#world.nowMs() + longestUserStreamMs);
+    const endMs = Math.min(deadlineMs, this.#world.nowMs() + maxUserStreamMs);
     await turn;
     let connection: Connection | undefined;
     try {
@@ -165,28 +171,28 @@ export class DialledStreams {
       metrics.add('failed_user_streams');
       return fail(error.message);
     } finally {
-      this.#userStreams.end(to.host, length);
+      this.#userStreams.release(to.host, length);
     }
   }
 
   async #writeUser(connection: Connection, message: Uint8Array): Promise<void> {
     const { seal } = this.#options;
     if (message.length <= compressedLimitBytes)
-      return connection.write(sealStream(encodeStreamUser(message), seal, 'dialled'));
-    for (const piece of streamPieces(streamUserParts(message), seal, 'dialled')) {
+      return connection.write(sealStream(encodeStreamUser(message), seal, 'dialed'));
+    for (const piece of streamPieces(streamUserParts(message), seal, 'dialed')) {
       await connection.write(piece);
       if (piece !== message) freeBytes(piece);
     }
-    // A response has one receiver. The bytes of a query may go to other members, too.
+    // A response has a single receiver, but a query's buffer may still be needed for other members.
     if (message[0] === serfMessageType.queryResponse) freeBytes(message);
   }
 
-  async #readAsDialler(connection: Connection): Promise<StreamMessage> {
-    const decoder = new StreamDecoder(this.#options.seal, 'dialling');
+  async #readAsDialer(connection: Connection): Promise<StreamMessage> {
+    const decoder = new StreamDecoder(this.#options.seal, 'dialing');
     let bytes = 0;
     for (;;) {
-      const chunk = await connection.read(decoder.lacking);
-      if (chunk === undefined) throw endOfAnswer(decoder.end());
+      const chunk = await connection.read(decoder.missingBytes);
+      if (chunk === undefined) throw eofError(decoder.end());
       bytes += chunk.length;
       const message = this.#readFrom(decoder, chunk, connection.remote);
       if (message === undefined) continue;
@@ -213,21 +219,24 @@ export class DialledStreams {
 }
 
 const noCommonKey =
-  'this node and the cluster have no common key: give this node a key of the cluster';
+  'this node shares no encryption key with the cluster; configure it with one of the cluster keys';
 
 const decodeRemedies: { readonly [code in DecodeErrorCode]?: string } = {
   WRONG_KEY: noCommonKey,
   NOT_ENCRYPTED: noCommonKey,
   NO_KEYRING: noCommonKey,
-  WRONG_LABEL: 'the members belong to another cluster: all need the same label',
+  WRONG_LABEL: 'that node belongs to a different cluster; all members need the same label',
 };
 
-/** A peer closes without an answer for several reasons. The message names the likely ones. */
-function endOfAnswer(end: 'complete' | 'empty' | 'truncated'): ExchangeError {
+/**
+ * A peer may close the stream without responding for several reasons, so the message lists the
+ * likely ones.
+ */
+function eofError(end: 'complete' | 'empty' | 'truncated'): ExchangeError {
   if (end !== 'empty') return new ExchangeError('unexpected EOF');
   return withRemedy(
     new ExchangeError(
-      'EOF (closed without an answer: a node with another label or key, or no Serf node)',
+      'EOF (closed without a response: the peer has a different label or key, or is not a Serf node)',
     ),
     'all members need the same key and the same label',
   );

@@ -8,25 +8,28 @@ import type {
 import type { Rule } from '../invariants/violation.js';
 import { Requests } from './requests.js';
 
-export interface ConversationParts {
+export interface ApplicationParts {
   readonly node: string;
   /** The events that were delivered before a restart, if a snapshot remembers them. */
   readonly deliveredBefore: ReadonlySet<string>;
   readonly nowMs: () => number;
-  /** Converts a time of the node to the clock of the simulation. */
+  /** Converts the node's local time to simulation time. */
   readonly virtualMs: (localMs: number) => number;
   readonly answer: (query: QueryHandle) => void;
-  readonly broken: (rule: Rule, detail: string) => void;
+  readonly onViolation: (rule: Rule, detail: string) => void;
 }
 
-/** The application of one process. It answers every query, and checks that the node delivers everything once. */
-export class Conversation {
-  readonly #parts: ConversationParts;
+/**
+ * The simulated application of one process. It responds to every query, and checks that the node
+ * delivers nothing twice.
+ */
+export class Application {
+  readonly #parts: ApplicationParts;
   readonly #events: Set<string>;
   readonly #askedIds = new Set<string>();
   readonly requests = new Requests();
 
-  constructor(parts: ConversationParts) {
+  constructor(parts: ApplicationParts) {
     this.#parts = parts;
     this.#events = new Set(parts.deliveredBefore);
   }
@@ -36,17 +39,17 @@ export class Conversation {
     return this.#events;
   }
 
-  /** Call it before a query is fed. */
+  /** Call this before feeding a query. */
   asked(request: RequestId, name: string): void {
     this.requests.asked(request, name, this.#parts.nowMs());
   }
 
   handleNotice(notice: SerfNotice): void {
-    const { node, nowMs, virtualMs, broken } = this.#parts;
+    const { node, nowMs, virtualMs, onViolation } = this.#parts;
     if (notice.type === 'event' && notice.event.type === 'user') this.#event(notice.event);
     if (notice.type === 'event' && notice.event.type === 'query') this.#query(notice.event);
     const breach = this.requests.record(node, notice, nowMs(), virtualMs);
-    if (breach !== undefined) broken(breach.rule, breach.detail);
+    if (breach !== undefined) onViolation(breach.rule, breach.detail);
   }
 
   #event({ ltime, name }: IncomingEvent): void {
@@ -58,8 +61,8 @@ export class Conversation {
     this.#parts.answer(query);
   }
 
-  #once(told: Set<string>, what: string): void {
-    if (told.has(what)) this.#parts.broken('delivered-twice', what);
-    told.add(what);
+  #once(seen: Set<string>, what: string): void {
+    if (seen.has(what)) this.#parts.onViolation('delivered-twice', what);
+    seen.add(what);
   }
 }

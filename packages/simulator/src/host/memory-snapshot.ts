@@ -8,8 +8,8 @@ import {
 
 const limits = { aliveLimit: 100_000, failedLimit: 100_000 };
 
-/** The snapshot of a machine, on a disk that never fails. It is kept when the process ends. */
-export class KeptSnapshot {
+/** A machine's snapshot, on a disk that never fails. It survives restarts. */
+export class MemorySnapshot {
   readonly #self: string;
   readonly #state = new SnapshotState({ ...limits, rejoinAfterLeave: false });
   #recorder: SnapshotRecorder;

@@ -21,7 +21,7 @@ test('100 nodes lose half of all packets for 30 s, and no live member fails', ()
   expect(eventsOf(result, 'member-failed')).toEqual([]);
 });
 
-test('100 nodes of which a tenth restarts each minute get all events, and need no more memory with time', () => {
+test('100 nodes with a tenth restarting each minute get all events, and memory does not grow', () => {
   const names = nodeNames(100);
   const random = new RandomSource(1);
   const firstMs = 60_000;
@@ -50,7 +50,7 @@ test('100 nodes of which a tenth restarts each minute get all events, and need n
   expect(heapMiB()).toBeLessThan(1.1 * heapBefore);
 });
 
-/** What is in use after the garbage was collected. */
+/** The heap usage after garbage collection. */
 function heapMiB(): number {
   setFlagsFromString('--expose-gc');
   const collectGarbage: () => void = runInNewContext('gc');

@@ -14,7 +14,7 @@ const token = 9;
 const gossipOnly = { probeIntervalMs: 0, pushPullIntervalMs: 0 } as const;
 
 describe('leaving', () => {
-  test('is broadcast, and ends when the message was sent often enough', () => {
+  test('is broadcast, and completes when the message has been sent often enough', () => {
     const engine = engineWith(['b'], gossipOnly);
 
     const outputs = engine.feed({ type: 'leave', token, timeoutMs: 5_000 });
@@ -36,7 +36,7 @@ describe('leaving', () => {
     expect(drainGossip(engine)).toContainEqual(deadOf('self', 1, 'self'));
   });
 
-  test('ends with a timeout when nothing can be sent', () => {
+  test('times out when nothing can be sent', () => {
     const engine = quietEngineWith(['b']);
     engine.feed({ type: 'leave', token, timeoutMs: 5_000 });
     engine.nowMs = 5_000;
@@ -53,20 +53,23 @@ describe('leaving', () => {
     expect(engine.alarms).toEqual([]);
   });
 
-  test.each([[[]], [['gone']]])('without another present member (%j) ends at once', (others) => {
-    const engine = quietEngineWith(others);
-    for (const name of others) engine.receive(deadOf(name, 1, 'x'));
+  test.each([[[]], [['gone']]])(
+    'without another present member (%j) completes immediately',
+    (others) => {
+      const engine = quietEngineWith(others);
+      for (const name of others) engine.receive(deadOf(name, 1, 'x'));
 
-    const outputs = engine.feed({ type: 'leave', token, timeoutMs: 5_000 });
+      const outputs = engine.feed({ type: 'leave', token, timeoutMs: 5_000 });
 
-    expect(noticesIn(outputs)).toContainEqual({
-      type: 'broadcastFinished',
-      token,
-      outcome: 'alone',
-    });
-  });
+      expect(noticesIn(outputs)).toContainEqual({
+        type: 'broadcastFinished',
+        token,
+        outcome: 'alone',
+      });
+    },
+  );
 
-  test('again has no effect', () => {
+  test('twice has no further effect', () => {
     const engine = quietEngineWith(['b']);
     engine.feed({ type: 'leave', token, timeoutMs: 0 });
 
@@ -88,7 +91,7 @@ describe('leaving', () => {
 });
 
 describe('new metadata', () => {
-  test('is announced with a new incarnation, and the wait ends when it was sent', () => {
+  test('is announced with a new incarnation, and completes once it is sent', () => {
     let meta = bytes('old');
     const engine = engineWith(['b'], gossipOnly, { nodeMeta: () => meta });
     meta = bytes('new');
@@ -102,7 +105,7 @@ describe('new metadata', () => {
     ]);
   });
 
-  test('replaces an earlier announcement, whose wait ends as replaced', () => {
+  test('replaces an earlier announcement, which completes as replaced', () => {
     const engine = quietEngineWith(['b']);
     engine.feed({ type: 'updateMeta', token: 1, timeoutMs: 0 });
 
@@ -115,7 +118,7 @@ describe('new metadata', () => {
     });
   });
 
-  test('ends at once without other members', () => {
+  test('completes immediately without other members', () => {
     const engine = quietEngineWith([]);
 
     expect(noticesIn(engine.feed({ type: 'updateMeta', token, timeoutMs: 5_000 }))).toEqual([

@@ -41,7 +41,7 @@ test('gossip alone delivers every event to all members of a small cluster', () =
   }
 });
 
-test('events from each side of a partition are delivered on the other one afterwards', () => {
+test('events from each side of a partition are delivered on the other one afterward', () => {
   for (const seed of seedsFrom(1, 3)) {
     const half = nodeNames(10).slice(0, 5);
     const result = play(
@@ -106,7 +106,7 @@ const rotation = (node: string, atMs: number): Step[] =>
     .flatMap((each) => [each, each])
     .map((each, index) => ({ atMs: atMs + 10 * index, do: 'keys', node, ...each }));
 
-test('a node that misses a rotation is alone, and joins again with the new key', () => {
+test('a node that misses a key rotation is isolated, and rejoins with the new key', () => {
   const result = play(
     {
       name: 'a missed key rotation',
