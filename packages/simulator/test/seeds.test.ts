@@ -7,7 +7,7 @@ vi.setConfig({ testTimeout: 400_000 });
 
 // The seeds are fixed, so that a change only fails because of its own bugs. `npm run test:nightly`
 // also tries 1,000 new ones.
-const title = 'seed %i breaks no rule, and all nodes agree at the end';
+const title = 'seed %i violates no invariant, and all nodes agree at the end';
 
 test.each(seedsFrom(1, 6))(title, checkSeed);
 test.each(seedsFrom(7, 24))(title, { tags: ['nightly'] }, checkSeed);

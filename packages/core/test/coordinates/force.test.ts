@@ -10,7 +10,7 @@ const half = () => 0.5;
 test('the direction between two points has length 1, and their distance (protocol/coordinates §9.2)', () => {
   expect(direction([1, 2, 3], [0.5, 0.6, 0.7], half)).toEqual({
     unit: [0.18257418583505536, 0.511207720338155, 0.8398412548412546],
-    apart: 2.7386127875258306,
+    distance: 2.7386127875258306,
   });
 });
 
@@ -24,7 +24,7 @@ test('two nodes at one position move apart in a random direction', () => {
 });
 
 test('a random direction of length 0 becomes the first axis', () => {
-  expect(direction([1, 2, 3], [1, 2, 3], half)).toEqual({ unit: [1, 0, 0], apart: 0 });
+  expect(direction([1, 2, 3], [1, 2, 3], half)).toEqual({ unit: [1, 0, 0], distance: 0 });
 });
 
 test.each([

@@ -211,8 +211,8 @@ test('payloads are passed to the other thread without their datagram, and deadli
     { type: 'queryDone', request: 8, acks: 1, responses: 1, early: true },
   ]);
   for (const notice of world.notices) {
-    const told = notice.type === 'event' ? notice.event : notice;
-    if ('payload' in told) expect(told.payload?.buffer.byteLength).toBe(4);
+    const data = notice.type === 'event' ? notice.event : notice;
+    if ('payload' in data) expect(data.payload?.buffer.byteLength).toBe(4);
   }
 });
 

@@ -3,7 +3,7 @@ import type { MemberStatus } from '../../src/serf/member.js';
 import { MembersUnderTest, participant } from './members-under-test.js';
 
 type Status = MemberStatus | 'unknown';
-type Cell = readonly [from: Status, to: Status, told: readonly string[]];
+type Cell = readonly [from: Status, to: Status, notices: readonly string[]];
 
 const nothing: readonly string[] = [];
 
@@ -16,13 +16,13 @@ describe('when a member joins the membership layer', () => {
     ['left', 'alive', ['x is alive', 'member-join x']],
     ['failed', 'alive', ['x is alive', 'member-join x']],
   ];
-  test.each(row)('%s becomes %s', (from, to, told) => {
+  test.each(row)('%s becomes %s', (from, to, notices) => {
     const under = MembersUnderTest.with(from);
 
     under.members.joined(participant('x'), 1_000);
 
     expect(under.status).toBe(to);
-    expect(under.takeNotices()).toEqual(told);
+    expect(under.takeNotices()).toEqual(notices);
     expect(under.members.statusLTime('x')).toBe(from === 'unknown' ? 0 : 12);
     expect([under.members.failedCount, under.members.leftCount]).toEqual([0, 0]);
     expect(under.members.flaps).toBe(from === 'failed' ? 1 : 0);
@@ -37,13 +37,13 @@ describe('when a member dies in the membership layer', () => {
     ['left', 'left', nothing],
     ['failed', 'failed', nothing],
   ];
-  test.each(row)('%s becomes %s', (from, to, told) => {
+  test.each(row)('%s becomes %s', (from, to, notices) => {
     const under = MembersUnderTest.with(from);
 
     under.members.departed(participant('x', { state: 'dead' }), 1_000);
 
     expect(under.status).toBe(to);
-    expect(under.takeNotices()).toEqual(told);
+    expect(under.takeNotices()).toEqual(notices);
     expect(under.members.failedCount).toBe(to === 'failed' ? 1 : 0);
     expect(under.members.leftCount).toBe(to === 'left' ? 1 : 0);
   });
@@ -57,13 +57,13 @@ describe('when a member leaves the membership layer', () => {
     ['left', 'left', nothing],
     ['failed', 'failed', nothing],
   ];
-  test.each(row)('%s becomes %s, without a failure event (weakness 3)', (from, to, told) => {
+  test.each(row)('%s becomes %s, without a failure event (weakness 3)', (from, to, notices) => {
     const under = MembersUnderTest.with(from);
 
     under.members.departed(participant('x', { state: 'left' }), 1_000);
 
     expect(under.status).toBe(to);
-    expect(under.takeNotices()).toEqual(told);
+    expect(under.takeNotices()).toEqual(notices);
   });
 });
 
@@ -75,13 +75,13 @@ describe('when the metadata of a member changes', () => {
     ['left', 'left', ['x is left', 'member-update x']],
     ['failed', 'failed', ['x is failed', 'member-update x']],
   ];
-  test.each(row)('%s stays %s', (from, to, told) => {
+  test.each(row)('%s stays %s', (from, to, notices) => {
     const under = MembersUnderTest.with(from);
 
     under.members.updated(participant('x', { tags: { role: 'web' }, port: 8_000 }));
 
     expect(under.status).toBe(to);
-    expect(under.takeNotices()).toEqual(told);
+    expect(under.takeNotices()).toEqual(notices);
     if (from === 'unknown') return;
     expect(under.members.get('x')).toMatchObject({ tags: { role: 'web' }, port: 8_000 });
   });
@@ -95,14 +95,14 @@ describe('a newer leave intent', () => {
     ['left', 'left', nothing],
     ['failed', 'left', ['x is left', 'member-leave x']],
   ];
-  test.each(row)('is rebroadcast and changes %s to %s', (from, to, told) => {
+  test.each(row)('is rebroadcast and changes %s to %s', (from, to, notices) => {
     const under = MembersUnderTest.with(from);
 
     const isNews = under.members.applyLeave({ node: 'x', ltime: 14, prune: false }, 1_000);
 
     expect(isNews).toBe(true);
     expect(under.status).toBe(to);
-    expect(under.takeNotices()).toEqual(told);
+    expect(under.takeNotices()).toEqual(notices);
     expect(under.members.statusLTime('x')).toBe(from === 'unknown' ? undefined : 14);
   });
 });
@@ -115,14 +115,14 @@ describe('a newer join intent', () => {
     ['left', 'left', nothing],
     ['failed', 'failed', nothing],
   ];
-  test.each(row)('is rebroadcast and changes %s to %s', (from, to, told) => {
+  test.each(row)('is rebroadcast and changes %s to %s', (from, to, notices) => {
     const under = MembersUnderTest.with(from);
 
     const isNews = under.members.applyJoin({ node: 'x', ltime: 14 }, 1_000);
 
     expect(isNews).toBe(true);
     expect(under.status).toBe(to);
-    expect(under.takeNotices()).toEqual(told);
+    expect(under.takeNotices()).toEqual(notices);
     expect(under.members.statusLTime('x')).toBe(from === 'unknown' ? undefined : 14);
   });
 });

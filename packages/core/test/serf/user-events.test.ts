@@ -144,15 +144,15 @@ describe('sending', () => {
     known.seen.clock.increment();
     known.send(7, { name, payload, coalesce: true });
     const done = outputs.find((output) => output.type === 'done');
-    const told = outputs.flatMap((output) => (output.type === 'event' ? [output.event] : []));
-    return { known, done, told, queued: queue.collect(0, 100_000, 1) };
+    const delivered = outputs.flatMap((output) => (output.type === 'event' ? [output.event] : []));
+    return { known, done, delivered, queued: queue.collect(0, 100_000, 1) };
   };
 
   test('delivers the event here, queues the same bytes as Serf, and advances the clock by one', () => {
-    const { known, done, told, queued } = sent('deploy', bytes('v1'));
+    const { known, done, delivered, queued } = sent('deploy', bytes('v1'));
 
     expect(done).toEqual({ type: 'done', request: 7, error: undefined });
-    expect(told).toEqual([
+    expect(delivered).toEqual([
       { type: 'user', ltime: 1, name: 'deploy', payload: bytes('v1'), coalesce: true },
     ]);
     expect(Buffer.from(queued[0] ?? []).toString('hex')).toBe(
@@ -165,9 +165,9 @@ describe('sending', () => {
     ['nil', undefined, 0xc0],
     ['an empty text', bytes(''), 0xa0],
   ])('keeps a payload that is %s', (_what, payload, last) => {
-    const { told, queued } = sent('nopay', payload);
+    const { delivered, queued } = sent('nopay', payload);
 
-    expect(told).toMatchObject([{ payload }]);
+    expect(delivered).toMatchObject([{ payload }]);
     expect(queued[0]?.at(-1)).toBe(last);
   });
 
@@ -177,10 +177,10 @@ describe('sending', () => {
     [9_216, 9_217, 'user event exceeds configured limit of 9216 bytes before encoding'],
     [9_216, 9_216, 'encoded user event exceeds configured limit of 9216 bytes after encoding'],
   ])('with a limit of %d bytes rejects %d with Serf’s message', (sizeLimit, size, error) => {
-    const { known, done, told, queued } = sent('name', new Uint8Array(size - 4), sizeLimit);
+    const { known, done, delivered, queued } = sent('name', new Uint8Array(size - 4), sizeLimit);
 
     expect(done).toEqual({ type: 'done', request: 7, error });
-    expect([told, queued]).toEqual([[], []]);
+    expect([delivered, queued]).toEqual([[], []]);
     expect(known.seen.clock.time).toBe(1);
   });
 
@@ -194,9 +194,9 @@ describe('sending', () => {
   });
 
   test('delivers an invalid name in the form that others receive, and ignores its echo', () => {
-    const { known, told } = sent('a\ud800b', bytes(''));
+    const { known, delivered } = sent('a\ud800b', bytes(''));
 
-    expect(told).toMatchObject([{ name: 'a\ufffdb' }]);
+    expect(delivered).toMatchObject([{ name: 'a\ufffdb' }]);
     expect(take(known, { ltime: 1, name: 'a\ufffdb', payload: undefined })).toBe(false);
   });
 });

@@ -13,21 +13,21 @@ function dialOnce(target: Partial<Host> | undefined, network: (own: Network) => 
   const time = new VirtualTime();
   const lines = new Network({ ...calmNetwork, latencyMs: 5, jitterMs: 0 }, new RandomSource(1));
   network(lines);
-  const told: string[] = [];
+  const log: string[] = [];
   const common = { generation: 1, isUp: true, isSilent: false };
   const whenRunning = (_: number, action: () => void): void => action();
   const feed = (input: { readonly type: string }): void => {
-    told.push(`${input.type} at ${time.nowMs}`);
+    log.push(`${input.type} at ${time.nowMs}`);
   };
   const options = { swim: profiles.lan };
   const dialer = { ...common, name: 'a', options, whenRunning, feed } as unknown as Host;
   const accepter = { ...common, name: 'b', whenRunning, ...target } as unknown as Host;
   const streams = new Streams(time, lines, () => (target === undefined ? undefined : accepter));
   streams.pushPull(dialer, address, true, (success) => {
-    told.push(`${success ? 'succeeded' : 'failed'} at ${time.nowMs}`);
+    log.push(`${success ? 'succeeded' : 'failed'} at ${time.nowMs}`);
   });
   while (time.step(60_000));
-  return told;
+  return log;
 }
 
 test('a dial takes a round trip', () => {

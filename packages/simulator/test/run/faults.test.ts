@@ -61,9 +61,9 @@ test('a cut that reports send errors starts the indirect probes immediately', ()
   const cut = (sendErrors: boolean): Scenario =>
     five([{ atMs: 8_000, do: 'cut', from: ['n1'], to: ['n2'], sendErrors }], { settleMs: 0 });
 
-  const told = play(cut(true), 1);
-  const untold = play(cut(false), 1);
+  const withErrors = play(cut(true), 1);
+  const withoutErrors = play(cut(false), 1);
 
-  expect(told.hash).not.toBe(untold.hash);
-  expect(eventsOf(told, 'member-failed')).toEqual([]);
+  expect(withErrors.hash).not.toBe(withoutErrors.hash);
+  expect(eventsOf(withErrors, 'member-failed')).toEqual([]);
 });

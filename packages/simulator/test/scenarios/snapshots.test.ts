@@ -8,10 +8,10 @@ const deliveries = (result: ReturnType<typeof play>) =>
   result.deliveries.map(({ node, name }) => `${node} ${name}`);
 
 function once(result: ReturnType<typeof play>, names: readonly string[], nodes: number) {
-  const told = deliveries(result);
-  expect(new Set(told).size).toBe(told.length);
+  const delivered = deliveries(result);
+  expect(new Set(delivered).size).toBe(delivered.length);
   const expected = nodeNames(nodes).flatMap((node) => names.map((name) => `${node} ${name}`));
-  expect(told.sort()).toEqual(expected.sort());
+  expect(delivered.sort()).toEqual(expected.sort());
 }
 
 test('a node that crashes and restarts from its snapshot gets the events that it missed, and none twice', () => {

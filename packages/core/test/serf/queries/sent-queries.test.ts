@@ -47,11 +47,11 @@ test('the notices of a query are in order: started, request done, results, query
   alpha.ask('who');
   network.runFor(30_000);
 
-  const told = alpha.outputs
+  const types = alpha.outputs
     .map(({ type }) => type)
     .filter((type) => type.startsWith('query') || type === 'done');
-  expect(told.slice(0, 3)).toEqual(['queryStarted', 'done', 'queryAck']);
-  expect(told.at(-1)).toBe('queryDone');
+  expect(types.slice(0, 3)).toEqual(['queryStarted', 'done', 'queryAck']);
+  expect(types.at(-1)).toBe('queryDone');
 });
 
 test('the default timeout grows with the cluster, and an explicit one overrides it', () => {
