@@ -53,7 +53,8 @@ export function observeNode(
   const { metrics, membership } = node;
   metrics.observe('memberlist.health.score', () => membership.healthScore);
   for (const state of ['alive', 'dead', 'left', 'suspect'] as const) {
-    const count = () => [...membership.allMembers()].filter((each) => each.state === state).length;
+    const count = () =>
+      [...membership.allMembers()].filter((member) => member.state === state).length;
     metrics.observe('memberlist.node.instances', count, state);
   }
   metrics.observe('dropped_broadcasts', () => membership.droppedBroadcasts);

@@ -72,7 +72,7 @@ export function addressInPeerSubnet(
       !nonForwardable.includes(address) &&
       new Networks([`${address}/${prefixBits}`]).includes(peer),
   );
-  return near.some((each) => each.interface === own?.interface) ? undefined : near[0];
+  return near.some((local) => local.interface === own?.interface) ? undefined : near[0];
 }
 
 function choice(

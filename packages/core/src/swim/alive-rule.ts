@@ -168,7 +168,7 @@ function accept(
 function reportSharedAddress(state: SwimState, member: Member): void {
   const { endpoint, name: second } = member;
   const sharing = state.members.at(endpoint);
-  const other = sharing.find((each) => each !== member && isPresent(each));
+  const other = sharing.find((peer) => peer !== member && isPresent(peer));
   if (other === undefined || !state.mayReport('sharedAddress')) return;
   const address = formatEndpoint(endpoint);
   const first = other.name;

@@ -96,7 +96,7 @@ export class Seeds {
     }
     seed.rounds += 1;
     seed.nextMs = nowMs + this.#backoffMs(seed.rounds);
-    return choose(contactsPerRound, seed.endpoints, (each) => !presence.has(each), this.#random);
+    return choose(contactsPerRound, seed.endpoints, (at) => !presence.has(at), this.#random);
   }
 
   /**
@@ -105,7 +105,7 @@ export class Seeds {
   missed(endpoint: Endpoint, nowMs: number): void {
     const gone = formatEndpoint(endpoint);
     for (const seed of this.#byAddress.values()) {
-      if (!seed.endpoints.some((each) => formatEndpoint(each) === gone)) continue;
+      if (!seed.endpoints.some((at) => formatEndpoint(at) === gone)) continue;
       seed.rounds = 0;
       seed.nextMs = Math.min(seed.nextMs, nowMs + this.#initialBackoffMs);
     }

@@ -288,7 +288,9 @@ export class SentQueries {
     const members =
       filterNodes.length > 0 ? filterNodes.flatMap((name) => known.get(name) ?? []) : known.all();
     return new Set(
-      members.filter((each) => each.status === 'alive' && matches(each)).map(({ name }) => name),
+      members
+        .filter((member) => member.status === 'alive' && matches(member))
+        .map(({ name }) => name),
     );
   }
 
