@@ -17,7 +17,7 @@ const ownGroups: Readonly<Record<string, readonly string[]>> = {
 
 const defaultGroup = 'Other commands';
 
-export interface CommandGroup {
+interface CommandGroup {
   readonly heading: string;
   readonly commands: readonly CommandEntry[];
 }
