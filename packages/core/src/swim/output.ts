@@ -40,7 +40,7 @@ export type SwimEffect = Tagged<{
 /** Notifications for the Serf layer, which handles them in order before the next input. */
 export type SwimNotice = Tagged<{
   joined: { member: Member };
-  /** `member.state` tells whether the member died or left. */
+  /** `member.state` indicates whether the member died or left. */
   departed: { member: Member };
   updated: { member: Member };
   /** Two nodes claim one name. */

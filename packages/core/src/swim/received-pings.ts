@@ -84,7 +84,7 @@ export function relayAcked(state: SwimState, sequence: number, relay: Relay): vo
   sendWithGossip(state, relay.requester, ack);
 }
 
-/** Tells the requester that the target has not answered. A later ack is still passed on. */
+/** Sends the requester a nack because the target hasn't responded. A late ack is still forwarded. */
 export function relayNackDue(state: SwimState, sequence: number): void {
   const relay = state.openPings.get(sequence);
   if (relay?.type !== 'relay' || !relay.nackIsDue) return;

@@ -19,7 +19,7 @@ import {
 } from './struct-codec.js';
 import { tagMap } from './tags.js';
 
-/** The first byte of a message of the Serf layer (protocol/serf §4). */
+/** The first byte of a Serf message (protocol/serf §4). */
 export const serfMessageType = {
   leave: 0,
   join: 1,

@@ -29,7 +29,7 @@ import {
 } from './exchanges.js';
 import { UserStreamQueue } from './user-stream-queue.js';
 
-/** A message of the Serf layer for one member, without memberlist's type byte. */
+/** A Serf message for one member, without memberlist's type byte. */
 export interface UserStream {
   readonly to: Endpoint;
   readonly node: string;
