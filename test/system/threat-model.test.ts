@@ -78,8 +78,8 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     ),
   ],
   'change a signed command, or use it for another cluster, node or resource': [
-    operators('no damaged order reaches a handler'),
-    operators('an order is refused: $1'),
+    operators('no corrupted command reaches a handler'),
+    operators('a signed command is refused: $1'),
     signedRollouts('a node does not admit a spec for other nodes, or for another app'),
   ],
   'change the files of a release or a push, which a signed [manifest](protocol/content.md) lists by hash':
@@ -117,7 +117,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
         'a member cannot drain or retire a node without the signature of an operator with that role',
       ),
       maintenanceRecords(
-        'a replayed command does not revive a maintenance that has ended, also after a restart',
+        'a replayed command does not revive maintenance that has ended, even after a restart',
       ),
     ],
   'start `tserf logs`, or take over one of its sessions': [
@@ -152,7 +152,9 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     releaseFiles('are not filled through a link in them'),
   ],
   'crowd out the commands of other operators': [
-    operators('a forgotten order counts as used, but no signer can crowd out the orders of others'),
+    operators(
+      'an evicted command counts as used, but no signer can crowd out the commands of others',
+    ),
   ],
   'use `logs` or `deploy remove -delete-data` with only the deploy role': [
     logs('reading logs needs its own role, is audited, and names the nodes that fail'),
@@ -208,17 +210,17 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     ],
 
   'send events, change tags, use `deploy`, `push` or `exec`, or get the gossip key': [
-    access('is refused what needs %s (%#)'),
+    access('is denied a request that needs %s (%#)'),
     debian('the group tserf controls the agent, and other users only read'),
   ],
   'read the log, payloads, the output of a failed rollout, or a secret': [
-    access('is refused what needs %s (%#)'),
+    access('is denied a request that needs %s (%#)'),
     dashboard('a reader does not see the output of a failed step or reconciliation'),
     secrets('a secret is in no output and no other file, whichever command prints it'),
   ],
   'use up the connections or queries that operators need': [
-    access('waits for its turn in a flood of queries, while a client with a token does not'),
-    access('displaces only its own kind, also with the tokens that it makes'),
+    access('is rate-limited in a flood of queries, while a client with a token is not'),
+    access('evicts only its own connections, even with temporary tokens that it creates'),
   ],
 
   "gain privileges from within the service, or control a unit that root hasn't [listed](../guides/service.md#reload-and-restart-other-services)":
@@ -233,17 +235,17 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   ],
 
   'exceed [its permissions](../guides/access.md#tokens), even through a temporary token': [
-    access('allows the names in its permissions only'),
-    access('is refused what needs %s (%#)'),
-    access('that is temporary expires, and cannot be renewed by itself'),
+    access('allows only the names in its permissions'),
+    access('is denied a request that needs %s (%#)'),
+    access('that is temporary expires and cannot renew itself'),
   ],
   'replace a signature': [declaredCalls('runs a signed request only with its signature')],
   "use up the agent's connections or queries": [
     access('has one limit for the queries and streams of all its connections'),
-    access('displaces only its own kind, also with the tokens that it makes'),
+    access('evicts only its own connections, even with temporary tokens that it creates'),
   ],
   'stay connected after you remove it and reload': [
-    access('that a reload removes loses its streams, and the tokens that it has made'),
+    access('that is removed by a reload loses its streams and the tokens that it created'),
   ],
 
   'read or change anything through the agent, even by DNS rebinding, or frame the dashboard': [

@@ -7,7 +7,10 @@ import type { AgentFlags } from '../src/main/config/flags.js';
 import { runAgent } from '../src/main/run-agent.js';
 import type { AgentSignal } from '../src/main/signals.js';
 
-/** An agent that runs as a command does, but in this process. Tests read its output and send it signals. */
+/**
+ * An agent that runs as a command does, but in this process. Tests read its output and send it
+ * signals.
+ */
 export class RunningAgent {
   readonly exitCode: Promise<number>;
   stdout = '';
@@ -17,7 +20,7 @@ export class RunningAgent {
   constructor(flags: AgentFlags) {
     this.exitCode = runAgent({
       flags,
-      // On a busy machine, this warning can stand between any two lines.
+      // On a busy machine, this warning can appear between any two lines.
       stdout: {
         write: (text) => (this.stdout += text.replace(/.*event loop was blocked.*\n/g, '')),
       },
@@ -96,11 +99,11 @@ export async function silentListener(): Promise<AsyncDisposable & { readonly por
   };
 }
 
-/** Whether a process runs. One that has ended stays as a zombie until its parent collects it. */
+/** Whether a process is running. One that has exited remains a zombie until its parent reaps it. */
 export function isRunning(pid: number): boolean {
   try {
     process.kill(pid, 0);
-    // Without /proc, as on macOS, process 1 is an init that collects orphans at once.
+    // Without /proc, as on macOS, PID 1 is an init that reaps orphans immediately.
     if (!existsSync(`/proc/${process.pid}`)) return true;
     return !/^State:\s+Z/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'));
   } catch {

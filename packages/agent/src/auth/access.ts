@@ -60,7 +60,9 @@ export class Access {
     this.#changed();
   }
 
-  /** Calls `listener` whenever permissions may have changed, until the returned function is called. */
+  /**
+   * Calls `listener` whenever permissions may have changed, until the returned function is called.
+   */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
@@ -106,8 +108,8 @@ export class Access {
   }
 
   /**
-   * Issues a temporary token with the `requested` permissions, or with all of the caller's if the list
-   * is empty.
+   * Issues a temporary token with the `requested` permissions, or with all of the caller's if the
+   * list is empty.
    *
    * @throws {Error} With a message for the client.
    */

@@ -33,7 +33,9 @@ interface ConfigErrorOptions {
 export type ConfigErrorCode =
   /** A configuration file or directory cannot be read. */
   | 'UNREADABLE_FILE'
-  /** A file has a syntax error, an unknown key or a value of the wrong type, or must not be used. */
+  /**
+   * A file has a syntax error, an unknown key or a value of the wrong type, or must not be used.
+   */
   | 'BAD_FILE'
   /** A setting has an invalid value. */
   | 'BAD_VALUE'

@@ -7,7 +7,10 @@ export type Origin =
       readonly type: 'file';
       readonly file: string;
       readonly at: Position;
-      /** The path of the value within this file, whose list indexes differ from those of the merged settings. */
+      /**
+       * The path of the value within this file, whose list indexes differ from those of the merged
+       * settings.
+       */
       readonly path: SettingPath;
       /** Other sources that contribute to the value. */
       readonly mergedWith?: readonly Origin[];

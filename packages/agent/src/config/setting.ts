@@ -65,8 +65,8 @@ export interface Setting {
 export type SettingTable = Readonly<Record<string, Setting>>;
 
 /**
- * A setting's key followed by a path into its value, such as `['tags', 'role']` or `['start_join',
- * '0']`.
+ * A setting's key followed by a path into its value, such as `['tags', 'role']` or
+ * `['start_join', '0']`.
  */
 export type SettingPath = readonly [key: string, ...rest: string[]];
 

@@ -70,10 +70,10 @@ export function readSource(
   }
   // A top-level scalar is either a line without a key or a comment in another language's syntax.
   const first = isScalar(contents) ? text.slice(contents.range?.[0]) : '';
-  const mistake = first.startsWith('//')
+  const typo = first.startsWith('//')
     ? 'comments must start with "#"'
     : separatorProblem(first, knownKeys);
-  if (mistake !== undefined) throw new SourceSyntaxError(mistake, { line: 1, column: 1 });
+  if (typo !== undefined) throw new SourceSyntaxError(typo, { line: 1, column: 1 });
   return new YamlReader(text, lines, knownKeys).value(contents, 0, 0);
 }
 

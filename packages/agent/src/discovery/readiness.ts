@@ -16,8 +16,9 @@ const lookupIntervalMs = 5_000;
 const lookupWaitMs = 500;
 
 /**
- * Whether an agent has found its cluster: it has joined another member, or its seeds, if any, resolve only to itself. Once ready, it
- * stays ready, so that a partition or a misconfigured newcomer doesn't take working agents out of service.
+ * Whether an agent has found its cluster: it has joined another member, or its seeds, if any,
+ * resolve only to itself. Once ready, it stays ready, so that a partition or a misconfigured
+ * newcomer doesn't take working agents out of service.
  */
 export class Readiness {
   readonly #agent: Agent<DiscoveryConfig>;

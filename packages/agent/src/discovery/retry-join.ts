@@ -55,8 +55,9 @@ export async function retryJoin(
 }
 
 /**
- * Continues after a `retryJoin` that reached only the agent itself, which Serf counts as success. That is common where one name
- * resolves to all members. Retries until the agent has met another member, or the seeds resolve to no other address.
+ * Continues after a `retryJoin` that reached only the agent itself, which Serf counts as success.
+ * That is common where one name resolves to all members. Retries until the agent has met another
+ * member, or the seeds resolve to no other address.
  */
 export async function joinOtherSeeds(
   agent: JoiningAgent & Pick<Agent, 'members'>,

@@ -5,7 +5,9 @@ import { createDir } from '../system/create-dir.js';
 import type { Log } from '../system/log/log-record.js';
 import { RareLog } from '../system/log/rare-log.js';
 
-/** The journal remembers at least this many events, and at most twice as many: 480 kB in two files. */
+/**
+ * The journal remembers at least this many events, and at most twice as many: 480 kB in two files.
+ */
 const defaultFileLimit = 10_000;
 
 /** Length of the keys from `eventKeyOf`. */

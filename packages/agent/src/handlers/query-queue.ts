@@ -65,7 +65,10 @@ export class QueryQueue implements QueryTarget {
     return outcome;
   }
 
-  /** Runs the plugin's responder for a member's request. Rejects with its error, or with a `RequestRefusal`. */
+  /**
+   * Runs the plugin's responder for a member's request. Rejects with its error, or with a
+   * `RequestRefusal`.
+   */
   async respond(request: RequestData): Promise<Payload> {
     if (this.#options.signed)
       throw new RequestRefusal(

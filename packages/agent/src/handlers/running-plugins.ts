@@ -22,7 +22,10 @@ interface Entry {
 
 type RequestAddress = Pick<PluginRequest, 'handler' | 'plugin' | 'name'>;
 
-/** Routes declared requests and queries to the plugins of the current configuration, and collects what they report. */
+/**
+ * Routes declared requests and queries to the plugins of the current configuration, and collects
+ * what they report.
+ */
 export class RunningPlugins {
   readonly #entries: () => readonly Entry[];
   readonly #node: () => string;
@@ -85,7 +88,10 @@ export class RunningPlugins {
     return failure('NO_PLUGIN', message);
   }
 
-  /** The permission that the plugin declares for a request; undefined if there is no such plugin or request. */
+  /**
+   * The permission that the plugin declares for a request; undefined if there is no such plugin or
+   * request.
+   */
   permissionFor(request: RequestAddress): Permission | undefined {
     const runner = this.#runnerFor(request);
     return runner && findCall(runner.shape.protocol, 'request', request.name)?.permission;

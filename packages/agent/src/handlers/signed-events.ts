@@ -16,7 +16,10 @@ interface SignedHandler {
 /** Maximum number of events awaiting verification. Additional events are dropped and counted. */
 const waitingLimit = 1_024;
 
-/** Separates an event from the signed command in its payload. `signedCommand` is empty if there is none. */
+/**
+ * Separates an event from the signed command in its payload. `signedCommand` is empty if there is
+ * none.
+ */
 export function unwrapEvent(event: ClusterEvent): { event: ClusterEvent; signedCommand: string } {
   const signed = 'members' in event ? undefined : unwrapPayload(event.payload);
   if ('members' in event || signed === undefined) return { event, signedCommand: '' };

@@ -19,7 +19,10 @@ interface Entry {
   latest: { readonly check: FreshCheck; readonly atMs: number; readonly forMs: number } | undefined;
 }
 
-/** Runs the checks of services on demand, one run at a time per service. See docs/internals/protocol/rollouts.md, "Availability". */
+/**
+ * Runs the checks of services on demand, one run at a time per service. See
+ * docs/internals/protocol/rollouts.md, "Availability".
+ */
 export class FreshChecks {
   readonly #run: (service: string) => Promise<CheckResult | undefined>;
   readonly #entries = new Map<string, Entry>();

@@ -1,4 +1,7 @@
-/** The gauges that health checks and warnings set. `/metrics` adds the prefix `tserf_` and the label `handler`. */
+/**
+ * The gauges that health checks and warnings set. `/metrics` adds the prefix `tserf_` and the label
+ * `handler`.
+ */
 export const healthGauges = {
   service_up: {
     labels: ['service'],

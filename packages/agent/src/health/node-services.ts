@@ -54,8 +54,9 @@ export interface NodeServicesHost {
 const firstChecksLimitMs = 2_000;
 
 /**
- * The services of this node across all plugins. It derives the `drain` tag from their declarations, and gathers the facts that decide a
- * service's availability. See docs/internals/protocol/rollouts.md, "Availability".
+ * The services of this node across all plugins. It derives the `drain` tag from their declarations,
+ * and gathers the facts that decide a service's availability. See
+ * docs/internals/protocol/rollouts.md, "Availability".
  */
 export class NodeServices {
   readonly #host: NodeServicesHost;

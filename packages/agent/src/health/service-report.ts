@@ -1,7 +1,10 @@
 /** What a plugin knows about a service that it manages. See `Services.declare`. */
 export interface ServiceDeclaration {
   readonly name: string;
-  /** `empty`: the node has nothing to serve yet. `changing`: the plugin is updating the service, so its scheduled checks are skipped. */
+  /**
+   * `empty`: the node has nothing to serve yet. `changing`: the plugin is updating the service, so
+   * its scheduled checks are skipped.
+   */
   readonly condition: 'ready' | 'empty' | 'changing';
   /** Whether to list the service in this node's `drain` tag. */
   readonly isDrained: boolean;
@@ -26,7 +29,10 @@ export interface LocalService {
 /** Maximum length of a service's version. */
 export const versionLimit = 100;
 
-/** Whether a node serves a service; `pending` means "ask again soon". See docs/internals/protocol/rollouts.md, "Availability". */
+/**
+ * Whether a node serves a service; `pending` means "ask again soon". See
+ * docs/internals/protocol/rollouts.md, "Availability".
+ */
 export type ServiceAvailability = 'serving' | 'pending' | 'down' | 'drained' | 'empty' | 'changing';
 
 /** The availability of one service on one node. */
@@ -63,7 +69,10 @@ export interface ServiceFacts {
    */
   readonly announcedDownBy: 'checks' | 'operator' | undefined;
   readonly isAnnouncedDrained: boolean;
-  /** Time since the announced `down` and `drain` tags stopped covering the service. Infinity if they never did. */
+  /**
+   * Time since the announced `down` and `drain` tags stopped covering the service. Infinity if they
+   * never did.
+   */
   readonly sinceReturnMs: number;
   readonly fresh: FreshCheck;
 }

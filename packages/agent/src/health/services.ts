@@ -11,9 +11,9 @@ import { Warnings } from './warnings.js';
 import { type Service, Watcher, type WatcherHost } from './watcher.js';
 
 /**
- * Checks a service once. The check fails if the function throws, or returns `false` or `{ problem }`. `'unknown'` means that the state
- * cannot be determined right now, and changes nothing. Any other result is a success, and may have a `responseMs` and a
- * `warning`.
+ * Checks a service once. The check fails if the function throws, or returns `false` or
+ * `{ problem }`. `'unknown'` means that the state cannot be determined right now, and changes
+ * nothing. Any other result is a success, and may have a `responseMs` and a `warning`.
  */
 export type ServiceCheck = (
   signal: AbortSignal,
@@ -62,8 +62,8 @@ export interface Services {
    */
   watch(name: string, check: ServiceCheck, options?: WatchOptions): void;
   /**
-   * Sets the state of a service until the next report: down with a `problem`, otherwise up. A flapping service stays down until its
-   * reports have been stable for a few minutes.
+   * Sets the state of a service until the next report: down with a `problem`, otherwise up. A
+   * flapping service stays down until its reports have been stable for a few minutes.
    *
    * @throws {TypeError} For an invalid name.
    */
@@ -113,7 +113,9 @@ export interface Services {
   check(name: string): Promise<CheckResult | undefined>;
 }
 
-/** The availability of a healthy service changes slowly, so its metrics are updated only this often. */
+/**
+ * The availability of a healthy service changes slowly, so its metrics are updated only this often.
+ */
 const measureMs = 60_000;
 
 const defaults = { everyMs: 5_000, timeoutMs: 10_000, failures: 3, recoveries: 2 };

@@ -97,7 +97,10 @@ export class Watcher {
     this.#host.changed?.();
   }
 
-  /** Ignores the failures of a service until a check passes, or until `untilMs`. Call it before the service is watched. */
+  /**
+   * Ignores the failures of a service until a check passes, or until `untilMs`. Call it before the
+   * service is watched.
+   */
   expectStart(name: string, untilMs: number): void {
     this.#starting.set(name, untilMs);
   }

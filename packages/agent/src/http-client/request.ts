@@ -138,7 +138,10 @@ async function connect(
   return { socket, wire };
 }
 
-/** Returns the function that starts TLS on a connection. Agents that use only plain HTTP never load TLS. */
+/**
+ * Returns the function that starts TLS on a connection. Agents that use only plain HTTP never load
+ * TLS.
+ */
 async function prepareTls(hop: Hop, options: HttpRequestOptions) {
   const { startTls, tlsOptions } = await import('./tls.js');
   const settings = await tlsOptions(hostOf(siteOf(hop)), options);

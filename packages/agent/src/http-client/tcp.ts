@@ -22,7 +22,9 @@ const attemptDelayMs = 200;
 /** Keeps NAT entries alive while a slow server prepares its response, and detects a dead peer. */
 const keepAliveMs = 60_000;
 
-/** The deadline leaves the system's resolver time to fail over to its second and third name server. */
+/**
+ * The deadline leaves the system's resolver time to fail over to its second and third name server.
+ */
 const resolver = new Resolver(undefined, { deadlineMs: 30_000 });
 
 /**
@@ -50,7 +52,10 @@ export async function addressesOf(host: string, signal?: AbortSignal): Promise<r
   return abortable(signal, () => resolver.addressesOf(host));
 }
 
-/** Keeps the resolver's order within each family, so that a broken family delays the other only once (RFC 8305 §4). */
+/**
+ * Keeps the resolver's order within each family, so that a broken family delays the other only once
+ * (RFC 8305 §4).
+ */
 function alternateFamilies(addresses: readonly string[]): string[] {
   const prefersIPv6 = isIPv6(addresses[0] ?? '');
   const preferred = addresses.filter((address) => isIPv6(address) === prefersIPv6);
@@ -62,8 +67,8 @@ function alternateFamilies(addresses: readonly string[]): string[] {
 }
 
 /**
- * Happy Eyeballs: earlier attempts keep running while later ones start. The `autoSelectFamily` of Node.js cancels them instead, so it
- * fails when the only working address is more than 250 ms away.
+ * Happy Eyeballs: earlier attempts keep running while later ones start. The `autoSelectFamily` of
+ * Node.js cancels them instead, so it fails when the only working address is more than 250 ms away.
  */
 function raceConnections(addresses: string[], port: number, signal?: AbortSignal): Promise<Socket> {
   return new Promise((resolve, reject) => {

@@ -18,7 +18,10 @@ export interface TrustOptions {
   readonly insecure?: boolean | undefined;
 }
 
-/** The options of `tls.connect` that verify the certificate of `host` against the machine's trust store. */
+/**
+ * The options of `tls.connect` that verify the certificate of `host` against the machine's trust
+ * store.
+ */
 export async function tlsOptions(
   host: string,
   { caFile, insecure = false }: TrustOptions = {},
@@ -60,7 +63,10 @@ function checkIdentity(host: string, certificate: PeerCertificate): Error | unde
   return matches ? undefined : new Error(`the certificate is not valid for ${host}`);
 }
 
-/** Like curl, and unlike Node.js, this accepts an address as the common name of a certificate that has no alternative names. */
+/**
+ * Like curl, and unlike Node.js, this accepts an address as the common name of a certificate that
+ * has no alternative names.
+ */
 function isForAddress(address: string, { raw, subject, subjectaltname }: PeerCertificate): boolean {
   if (subjectaltname === undefined) return subject?.CN === address;
   return new X509Certificate(raw).checkIP(address) !== undefined;

@@ -14,7 +14,9 @@ const systemBundles = [
 
 const systemDir = '/etc/ssl/certs';
 
-/** OpenSSL finds certificates in a directory only under the names that `openssl rehash` gives them. */
+/**
+ * OpenSSL finds certificates in a directory only under the names that `openssl rehash` gives them.
+ */
 const hashedName = /^[\da-f]{8}\.\d+$/;
 
 const pemCertificate = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1CERTIFICATE-----/g;

@@ -18,13 +18,19 @@ export interface HttpRequestOptions extends TrustOptions {
    * `Authorization` and `Cookie` are never sent to another origin.
    */
   readonly redirects?: 'follow' | 'same-host' | 'none' | undefined;
-  /** Called before a redirect is followed, with its URL. If it throws, the request fails with that error. */
+  /**
+   * Called before a redirect is followed, with its URL. If it throws, the request fails with that
+   * error.
+   */
   readonly onRedirect?: ((url: string) => void) | undefined;
   /** Redirects whose status this returns true for are not followed. */
   readonly stopsAt?: ((status: number) => boolean) | undefined;
   /** Ignores the proxy variables. */
   readonly direct?: boolean | undefined;
-  /** Vets each IP address before it is contacted. It implies `direct`, because a proxy would resolve the name again. */
+  /**
+   * Vets each IP address before it is contacted. It implies `direct`, because a proxy would resolve
+   * the name again.
+   */
   readonly refusal?: AddressRefusal | undefined;
 }
 

@@ -15,14 +15,14 @@ export type StartHttpApp = (host: HttpHost) => HttpApp | Promise<HttpApp>;
 /**
  * Serves the HTTP paths other than `/metrics`, `/healthz` and `/readyz`.
  *
- * The agent sets the security headers, limits connections, rejects requests from other websites, authenticates the client and
- * enforces its rate limit. The app checks permissions. If one of its functions throws an `HttpError`, the client gets that
- * status; any other error becomes status 503.
+ * The agent sets the security headers, limits connections, rejects requests from other websites,
+ * authenticates the client and enforces its rate limit. The app checks permissions. If one of its
+ * functions throws an `HttpError`, the client gets that status; any other error becomes status 503.
  */
 export interface HttpApp {
   /**
-   * Called for each `GET` or `HEAD` before authentication, so it must serve nothing but static files. Resolves to false if the
-   * path is not public.
+   * Called for each `GET` or `HEAD` before authentication, so it must serve nothing but static
+   * files. Resolves to false if the path is not public.
    */
   servePublic?(exchange: HttpExchange): Promise<boolean>;
   /** Serves a request from an authenticated client. Resolves when the response is complete. */
@@ -38,7 +38,10 @@ export interface HttpExchange {
   readonly response: ServerResponse;
 }
 
-/** The sender of a request. Its permissions are live: they shrink when its token expires or the configuration is reloaded. */
+/**
+ * The sender of a request. Its permissions are live: they shrink when its token expires or the
+ * configuration is reloaded.
+ */
 export interface HttpClient {
   /** Identifies the client in messages, such as `token 'ci'`. */
   readonly name: string;
@@ -49,9 +52,15 @@ export interface HttpClient {
   denial(permission: Action): string;
   /** @throws {HttpError} With status 403 if the client lacks the permission. */
   requirePermission(permission: Action): void;
-  /** @throws {HttpError} With status 403 if an RPC client with the same token could not send this query. */
+  /**
+   * @throws {HttpError} With status 403 if an RPC client with the same token could not send this
+   *   query.
+   */
   requireQueryPermission(name: string, options: Pick<QueryOptions, 'filterTags'>): void;
-  /** Runs CPU-heavy work within the token's share of the main thread. Rejects if the client disconnects while it waits. */
+  /**
+   * Runs CPU-heavy work within the token's share of the main thread. Rejects if the client
+   * disconnects while it waits.
+   */
   withinBudget<Result>(work: () => Promise<Result>): Promise<Result>;
 }
 
@@ -80,7 +89,10 @@ export interface HttpHost {
   subscribe(listener: (event: ClusterEvent) => void): () => void;
   /** Sends a query as `tserf query` does. */
   query(name: string, payload: Uint8Array | undefined, options: QueryOptions): Promise<Query>;
-  /** Sends a declared query to the plugins of members, or to their agents: see `nodeReportQuery`, `servicesQuery` and `timelineQuery` of `@tserf/agent/plugin`. */
+  /**
+   * Sends a declared query to the plugins of members, or to their agents: see `nodeReportQuery`,
+   * `servicesQuery` and `timelineQuery` of `@tserf/agent/plugin`.
+   */
   readonly ask: Asker['ask'];
   /** Sends a declared request to a plugin of this agent, like `client.call`. */
   readonly call: Client['call'];

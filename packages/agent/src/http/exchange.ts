@@ -1,6 +1,8 @@
 import type { ServerResponse } from 'node:http';
 
-/** A request that cannot be served. The client gets `status` and the body `{ "error": message }`. */
+/**
+ * A request that cannot be served. The client gets `status` and the body `{ "error": message }`.
+ */
 export class HttpError extends Error {
   override readonly name = 'HttpError';
   readonly status: number;
@@ -11,7 +13,10 @@ export class HttpError extends Error {
   }
 }
 
-/** The status for an error. An app may have its own copy of `HttpError`, so `instanceof` would not work. */
+/**
+ * The status for an error. An app may have its own copy of `HttpError`, so `instanceof` would not
+ * work.
+ */
 export function statusOf(error: unknown): number {
   const isHttpError = error instanceof Error && error.name === 'HttpError';
   return isHttpError ? (error as HttpError).status : 503;

@@ -1,6 +1,7 @@
 /**
- * The metric families of `/metrics`, without the prefix `tserf_`. A name that ends in `_total` is a counter; the others are gauges.
- * docs/reference/metrics.md is generated from this table, and from `healthGauges`.
+ * The metric families of `/metrics`, without the prefix `tserf_`. A name that ends in `_total` is a
+ * counter; the others are gauges. docs/reference/metrics.md is generated from this table, and from
+ * `healthGauges`.
  */
 export const families = {
   members: {

@@ -15,7 +15,10 @@ interface Row {
   /** For a sample of durations: receives their sum, while `name` receives their count. */
   readonly seconds?: FamilyName;
   readonly labels?: Labels;
-  /** The name for the registry's label. Series without a label are skipped, because they are sums of the others. */
+  /**
+   * The name for the registry's label. Series without a label are skipped, because they are sums of
+   * the others.
+   */
   readonly label?: string;
 }
 

@@ -88,7 +88,10 @@ export class NodeLease {
     this.#isGranted = true;
   }
 
-  /** Renews the lease, or acquires it if it has expired or was never granted. Concurrent calls share one request. */
+  /**
+   * Renews the lease, or acquires it if it has expired or was never granted. Concurrent calls share
+   * one request.
+   */
   keep(): Promise<LeaseResult> {
     this.#request ??= this.#keep().finally(() => {
       this.#request = undefined;

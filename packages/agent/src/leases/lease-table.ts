@@ -16,7 +16,10 @@ const waiterTtlMs = 15_000;
 /** Maximum number of outstanding offers. Beyond it, the oldest is dropped. */
 const offerLimit = 4_096;
 
-/** The leases on this node, as its plugins see them. See docs/internals/protocol/rollouts.md, "Leases". */
+/**
+ * The leases on this node, as its plugins see them. See docs/internals/protocol/rollouts.md,
+ * "Leases".
+ */
 export interface LocalLeases {
   /** The holder of the live lease with this fencing token, if the lease covers `key`. */
   holderOfToken(token: string, key: string): LeaseHolder | undefined;
@@ -77,7 +80,10 @@ interface Lease extends Claim {
   readonly services: readonly string[];
 }
 
-/** The leases and waiters of one node, in memory. It has no I/O, clock or timer of its own. See docs/internals/protocol/rollouts.md, "Leases". */
+/**
+ * The leases and waiters of one node, in memory. It has no I/O, clock or timer of its own. See
+ * docs/internals/protocol/rollouts.md, "Leases".
+ */
 export class LeaseTable implements LocalLeases {
   /**
    * Implements `leaseProtocol` for validated inputs. `acquire` and `wait` fail with a `BUSY`

@@ -51,7 +51,10 @@ export function openPeerFile(file: string, log: Log): PeerStore {
   };
 }
 
-/** Synchronous, because the handlers must subscribe to events before the agent's first turn of the event loop. */
+/**
+ * Synchronous, because the handlers must subscribe to events before the agent's first turn of the
+ * event loop.
+ */
 function readIfPossible(file: string): string | undefined {
   try {
     return readFileSync(file, 'utf8');

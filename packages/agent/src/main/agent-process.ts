@@ -141,7 +141,8 @@ export class AgentProcess {
       signal.throwIfAborted();
       if (otherRuntime !== undefined) this.#console.output(runtimeWarning);
       this.#console.output('Starting Serf agent...');
-      // The container image sets this variable, so that its health check works with any command line.
+      // The container image sets this variable, so that its health check works with any command
+      // line.
       const healthAddr = config.healthAddr || (process.env['TSERF_HEALTH_ADDR'] ?? '');
       this.#starting = startAgent(
         { ...config, healthAddr, configPaths: this.#flags.configPaths },
@@ -158,7 +159,8 @@ export class AgentProcess {
       // Write it only now, so that an agent that fails to start doesn't overwrite a running agent's
       // file.
       if (config.pidFile !== undefined) await writePidFile(config.pidFile);
-      // A script may join this agent as soon as it sees the banner, so the agent must be online first.
+      // A script may join this agent as soon as it sees the banner, so the agent must be online
+      // first.
       await agent.online;
       signal.throwIfAborted();
       this.#showBanner(agent);

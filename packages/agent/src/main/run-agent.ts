@@ -11,7 +11,10 @@ export interface RunOptions {
   readonly stdout: TextSink;
   /** Receives the metrics dump on SIGUSR1. */
   readonly stderr: TextSink;
-  /** Serves the HTTP paths other than `/metrics`, `/healthz` and `/readyz`, for example `startDashboard` of `@tserf/dashboard`. */
+  /**
+   * Serves the HTTP paths other than `/metrics`, `/healthz` and `/readyz`, for example
+   * `startDashboard` of `@tserf/dashboard`.
+   */
   readonly httpApp?: StartHttpApp | undefined;
   /**
    * Default: this process's signals. The agent then owns the process: it sets the title to `tserf`,

@@ -26,7 +26,10 @@ export interface AgentOptions extends Partial<AgentConfig> {
 export interface StartOptions {
   /** Called for every log record of every level. */
   readonly onLog?: ((record: LogRecord) => void) | undefined;
-  /** Serves the HTTP paths other than `/metrics`, `/healthz` and `/readyz`, for example `startDashboard` of `@tserf/dashboard`. */
+  /**
+   * Serves the HTTP paths other than `/metrics`, `/healthz` and `/readyz`, for example
+   * `startDashboard` of `@tserf/dashboard`.
+   */
   readonly httpApp?: StartHttpApp | undefined;
   /** The RPC listener, if it is already open. */
   readonly rpcListener?: RpcListener | undefined;

@@ -18,7 +18,9 @@ export interface StoredRecord {
   readonly isReplaced?: boolean | undefined;
 }
 
-/** The newest maintenance command and the newest retirement of each node. It has no I/O or clock. */
+/**
+ * The newest maintenance command and the newest retirement of each node. It has no I/O or clock.
+ */
 export class RecordTable {
   readonly #slots = {
     maintenance: new Map<string, StoredRecord>(),

@@ -12,7 +12,10 @@ export interface Judgment {
   readonly verdict: Verdict;
 }
 
-/** Judges a command of any age. A node without `operators` trusts all members, as it does for `force-leave`. */
+/**
+ * Judges a command of any age. A node without `operators` trusts all members, as it does for
+ * `force-leave`.
+ */
 export async function judge(
   operators: Operators | undefined,
   command: NodeCommand,

@@ -278,7 +278,9 @@ export class Agent<Config = unknown> extends ClusterOperations {
     return this.#services.flatMap((service) => service.gauges?.() ?? []);
   }
 
-  /** Calls `listener` for every event, coalesced as in Serf, until the returned function is called. */
+  /**
+   * Calls `listener` for every event, coalesced as in Serf, until the returned function is called.
+   */
   subscribe(listener: (event: ClusterEvent) => void): () => void {
     return this.#events.subscribe(listener);
   }

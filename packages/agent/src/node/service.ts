@@ -14,7 +14,10 @@ export interface PluginRequest extends CallBody {
 export interface Service {
   /** Called when the agent shuts down. Must be idempotent. */
   stop(): void | Promise<void>;
-  /** Resolves when the service has set the tags that peers must see from the start, or after `limitMs`. */
+  /**
+   * Resolves when the service has set the tags that peers must see from the start, or after
+   * `limitMs`.
+   */
   prepared?(limitMs: number): Promise<void>;
   /** Called before this node leaves for a shutdown from which it is expected to return. */
   shuttingDown?(): Promise<void>;

@@ -20,7 +20,10 @@ export interface Call {
    * authorize changes.
    */
   readonly from: string;
-  /** The operator who signed the call. Undefined if it is not declared as `signed`, or was tolerated by `signatures: log`. */
+  /**
+   * The operator who signed the call. Undefined if it is not declared as `signed`, or was tolerated
+   * by `signatures: log`.
+   */
   readonly signer: string | undefined;
   /** Aborted when the handler stops or, for a query, when the entry's `timeout` expires. */
   readonly signal: AbortSignal;
@@ -65,7 +68,10 @@ export interface IncomingCall extends CallBody {
   /** The handler that a request was addressed to. */
   readonly handler?: string | undefined;
   readonly from: string;
-  /** When the sender stops waiting, in milliseconds since the epoch. Requests and one-way queries have none. */
+  /**
+   * When the sender stops waiting, in milliseconds since the epoch. Requests and one-way queries
+   * have none.
+   */
   readonly deadline?: number | undefined;
 }
 
@@ -128,7 +134,10 @@ export function protocolShape(protocol: Protocol | undefined): ProtocolShape {
   return { traits, calls };
 }
 
-/** The roles that the signed calls of a protocol need: `ACTION.*` if they name a resource, otherwise `ACTION`. */
+/**
+ * The roles that the signed calls of a protocol need: `ACTION.*` if they name a resource, otherwise
+ * `ACTION`.
+ */
 export function signedRoles(protocol: Protocol | undefined): string[] {
   const { requests = {}, queries = {} } = protocol ?? {};
   return [...Object.values(requests), ...Object.values(queries)].flatMap(({ signed }) => {
@@ -153,7 +162,10 @@ export function isUnsignedWrite({ kind, permission, signedAction }: CallShape): 
 /** Maximum size of the JSON input of a request. Large data belongs in the attached bytes. */
 const inputLimitBytes = 1_024 * 1_024;
 
-/** Validates and authorizes calls, and runs their functions. It runs in the plugin's thread, if the plugin has one. */
+/**
+ * Validates and authorizes calls, and runs their functions. It runs in the plugin's thread, if the
+ * plugin has one.
+ */
 export function dispatcher(protocol: Protocol | undefined, functions: Implementation): Dispatch {
   return async (incoming, hooks) => {
     const group = incoming.kind === 'request' ? 'requests' : 'queries';

@@ -58,7 +58,10 @@ export interface PeerFunctions {
    * Returns a key's owner followed by its successors in failover order, up to `replicas` members.
    */
   ownersOf(key: string, options?: ReplicaOptions): SerfMember[];
-  /** Calls `listener` whenever keys change owners, until the returned function is called or the handler stops. */
+  /**
+   * Calls `listener` whenever keys change owners, until the returned function is called or the
+   * handler stops.
+   */
   watchOwners(options: OwnerOptions, listener: OwnersListener): () => void;
 }
 
@@ -102,7 +105,10 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
    * Don't modify the result.
    */
   status(): Promise<ClusterStatus>;
-  /** The leases that coordinators hold on this node through `leaseProtocol`. Undefined with `thread: true`. */
+  /**
+   * The leases that coordinators hold on this node through `leaseProtocol`. Undefined with
+   * `thread: true`.
+   */
   readonly leases?: LocalLeases | undefined;
   /**
    * Adds an entry to the dashboard's timeline.
@@ -120,7 +126,10 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
    * APIs.
    */
   readonly signal: AbortSignal;
-  /** The handler's own directory, `DATA_DIR/NODE/HANDLER`. It is created on first use and survives restarts. */
+  /**
+   * The handler's own directory, `DATA_DIR/NODE/HANDLER`. It is created on first use and survives
+   * restarts.
+   */
   readonly dir: string;
   /**
    * Verifies signed commands, for plugins that need more than `signed` in their protocol. Such
@@ -156,7 +165,10 @@ export interface EventContext<Options = unknown> extends HandlerContext<Options>
   readonly eventId: string;
 }
 
-/** Copies the properties instead of inheriting them, so that spreading the result keeps them. Getters stay getters. */
+/**
+ * Copies the properties instead of inheriting them, so that spreading the result keeps them.
+ * Getters stay getters.
+ */
 export function eventContext(
   context: HandlerContext,
   own: Pick<EventContext, 'eventId' | 'signal'>,

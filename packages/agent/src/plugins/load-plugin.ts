@@ -217,8 +217,8 @@ function placeOf(error: unknown, url: string): string {
 }
 
 /**
- * Resolves a plugin's module. Packages are looked up first next to the agent, where `npm install
- * -g` puts them, and then in the configuration file's directory and its ancestors.
+ * Resolves a plugin's module. Packages are looked up first next to the agent, where
+ * `npm install -g` puts them, and then in the configuration file's directory and its ancestors.
  *
  * @throws {PluginError} With installation instructions if it is missing.
  */

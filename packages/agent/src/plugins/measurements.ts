@@ -1,6 +1,9 @@
 import type { GaugeRecord } from '@tserf/client';
 
-/** Names and labels may come from other machines. Beyond these limits, new counters and gauges are ignored. */
+/**
+ * Names and labels may come from other machines. Beyond these limits, new counters and gauges are
+ * ignored.
+ */
 const limits = { counters: 100, counterName: 100, gauges: 1_000 };
 
 /**

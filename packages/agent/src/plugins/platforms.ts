@@ -12,7 +12,10 @@ const platformNames = {
 
 type Platform = keyof typeof platformNames;
 
-/** Values of `process.platform`, as in the `os` field of package.json. A leading `!` excludes a platform. */
+/**
+ * Values of `process.platform`, as in the `os` field of package.json. A leading `!` excludes a
+ * platform.
+ */
 export type Platforms = readonly (Platform | `!${Platform}`)[];
 
 /** Validates `platforms` at runtime, for plugins that weren't type-checked. */

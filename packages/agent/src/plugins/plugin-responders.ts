@@ -12,7 +12,10 @@ export type RequestData = Pick<IncomingRequest, 'name' | 'from' | 'payload' | 'd
  */
 export type PluginResponder = (request: IncomingRequest, limit: AbortSignal) => unknown;
 
-/** The responders that a plugin has added with `onRequest`. They are kept in the plugin's thread, if it has one. */
+/**
+ * The responders that a plugin has added with `onRequest`. They are kept in the plugin's thread, if
+ * it has one.
+ */
 export class PluginResponders {
   readonly #byName = new Map<string, PluginResponder>();
 

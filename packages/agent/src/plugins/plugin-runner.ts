@@ -300,7 +300,10 @@ export class PluginRunner {
     );
   }
 
-  /** Runs the responder for a member's request. Rejects with its error, or with a `RequestRefusal` if it was not called. */
+  /**
+   * Runs the responder for a member's request. Rejects with its error, or with a `RequestRefusal`
+   * if it was not called.
+   */
   async respond(request: RequestData, signal?: AbortSignal): Promise<Payload> {
     const ending = this.#ending.signal;
     if (!ending.aborted) await this.ready();

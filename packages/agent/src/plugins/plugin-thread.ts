@@ -34,7 +34,8 @@ import type {
   ThreadFunctions,
 } from './thread-messages.js';
 
-// Piscina loads this module into each thread of a plugin with `thread: true`, and calls the functions that it exports.
+// Piscina loads this module into each thread of a plugin with `thread: true`, and calls the
+// functions that it exports.
 
 const { dir, memoryLimitMb } = workerData as ThreadData;
 const stopping = new AbortController();

@@ -84,7 +84,10 @@ export const bodilessCommands: ReadonlySet<string> = new Set([
   'reload',
 ]);
 
-/** All commands (protocol/rpc §8). The connection has already checked the client's permissions: see `needed-permissions.ts`. */
+/**
+ * All commands (protocol/rpc §8). The connection has already checked the client's permissions: see
+ * `needed-permissions.ts`.
+ */
 export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
   Object.entries<CommandHandler>({
     handshake({ Version }, session) {

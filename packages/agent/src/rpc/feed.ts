@@ -20,8 +20,8 @@ export interface FeedOptions<T> {
 }
 
 /**
- * A queue of records for one client. Adding a record never waits. When the queue is full, new records are dropped and
- * counted (protocol/rpc §11).
+ * A queue of records for one client. Adding a record never waits. When the queue is full, new
+ * records are dropped and counted (protocol/rpc §11).
  */
 export class Feed<T> {
   readonly #options: FeedOptions<T>;

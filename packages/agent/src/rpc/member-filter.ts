@@ -13,8 +13,9 @@ const tagLimit = 32;
 const sliceMs = 10;
 
 /**
- * Returns the members that match every pattern (protocol/rpc §8.5). An empty status or name matches every member; an
- * empty tag pattern matches members whose tag is empty or missing. Throws a GoRegexError before anything is matched.
+ * Returns the members that match every pattern (protocol/rpc §8.5). An empty status or name matches
+ * every member; an empty tag pattern matches members whose tag is empty or missing. Throws a
+ * GoRegexError before anything is matched.
  */
 export async function filterMembers(
   members: readonly SerfMember[],

@@ -58,7 +58,10 @@ export class RpcListener {
     return { host: address.address, port: address.port };
   }
 
-  /** Passes all clients to `accept`, including those that connected before. Their sockets are paused. */
+  /**
+   * Passes all clients to `accept`, including those that connected before. Their sockets are
+   * paused.
+   */
   serve(accept: (socket: Socket) => void): void {
     this.#accept = accept;
     for (const socket of this.#waiting.splice(0)) accept(socket);

@@ -68,7 +68,10 @@ export async function startRpc(
 
 /** Serves RPC clients (protocol/rpc), such as the Serf and tserf CLIs. */
 export class RpcServer {
-  /** Resolves when clients are served. Rejects when the port or the configured socket cannot be opened. */
+  /**
+   * Resolves when clients are served. Rejects when the port or the configured socket cannot be
+   * opened.
+   */
   readonly ready: Promise<void>;
   readonly #listener: RpcListener;
   readonly #host: Agent<RpcConfig>;

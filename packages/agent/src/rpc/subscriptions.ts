@@ -87,7 +87,8 @@ export class Subscriptions {
     const encode = ({ line }: LogRecord) => ({ Log: line.replace(/\n$/, '') });
     const feed = this.#feed(seq, 'logs', encode, waitingLogs);
     const following = this.#host.logs.follow(minimum, (record) => {
-      // Otherwise the log line about a full queue would itself be counted as dropped, and cause the next such line.
+      // Otherwise the log line about a full queue would itself be counted as dropped, and cause the
+      // next such line.
       if (record.text.startsWith(dropping)) feed.addOptional(record);
       else feed.add(record);
     });

@@ -53,7 +53,9 @@ const serviceSummarySchema = z.object({
   total: count,
   /** The distinct versions, the most common first. */
   versions: z.array(z.string()),
-  /** Worst first. An ephemeral node that is gone is listed only if the service has no other node. */
+  /**
+   * Worst first. An ephemeral node that is gone is listed only if the service has no other node.
+   */
   nodes: z.array(serviceInstanceSchema),
 });
 
@@ -79,7 +81,10 @@ const nodeSummarySchema = z.object({
     .optional(),
 });
 
-/** The state of all services and nodes, as one agent sees it. See docs/guides/uptime.md, "Is everything OK?". */
+/**
+ * The state of all services and nodes, as one agent sees it. See docs/guides/uptime.md, "Is
+ * everything OK?".
+ */
 export const clusterStatusSchema = z.object({
   atMs: time,
   /** The agent's `shutdown_grace`. */
@@ -91,7 +96,10 @@ export const clusterStatusSchema = z.object({
   isSettled: z.boolean(),
   /** A summary of the most severe user-visible problem. */
   headline: z.object({
-    /** `critical`: an outage. `warning`: a degraded or starting service, or a missing node. `notice`: maintenance or warnings. */
+    /**
+     * `critical`: an outage. `warning`: a degraded or starting service, or a missing node.
+     * `notice`: maintenance or warnings.
+     */
     level: z.enum(['critical', 'warning', 'notice', 'ok']),
     /** One sentence, such as `notes is down.` */
     text: z.string(),

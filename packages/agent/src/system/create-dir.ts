@@ -12,7 +12,8 @@ export function createDir(path: string, mode?: number): void {
     mkdirSync(path, { recursive: true, mode });
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-    // With `recursive`, Node.js reports a read-only file system as a missing directory. Creating only the first directory gives the real reason.
+    // With `recursive`, Node.js reports a read-only file system as a missing directory. Creating
+    // only the first directory gives the real reason.
     let first = path;
     while (!existsSync(dirname(first))) first = dirname(first);
     mkdirSync(first, { mode });

@@ -153,7 +153,10 @@ type WithRegisterHooks = typeof nodeModule & {
   }) => void;
 };
 
-/** Resolves each package as if it imported itself by name, which applies its `exports` and searches no directory. */
+/**
+ * Resolves each package as if it imported itself by name, which applies its `exports` and searches
+ * no directory.
+ */
 function registerHook(packages: readonly Installed[]): void {
   const parents = packages.map(({ name, dir }) => {
     return [name, pathToFileURL(join(dir, 'package.json')).href] as const;

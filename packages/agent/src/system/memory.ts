@@ -20,7 +20,8 @@ export async function memoryUsage(): Promise<Usage> {
  */
 async function usedMemoryBytes(): Promise<number> {
   if (process.platform !== 'darwin') return totalmem() - freemem();
-  // On macOS, `freemem` counts only pages that hold nothing at all, so a healthy Mac would look full.
+  // On macOS, `freemem` counts only pages that hold nothing at all, so a healthy Mac would look
+  // full.
   const { stdout } = await promisify(execFile)('/usr/bin/vm_stat', { timeout: vmStatLimitMs });
   return usedBytesInVmStat(stdout);
 }

@@ -24,7 +24,10 @@ export interface TestHandlerOptions<Input> {
   readonly tags?: Tags;
   /** The other members. */
   readonly members?: readonly SerfMember[];
-  /** Returns facts for `context.status()`, such as `inventory` and `records`. By default, it knows only the members, and the grace period is 5 minutes. */
+  /**
+   * Returns facts for `context.status()`, such as `inventory` and `records`. By default, it knows
+   * only the members, and the grace period is 5 minutes.
+   */
   readonly status?: () => Partial<StatusFacts>;
   /** The operators that this node trusts. If omitted, it has no `operators` setting. */
   readonly operators?: readonly TestOperator[];
@@ -37,8 +40,8 @@ export interface TestHandlerOptions<Input> {
   /** Returns the responses, by member, to an ordinary query that the handler sends. */
   readonly answer?: (name: string, payload: Payload) => Readonly<Record<string, Payload>>;
   /**
-   * Responders for the plugin's requests to other members, by request name, such as `{ get: ({ text
-   * }, member) => … }`. Other names fail with `NO_RESPONDER`.
+   * Responders for the plugin's requests to other members, by request name, such as
+   * `{ get: ({ text }, member) => … }`. Other names fail with `NO_RESPONDER`.
    */
   readonly responders?: TestResponders;
   /** The handler's directory. Default: a new directory, which `stop` removes. */

@@ -44,10 +44,15 @@ interface Running {
 
 const host = '127.0.0.1';
 
-/** A real agent in a `TestCluster`. While it is stopped, only `name`, `dir`, `log`, `auditLog` and `start` can be used. */
+/**
+ * A real agent in a `TestCluster`. While it is stopped, only `name`, `dir`, `log`, `auditLog` and
+ * `start` can be used.
+ */
 export class TestNode {
   readonly name: string;
-  /** A directory for the test's own files. It survives restarts, and is removed with the cluster. */
+  /**
+   * A directory for the test's own files. It survives restarts, and is removed with the cluster.
+   */
   readonly dir: string;
   /** The agent's whole log, as `WARN agent: backup: text`. */
   readonly log: string[] = [];
@@ -198,8 +203,8 @@ export class TestNode {
   }
 
   /**
-   * Starts a stopped node with its old data. Resolves when the plugin's `setup` has run, and the running nodes and this one list each other
-   * as alive.
+   * Starts a stopped node with its old data. Resolves when the plugin's `setup` has run, and the
+   * running nodes and this one list each other as alive.
    *
    * @throws {ConfigError} If an agent would refuse the configuration.
    * @throws {Error} If `setup` fails.
@@ -283,7 +288,8 @@ export class TestNode {
     if (peers.length === 0) return;
     const isAlive = (members: readonly SerfMember[], name: string) =>
       members.some((member) => member.name === name && member.status === 'alive');
-    // A connection can time out on a busy machine, and a restarted node must first refute its own failure.
+    // A connection can time out on a busy machine, and a restarted node must first refute its own
+    // failure.
     await waitFor(async () => {
       const unjoined = peers.filter(
         (peer) => !isAlive(peer.members, this.name) || !isAlive(agent.members(), peer.name),

@@ -58,7 +58,8 @@ export class TestOperator {
   readonly #key = new TestKey();
 
   /**
-   * @param options.roles As in an operators file: `ACTION.RESOURCE@tserf`, with `*` as a wildcard. Default: all roles.
+   * @param options.roles As in an operators file: `ACTION.RESOURCE@tserf`, with `*` as a wildcard.
+   *   Default: all roles.
    * @throws {TypeError} For a name with spaces or quotes, or a role that doesn't end with `@tserf`.
    */
   constructor(name: string, { roles = ['*@tserf'] }: { readonly roles?: readonly string[] } = {}) {
@@ -106,7 +107,10 @@ export class TestOperator {
     });
   }
 
-  /** Returns the payload of a user event or an ordinary query for a handler with `signed: true`, as `-sign` creates it. */
+  /**
+   * Returns the payload of a user event or an ordinary query for a handler with `signed: true`, as
+   * `-sign` creates it.
+   */
   signPayload(action: 'event' | 'query', name: string, payload?: Payload): Uint8Array {
     const bytes = typeof payload === 'string' ? Buffer.from(payload) : payload;
     return wrapPayload(this.sign({ action, resource: name, sha256: payloadHash(bytes) }), bytes);

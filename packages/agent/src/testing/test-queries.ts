@@ -9,7 +9,10 @@ type Answers = Pick<TestHandlerOptions<unknown>, 'answer' | 'reply'>;
 
 type FindTarget = (plugin: string) => QueryTarget | undefined;
 
-/** Records the queries of a `TestHandler`, and gets their replies from the test and from the node itself. */
+/**
+ * Records the queries of a `TestHandler`, and gets their replies from the test and from the node
+ * itself.
+ */
 export class TestQueries {
   readonly declared: SentQuery[] = [];
   readonly ordinary: { readonly name: string; readonly payload: Payload }[] = [];

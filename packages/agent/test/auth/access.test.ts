@@ -37,7 +37,7 @@ test.each([
   [{ rpcAnonymous: 'none' as const }, false, []],
   [{ rpcAnonymous: 'all' as const, rpcAuth: 'secret' }, false, []],
 ])(
-  'with %j and a privileged plugin: %s, no token gives %j',
+  'with %j and a privileged plugin: %s, an anonymous client gets %j',
   (config, isPrivileged, permissions) => {
     const access = new Access({ ...defaultConfig, ...config });
     access.setPrivileged(isPrivileged);
@@ -93,13 +93,13 @@ describe('a client without a token', () => {
     ['plugin:power', (client) => client.call(order, {})],
     ['plugin:power', (client) => client.call({ ...order, name: 'constructor' }, {})],
     ['plugin', (client) => client.call(order, {}, { bytes: new Uint8Array(16_000_000) })],
-  ])('is refused what needs %s (%#)', async (right, attempt) => {
+  ])('is denied a request that needs %s (%#)', async (right, attempt) => {
     await using client = await guarded.connect();
 
     await expect(attempt(client)).rejects.toThrow(lacks(right));
   });
 
-  test('leaves the members time to answer a query', async () => {
+  test('must give members enough time to respond to a query', async () => {
     await using client = await guarded.connect();
     using query = vi.spyOn(guarded.agent, 'query');
 
@@ -115,7 +115,7 @@ describe('a client without a token', () => {
     await expect(client.membersFiltered({ tags })).rejects.toThrow('more than 32 tags');
   });
 
-  test('sees only the changes of members in a stream of everything', async () => {
+  test('sees only membership events in an unfiltered stream', async () => {
     await using client = await guarded.connect();
     await using owner = await Client.connect({ address: guarded.socket });
     const events = await client.events();
@@ -130,7 +130,7 @@ describe('a client without a token', () => {
     }
   });
 
-  test('waits for its turn in a flood of queries, while a client with a token does not', async () => {
+  test('is rate-limited in a flood of queries, while a client with a token is not', async () => {
     await using flooding = await guarded.connect();
     await using other = await guarded.connectWith('read');
     const beganMs = performance.now();
@@ -147,7 +147,7 @@ describe('a client without a token', () => {
     expect(sent).toBeLessThan(33 + (performance.now() - beganMs) / 100);
   });
 
-  test('displaces only its own kind, also with the tokens that it makes', async () => {
+  test('evicts only its own connections, even with temporary tokens that it creates', async () => {
     await using reader = await guarded.connectWith('read');
     await using first = await guarded.connect();
     const { token } = await first.temporaryToken();
@@ -162,7 +162,7 @@ describe('a client without a token', () => {
 });
 
 describe('a token', () => {
-  test('allows the names in its permissions only', async () => {
+  test('allows only the names in its permissions', async () => {
     await using client = await guarded.connectWith('event:deploy', 'event:app-*', 'tags:v');
 
     await client.event('deploy');
@@ -188,7 +188,7 @@ describe('a token', () => {
     expect(await successes((client) => client.events({ filter: 'query:never' }))).toBe(256);
   });
 
-  test('waits for its turn also with requests that are refused', async () => {
+  test('is rate-limited even for requests that are refused', async () => {
     await using client = await guarded.connectWith('event:x');
     using turns = vi.spyOn(Budget.prototype, 'local');
 
@@ -197,7 +197,7 @@ describe('a token', () => {
     expect(turns.mock.calls.map(([holder]) => holder)).toEqual(["token 'ci'", "token 'ci'"]);
   });
 
-  test('has one limit for its requests to plugins, also when their clients have gone', async () => {
+  test('has one limit for its plugin requests, even after their clients disconnect', async () => {
     await using client = await guarded.connectWith('plugin:power');
     const { token } = await client.temporaryToken({ ttlMs: 600_000 });
     let finish = () => {};
@@ -215,7 +215,7 @@ describe('a token', () => {
     await client.call(order, {});
   });
 
-  test('pays for the time that the patterns of a query take', async () => {
+  test('is charged for the time spent compiling query patterns', async () => {
     await using client = await guarded.connectWith('query:x');
     using turns = vi.spyOn(Budget.prototype, 'local');
 
@@ -224,7 +224,7 @@ describe('a token', () => {
     expect(turns.mock.settledResults).toMatchObject([{ value: { whenQueued: expect.anything() } }]);
   });
 
-  test('cannot fill the log or the memory with requests that are too large', async () => {
+  test('cannot fill the log or memory with oversized requests', async () => {
     await using client = await guarded.connectWith('event:x');
     await using owner = await Client.connect({ address: guarded.socket });
     const warned = vi.fn();
@@ -240,14 +240,14 @@ describe('a token', () => {
     );
   });
 
-  test('for queries sends no events and no internal queries', async () => {
+  test('for queries cannot send events or internal queries', async () => {
     await using client = await guarded.connectWith('query');
 
     await expect(client.query('_tserf_event:x', '', targeted)).rejects.toThrow(lacks('event:x'));
     await expect(client.query('_serf_tserf_deploy')).rejects.toThrow(lacks('all'));
   });
 
-  test('that sees queries needs another right to answer, and sees no internal ones', async () => {
+  test('that sees queries needs another permission to respond, and sees no internal queries', async () => {
     await using watcher = await guarded.connectWith('monitor');
     await using responder = await guarded.connectWith('respond:load');
     const seen = await watcher.events({ filter: 'query' });
@@ -263,7 +263,7 @@ describe('a token', () => {
     await other.respond('1');
   });
 
-  test('that a reload removes loses its streams, and the tokens that it has made', async () => {
+  test('that is removed by a reload loses its streams and the tokens that it created', async () => {
     await using client = await guarded.connectWith('monitor');
     const events = await client.events({ filter: 'user:never' });
     await using child = await guarded.connect((await client.temporaryToken()).token);
@@ -274,7 +274,7 @@ describe('a token', () => {
     await expect(child.monitor()).rejects.toThrow('client closed');
   });
 
-  test('that is temporary expires, and cannot be renewed by itself', () => {
+  test('that is temporary expires and cannot renew itself', () => {
     vi.useFakeTimers({ toFake: ['setTimeout'] });
     const access = new Access(defaultConfig);
     const { token, permissions } = access.issue(access.owner, ['event'], 1_000);
@@ -288,7 +288,7 @@ describe('a token', () => {
   });
 });
 
-test("scripts get the permissions of their entry while they run; those in Serf's form keep all", async () => {
+test("scripts get their entry's permissions while they run, and Serf-style scripts get all", async () => {
   const { agent, dir } = guarded;
   const names = ['serf', 'plain', 'tagging'];
   for (const name of names) writeFileSync(join(dir, name), '');

@@ -18,7 +18,10 @@ const plugin = `export default {
 
 export type GuardedAgent = Awaited<ReturnType<typeof startGuarded>>;
 
-/** An agent with a privileged plugin. With `rpc_socket`, clients of the same user stay on TCP, as those of other users do. */
+/**
+ * An agent with a privileged plugin. With `rpc_socket`, clients of the same user stay on TCP, as
+ * those of other users do.
+ */
 export async function startGuarded() {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-access-'));
   writeFileSync(join(dir, 'power.mjs'), plugin);

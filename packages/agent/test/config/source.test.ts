@@ -7,7 +7,7 @@ import { knownKeys } from '../../src/main/config/decode-settings.js';
 const readJson = (text: string) => readSource(text, { isYaml: false, knownKeys });
 const readYaml = (text: string) => readSource(text, { isYaml: true, knownKeys });
 
-/** The value without its places. */
+/** Strips source positions from a value. */
 function plain(value: SourceValue): unknown {
   switch (value.type) {
     case 'map':
@@ -54,11 +54,11 @@ describe('a JSON file', () => {
     );
   });
 
-  test('ends with its first value', () => {
+  test('ignores anything after its first value', () => {
     expect(plain(readJson('{"bind":"a"} garbage'))).toEqual({ bind: 'a' });
   });
 
-  test('uses the last of two equal keys', () => {
+  test('uses the last of two duplicate keys', () => {
     expect(plain(readJson('{"bind":"a","bind":"b"}'))).toEqual({ bind: 'b' });
   });
 
@@ -67,19 +67,19 @@ describe('a JSON file', () => {
     ['{\n  "a": "x\n}', 'the closing quote is missing', 2, 8],
     ['{"a" 1}', 'expected KEY: VALUE', 1, 6],
     ['{"a":"\\q"}', expect.stringContaining('write \\\\ for a backslash'), 1, 7],
-  ])('%j is refused, with its place', (text, message, line, column) => {
+  ])('%j is refused, with its position', (text, message, line, column) => {
     expect(() => readJson(text)).toThrow(
       expect.objectContaining({ message, at: { line, column } }),
     );
   });
 
-  test('has a limit for nested values', () => {
+  test('has a nesting limit', () => {
     expect(() => readJson('['.repeat(100_000))).toThrow(SourceSyntaxError);
   });
 });
 
 describe('a YAML file', () => {
-  test('has a place for every value', () => {
+  test('has a position for every value', () => {
     const root = readYaml('bind: a\ntags:\n  role: web\n');
 
     expect(root).toMatchObject({
@@ -115,7 +115,7 @@ describe('a YAML file', () => {
     expect(readYaml('007')).toMatchObject({ type: 'scalar', value: 7, source: '007' });
   });
 
-  test('gives a value or a SourceSyntaxError for any text', () => {
+  test('yields a value or a SourceSyntaxError for any input', () => {
     const pieces = fc.constantFrom(
       'a',
       ': ',

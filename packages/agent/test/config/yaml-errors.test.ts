@@ -6,7 +6,7 @@ import { decodeSettings, knownKeys } from '../../src/main/config/decode-settings
 const readJson = (text: string) => readSource(text, { isYaml: false, knownKeys });
 const readYaml = (text: string) => readSource(text, { isYaml: true, knownKeys });
 
-/** The first problem, with its place in front. */
+/** Returns the first problem, prefixed with its position. */
 function problemOf(text: string): string {
   try {
     const { problems = [] } = decodeSettings(readYaml(text), { isYaml: true });
@@ -17,7 +17,7 @@ function problemOf(text: string): string {
   }
 }
 
-describe('a message about YAML says what to type', () => {
+describe('a YAML error says what to type', () => {
   const quoteIt = 'put the value in quotes';
 
   test.each([

@@ -60,8 +60,8 @@ describe('from', () => {
 });
 
 /**
- * Members with the same handler, `single: true` and `where: { role: web }`. Each has its own view of the others. For this handler's name,
- * they rank as a, b, c, d.
+ * Members with the same handler, `single: true` and `where: { role: web }`. Each has its own view
+ * of the others. For this handler's name, they rank as a, b, c, d.
  */
 class World {
   readonly runs: string[] = [];
@@ -88,12 +88,12 @@ class World {
     }
   }
 
-  /** These members receive an event. */
+  /** Delivers an event to these members. */
   send(event: ClusterEvent, receivers: Iterable<string> = this.#gates.keys()): void {
     for (const name of receivers) void this.#gates.get(name)?.take(event);
   }
 
-  /** These members notice that another one has failed. */
+  /** Makes these members notice that another one has failed. */
   fail(name: string, witnesses: readonly string[]): void {
     const event = change('member-failed', name);
     for (const witness of witnesses) {
@@ -122,7 +122,7 @@ describe('single', () => {
   test('an event is not lost while a member that has failed still counts as alive', () => {
     const world = new World(['a', 'b', 'c']);
 
-    // Both first members are dead already.
+    // The first two members are already dead.
     world.send(userEvent('one'), ['c']);
     vi.advanceTimersByTime(8_000);
     world.fail('b', ['c']);
@@ -133,7 +133,7 @@ describe('single', () => {
     expect(world.runs).toEqual(['c: one', 'c: member-failed', 'c: member-failed']);
   });
 
-  test('an old event is not handled again, nor a query', () => {
+  test('old events and queries are not handled again on failover', () => {
     const world = new World(['a', 'b']);
 
     world.send(userEvent('old'));
@@ -158,11 +158,11 @@ describe('single', () => {
     expect(world.runs).toEqual(['a: one', 'c: one']);
   });
 
-  test('the join of a member is handled by one that was there before', () => {
+  test('a join is handled by an existing member', () => {
     const world = new World(['a', 'b', 'c']);
 
     world.send(change('member-join', 'a'), ['b', 'c']);
-    // To a new member, all seem to join.
+    // To a new member, everyone appears to be joining.
     world.send(change('member-join', 'a', 'b', 'c'), ['c']);
 
     expect(world.runs).toEqual(['b: member-join']);
@@ -176,7 +176,7 @@ describe('once', () => {
   });
   afterAll(() => rmSync(dir, { recursive: true }));
 
-  /** A handler as it is after each start of the agent. */
+  /** Creates the handler as the agent does at each start. */
   function start(name: string, run: RunHandler) {
     const ending = new AbortController();
     const log = () => {};
@@ -197,7 +197,7 @@ describe('once', () => {
       log,
     });
     return {
-      /** Resolves to the number of events that the handler got, when it has finished. */
+      /** Resolves, once the handler has finished, to the number of events that it received. */
       async take(...events: readonly ClusterEvent[]): Promise<number> {
         for (const event of events) void gate.take(event);
         return (await Promise.all(runs.splice(0))).length;
@@ -207,7 +207,7 @@ describe('once', () => {
   }
   const succeed: RunHandler = async () => {};
 
-  test('allows retries, and counts an event as handled when they are used up', async () => {
+  test('allows retries, and counts an event as handled when they are exhausted', async () => {
     const fail = vi.fn(async () => Promise.reject(new Error('no')));
     expect(await start('retries', fail).take(userEvent('a'), userEvent('a'))).toBe(1);
     expect(fail).toHaveBeenCalledTimes(3);
@@ -215,7 +215,7 @@ describe('once', () => {
     expect(await start('retries', fail).take(userEvent('a'))).toBe(0);
   });
 
-  test('handles an event again whose run was interrupted by the end of the agent', async () => {
+  test('handles an event again if shutdown interrupted its run', async () => {
     const hang: RunHandler = (_event, signal) =>
       new Promise((_resolve, reject) => {
         signal.addEventListener('abort', () => reject(new Error('aborted')));
@@ -231,7 +231,7 @@ describe('once', () => {
     expect(await second.take(incomingQuery('a', { id: 8 }))).toBe(1);
   });
 
-  test('tells an event for some members from one for all with the same Lamport time', async () => {
+  test('distinguishes a targeted event from a broadcast with the same Lamport time', async () => {
     const handler = start('targeted', succeed);
     const toSome = userEvent('a', { ltime: 5, from: 'x', id: 1 });
 
@@ -240,7 +240,7 @@ describe('once', () => {
     expect(await handler.take(toSome)).toBe(0);
   });
 
-  test('does not apply to changes of members', async () => {
+  test('does not apply to membership events', async () => {
     expect(await start('members', succeed).take(change('member-join'), change('member-join'))).toBe(
       2,
     );
@@ -248,7 +248,7 @@ describe('once', () => {
 });
 
 describe('in a cluster', () => {
-  test('one agent handles a deploy by CI, and the next one after its failure', async () => {
+  test('one agent handles a deploy from CI, and the next takes over when it fails', async () => {
     await using cluster = new HandlerCluster();
     const script = `echo $SERF_SELF_NAME $SERF_EVENT >>${cluster.dir}/written`;
     const on = ['user:deploy', 'member-failed'];
@@ -269,7 +269,8 @@ describe('in a cluster', () => {
     await cluster.stop('a');
     await cluster.untilLines(3);
 
-    // For the key 'deploy', the members rank as a, c, b. The next one repeats what the first one may not have finished.
+    // For the key 'deploy', the members rank as a, c, b. The next one repeats what the first one
+    // may not have finished.
     expect(cluster.lines()).toEqual(['a user', 'c user', 'c member-failed']);
   }, 120_000);
 

@@ -7,7 +7,7 @@ const read = (text: string) =>
     ({ pattern, script }) => `${pattern.event}:${pattern.name} → ${script}`,
   );
 
-describe('Serf’s form of a handler', () => {
+describe('a Serf-style handler', () => {
   test.each([
     ['h.sh', ['*: → h.sh']],
     ['member-join=h.sh', ['member-join: → h.sh']],

@@ -33,7 +33,7 @@ function handle(journal: EventJournal, ...names: readonly string[]): boolean[] {
   });
 }
 
-test('remembers handled events over a restart', () => {
+test('remembers handled events across a restart', () => {
   const path = join(dir, 'new', 'directory');
 
   expect(handle(open(path), 'a', 'b', 'a')).toEqual([true, true, false]);
@@ -41,7 +41,7 @@ test('remembers handled events over a restart', () => {
   expect(log).toEqual([]);
 });
 
-test('an event in progress is not begun again, and one that was not handled is', () => {
+test('an event in progress cannot be claimed again, but an unhandled one can', () => {
   const journal = open();
 
   expect([journal.begin('a'), journal.begin('a')]).toEqual([true, false]);
@@ -51,7 +51,7 @@ test('an event in progress is not begun again, and one that was not handled is',
   expect(open().begin('a')).toBe(true);
 });
 
-test('a crash in the middle of a line loses this line only', () => {
+test('a crash in the middle of a line loses only that line', () => {
   handle(open(), 'a', 'b');
   const file = join(dir, '.handled');
   writeFileSync(file, readFileSync(file).subarray(0, -5));
@@ -60,7 +60,7 @@ test('a crash in the middle of a line loses this line only', () => {
   expect(handle(open(), 'a', 'b', 'c')).toEqual([false, false, false]);
 });
 
-test('zero bytes from a power failure do not hide the event before them', () => {
+test('NUL bytes from a power failure do not hide the preceding event', () => {
   handle(open(), 'a');
   appendFileSync(join(dir, '.handled'), Buffer.alloc(23));
 
@@ -82,14 +82,14 @@ test('forgets the oldest events, in memory and on disk', () => {
   expect(Math.max(...bytes)).toBeLessThan(300);
 });
 
-test('foreign content in the file does no harm', () => {
+test('unrelated content in the file is ignored', () => {
   appendFileSync(join(dir, '.handled'), Buffer.from('\0\xff\n\n'.repeat(1_000), 'latin1'));
 
   expect(handle(open(), 'a')).toEqual([true]);
   expect(handle(open(), 'a')).toEqual([false]);
 });
 
-test('works in memory when the disk fails, and says so once', () => {
+test('works in memory when the disk fails, and warns once', () => {
   writeFileSync(join(dir, 'file'), '');
   const journal = open(join(dir, 'file', 'x'));
 

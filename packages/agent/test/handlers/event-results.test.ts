@@ -11,7 +11,7 @@ function queue(name: string, run: () => Promise<void>): HandlerQueue {
   return new HandlerQueue({ ...options, retry, name, kind: 'script' }, run, host);
 }
 
-test('the answer lists what each handler did with the next event of the name', async () => {
+test("the response lists each handler's result for the next event with that name", async () => {
   const results = new EventResults();
   const question = incomingQuery('results', { payload: 'deploy' });
   const queues = [queue('a', async () => {}), queue('b', () => Promise.reject(new Error('no')))];
@@ -32,7 +32,7 @@ test('the answer lists what each handler did with the next event of the name', a
   ]);
 });
 
-test('a thousand old questions do not keep a new one from its answer', async () => {
+test('a thousand stale queries do not keep a new one from getting its response', async () => {
   const results = new EventResults();
   const ask = (payload: string) => results.answer(incomingQuery('results', { payload }));
   const [oldest] = Array.from({ length: 1_000 }, () => ask('never'));

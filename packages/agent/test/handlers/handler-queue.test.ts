@@ -29,7 +29,7 @@ function makeQueue(run: RunHandler, options: Partial<QueueOptions> = {}) {
   return { queue: new HandlerQueue({ ...defaults, ...options }, run, host), log, ending };
 }
 
-/** Runs that last until the test ends them. */
+/** Runs that stay pending until the test finishes them. */
 function openRuns() {
   const started: string[] = [];
   const ends: (() => void)[] = [];
@@ -61,7 +61,7 @@ test('declared queries count only when they fail or recover, and hide no failure
   expect(queue.state).toMatchObject({ succeeded: 2 });
 });
 
-test('events are handled one after another, and `add` resolves when its event was handled', async () => {
+test('events are handled serially, and `add` resolves once its event has been handled', async () => {
   const { run, started, end } = openRuns();
   const { queue } = makeQueue(run);
   const handled: string[] = [];
@@ -95,7 +95,7 @@ test.each([
   expect(queue.state.dropped).toBe(dropped);
 });
 
-test('as many events run at a time as `concurrency` allows', async () => {
+test('`concurrency` limits the number of events in progress', async () => {
   const { run, started, end } = openRuns();
   const { queue } = makeQueue(run, { concurrency: 2 });
 
@@ -106,7 +106,7 @@ test('as many events run at a time as `concurrency` allows', async () => {
   expect(started).toEqual(['a', 'b', 'c']);
 });
 
-test('the timeout begins when the handler is ready and the event has had its turn', async () => {
+test('the timeout starts once the handler is ready and the event is dequeued', async () => {
   const takes = (ms: number) => () => new Promise<void>((resolve) => setTimeout(resolve, ms));
   const { queue } = makeQueue(takes(60), { timeoutMs: 1_000, ready: takes(600) });
 
@@ -147,7 +147,7 @@ describe('a failed run', () => {
     });
   });
 
-  test('is repeated until it succeeds, before the next event', async () => {
+  test('is retried until it succeeds, before the next event', async () => {
     const runs: string[] = [];
     const run: RunHandler = async (event) => {
       runs.push('name' in event ? event.name : '');
@@ -161,7 +161,7 @@ describe('a failed run', () => {
     expect(queue.state).toMatchObject({ failed: 2, retried: 2, succeeded: 2 });
   });
 
-  test('is given up after the last attempt, and for a query after its deadline', async () => {
+  test("is abandoned after the last attempt, or after a query's deadline", async () => {
     const fail: RunHandler = () => Promise.reject(new Error('no'));
     const { queue, log } = makeQueue(fail, { retry: { ...defaults.retry, attempts: 2 } });
 
@@ -208,7 +208,7 @@ describe('the timeout', () => {
   });
 });
 
-test('a long run without a timeout is mentioned once', async () => {
+test('a long run without a timeout is logged once', async () => {
   vi.useFakeTimers();
   try {
     const { queue, log } = makeQueue(never, { concurrency: 2 });
@@ -226,7 +226,7 @@ test('a long run without a timeout is mentioned once', async () => {
   }
 });
 
-test('the end of the agent aborts runs and retries, drops the rest, and is not a failure', async () => {
+test('shutdown aborts runs and retries, drops queued events, and does not count as a failure', async () => {
   const signals: AbortSignal[] = [];
   const run: RunHandler = (_event, signal) => {
     signals.push(signal);
@@ -244,7 +244,7 @@ test('the end of the agent aborts runs and retries, drops the rest, and is not a
   expect(log).toEqual([]);
 });
 
-test('a removed handler finishes its run, and drops what waits', async () => {
+test('a removed handler finishes its run and drops queued events', async () => {
   const { run, started, end } = openRuns();
   const { queue, log } = makeQueue(run);
   const added = ['a', 'b', 'c'].map((name) => queue.add(userEvent(name)));

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { anyRequest, protocolSource } from '../plugins/inline-protocol.js';
 import { HandlerCluster } from './handler-cluster.js';
 
-test('a plugin asks itself on another member, and no log or other handler sees the query', async () => {
+test('a plugin queries its instance on another member, and no log or other handler sees the query', async () => {
   await using cluster = new HandlerCluster();
   const { dir, log } = cluster;
   writeFileSync(

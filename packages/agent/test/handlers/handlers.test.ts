@@ -19,7 +19,7 @@ describe('a script', () => {
     expect(one.log).toHaveLength(1);
   });
 
-  test('gets address and token of the agent’s RPC, and the log does not show the token', async () => {
+  test("gets the agent's RPC address and token, and the log does not show the token", async () => {
     const one = await start((self) => ({
       eventHandlers: [`user=${self.say('$SERF_RPC_ADDR,$SERF_RPC_AUTH')}; env | grep RPC_AUTH`],
     }));
@@ -30,7 +30,7 @@ describe('a script', () => {
     await one.logging("[DEBUG] agent: Event 'user' script output: SERF_RPC_AUTH=[rpc_auth]\n");
   });
 
-  test('answers a query with its whole output', async () => {
+  test('responds to a query with its whole output', async () => {
     const one = await start(() => ({ eventHandlers: ['query:load=echo out; echo err >&2'] }));
 
     one.ask('load');
@@ -39,7 +39,7 @@ describe('a script', () => {
     expect(one.answers).toEqual(['out\nerr\n']);
   });
 
-  test('answers nothing when it fails or writes nothing; its last output follows the error', async () => {
+  test('sends no response if it fails or prints nothing, and its last output follows the error', async () => {
     const one = await start(() => ({
       eventHandlers: ['query=true', 'query=echo a; exit 3', 'query=echo b; kill -KILL $$'],
     }));
@@ -59,7 +59,7 @@ describe('a script', () => {
     expect(one.answers).toEqual([]);
   });
 
-  test('whose answer is refused: the log has the reason', async () => {
+  test('logs the reason if its response is refused', async () => {
     const one = await start(() => ({ eventHandlers: ['query=echo a'] }));
     const reason = 'failed to respond to key query: response already sent';
 
@@ -68,7 +68,7 @@ describe('a script', () => {
     await one.logging(`[WARN] agent: Failed to respond to query 'query: big': ${reason}`);
   });
 
-  test('that cannot be started: the log has the reason at once, and again when an event needs it', async () => {
+  test('that cannot be started is logged immediately, and again when an event needs it', async () => {
     const one = await start((self) => ({
       eventHandlers: ['user=/nonexistent.sh arg', `user=${self.say('next')}`],
     }));
@@ -85,7 +85,7 @@ describe('a script', () => {
     );
   });
 
-  test('that writes too much: the last 8192 bytes are kept, and the log has the total', async () => {
+  test('that prints too much keeps its last 8192 bytes, and the log shows the total', async () => {
     const one = await start(() => ({ eventHandlers: ['query=seq 1 3000'] }));
 
     one.ask('q');
@@ -119,8 +119,8 @@ describe('a script', () => {
   });
 });
 
-describe('scripts in Serf’s form', () => {
-  test('run one event after another, in the order of the list', async () => {
+describe('Serf-style scripts', () => {
+  test('handle one event at a time, in the configured order', async () => {
     const one = await start((self) => ({
       eventHandlers: [
         `user=${self.say('a1')}; sleep 0.3; ${self.say('a2')}`,
@@ -151,7 +151,7 @@ describe('scripts in Serf’s form', () => {
     expect(one.handlers.states()).toMatchObject([{ timedOut: 1 }]);
   });
 
-  test('follow a new list from the next event on', async () => {
+  test('follow a new list starting with the next event', async () => {
     const one = await start((self) => ({
       eventHandlers: [`user=sleep 0.3; ${self.say('old')}`, `user=${self.say('old')}`],
     }));
@@ -164,7 +164,7 @@ describe('scripts in Serf’s form', () => {
     expect(one.handlers.eventHandlers()).toEqual({ 'user:': one.say('new') });
   });
 
-  test('never run twice at once, also over a reload', async () => {
+  test('never run concurrently with themselves, even across a reload', async () => {
     const go = join(dir, 'go-on');
     const handler = (one: Started) => `user=${one.say('start')}; ${until(go)}; ${one.say('end')}`;
     const one = await start((self) => ({ eventHandlers: [handler(self)] }));
@@ -180,7 +180,7 @@ describe('scripts in Serf’s form', () => {
 });
 
 describe('an entry of `handlers:`', () => {
-  test('is not delayed by scripts of other handlers that hang', async () => {
+  test("is not delayed by other handlers' hung scripts", async () => {
     const one = await start((self) => ({
       eventHandlers: ['*=sleep 61'],
       handlers: [
@@ -219,7 +219,7 @@ describe('an entry of `handlers:`', () => {
     await one.saying('web', 'db');
   });
 
-  test('ends a script and all its children at the timeout', async () => {
+  test('kills a script and all its children at the timeout', async () => {
     const file = join(dir, 'grandchild');
     const script = `sleep 60 & echo $! >${file}; wait`;
     const one = await start(() => ({
@@ -249,7 +249,7 @@ describe('an entry of `handlers:`', () => {
     );
   });
 
-  test('answers with as much output as it may keep', async () => {
+  test('responds with output up to its limit', async () => {
     const one = await start(() => ({
       handlers: [
         { script: 'head -c 100000 /dev/zero | tr "\\0" x', on: 'query', output_limit: 200_000 },
@@ -262,7 +262,7 @@ describe('an entry of `handlers:`', () => {
     expect(one.answers[0]).toBe('x'.repeat(100_000));
   });
 
-  test('keeps its queue over a reload that does not change it, and loses it when removed', async () => {
+  test('keeps its queue across a reload that does not change it, and loses it when removed', async () => {
     const go = join(dir, 'go');
     const one = await start(() => ({ handlers: [{ name: 'n', script: until(go), on: 'user' }] }));
     for (const name of ['1', '2', '3']) one.handlers.take(userEvent(name));
@@ -278,7 +278,7 @@ describe('an entry of `handlers:`', () => {
     expect(one.log[0]).toBe("[WARN] agent: Removed script 'n', queued events dropped: 2");
   });
 
-  test('keeps its waiting events and counters when its settings change', async () => {
+  test('keeps its queued events and counters when its settings change', async () => {
     const go = join(dir, 'go-changed');
     const entry = { name: 'n', script: until(go), on: 'user' };
     const one = await start(() => ({ handlers: [{ ...entry, script: 'true' }] }));
@@ -307,7 +307,7 @@ describe('an entry of `handlers:`', () => {
   });
 });
 
-test('when the agent ends, scripts in Serf’s form go on, and all others are ended', async () => {
+test('on shutdown, Serf-style scripts keep running and all others are killed', async () => {
   const serfForm = join(dir, 'serfForm');
   const entry = join(dir, 'entry');
   const one = await start((self) => ({

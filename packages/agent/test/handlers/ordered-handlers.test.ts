@@ -11,7 +11,10 @@ interface Limits {
   readonly hungMs?: number;
 }
 
-/** Scripts that run until the test ends them. `happened` has `a(1)` when script `a` starts for event 1, `a(1).` when it ends. */
+/**
+ * Scripts that run until the test finishes them. `happened` gets `a(1)` when script `a` starts for
+ * event 1, and `a(1).` when it finishes.
+ */
 class Scripts {
   readonly happened: string[] = [];
   readonly log: string[] = [];
@@ -90,7 +93,7 @@ class Scripts {
 
 const longerThanPatience = () => sleep(60);
 
-test('one event follows another, and within an event one handler another', async () => {
+test('events run sequentially, and so do the handlers of each event', async () => {
   const scripts = new Scripts(['user=a', 'user:x=b'], { patienceMs: 60_000 });
 
   scripts.take('x1', 'y2', 'x3');
@@ -101,7 +104,7 @@ test('one event follows another, and within an event one handler another', async
 });
 
 describe('a script that hangs', () => {
-  test('delays its own events and the handlers behind it, and no others', async () => {
+  test('delays only its own events and the handlers after it', async () => {
     const scripts = new Scripts(['user:x=a', 'user=b', 'user:z=c']);
 
     scripts.take('x1', 'y2', 'x3', 'z4');
@@ -113,7 +116,7 @@ describe('a script that hangs', () => {
     expect(scripts.waiting).toBe(1);
   });
 
-  test('handles the events that waited for it in order when it ends after all', async () => {
+  test('handles its queued events in order if it eventually finishes', async () => {
     const scripts = new Scripts(['user:x=a', 'user=b']);
     scripts.take('x1', 'x2', 'y3');
     await longerThanPatience();
@@ -163,7 +166,7 @@ describe.each([
   { hungMs: Infinity, order: (runs: string) => runs },
   { hungMs: 0, order: (runs: string) => [...runs].sort().join('') },
 ])('whichever scripts hang, when they are skipped after $hungMs ms', ({ hungMs, order }) => {
-  test('no script runs twice at once, no event is lost, and each keeps its order', async () => {
+  test('no script runs concurrently with itself, no event is lost, and order is preserved', async () => {
     const handlers = ['user:x=a', 'user=b', 'user:y=c', 'user:x=d'];
     const scriptsOf: Record<string, string> = { x: 'abd', y: 'bc', z: 'b' };
     const steps = fc.array(fc.oneof(fc.constantFrom('x', 'y', 'z'), fc.nat(5)), { maxLength: 25 });
@@ -176,7 +179,7 @@ describe.each([
             taken.push(`${step}${taken.length + 1}`);
             scripts.take(`${step}${taken.length}`);
           } else {
-            // All limits pass meanwhile. Then one script ends.
+            // Let all time limits expire, then finish one script.
             await sleep(2);
             await scripts.end(scripts.running[step % Math.max(1, scripts.running.length)] ?? '');
           }

@@ -46,7 +46,7 @@ test("a query is aborted at the entry's timeout", async () => {
   expect(counters.countQuery).toHaveBeenCalledWith('timed out', expect.anything());
 });
 
-test("with 'signed: true', only reading and signed queries reach the plugin", async () => {
+test("with 'signed: true', only read-only and signed queries reach the plugin", async () => {
   const { started, send } = open({ signed: true });
 
   expect(await send('write')).toMatchObject({ code: 'REFUSED' });

@@ -38,7 +38,7 @@ test('a query has its name and Lamport time', () => {
 });
 
 // Recorded from the real Serf (protocol/agent §16).
-test('tags have the same variables as under Serf', () => {
+test('tags map to the same variables as in Serf', () => {
   const tags = {
     role: 'web',
     'Data-Center': 'us east',
@@ -82,7 +82,7 @@ test.each([
   expect(environment[variable]).toBe('v');
 });
 
-test('of several tags with one variable, the last in the order of their names counts', () => {
+test('if several tags map to one variable, the last in name order wins', () => {
   const tags = { 'a.b': 'dot', A_B: 'upper', 'a-b': 'dash' };
 
   expect(scriptEnvironment({}, { name: 'n', tags }, join)['SERF_TAG_A_B']).toBe('dot');
@@ -92,7 +92,7 @@ test('of several tags with one variable, the last in the order of their names co
   expect(tagCollisions({ a: '1', b: '2' })).toEqual([]);
 });
 
-test('the environment of the agent is passed on, except for variables that an event sets', () => {
+test("the agent's environment is inherited, except for variables that an event sets", () => {
   const inherited = { PATH: '/bin', SERF_EVENT: 'stale', SERF_USER_EVENT: 'stale' };
 
   expect(scriptEnvironment(inherited, node, join)).toMatchObject({
@@ -102,7 +102,7 @@ test('the environment of the agent is passed on, except for variables that an ev
   });
 });
 
-describe('the address of the agent’s RPC', () => {
+describe("the agent's RPC address", () => {
   const rpcVariables = (host: string, authKey = '') => {
     const environment: NodeJS.ProcessEnv = {
       SERF_RPC_AUTH: 'other',

@@ -32,7 +32,7 @@ describe('the members of an event', () => {
     );
   });
 
-  test('have only tabs and line ends escaped', () => {
+  test('have only tabs and newlines escaped', () => {
     expect(lines(['v6\tna\nme\r\\', { address: '::1', tags: { role: 'r\\t' } }])).toBe(
       'v6\\tna\\nme\r\\\t::1\tr\\t\trole=r\\t\n',
     );

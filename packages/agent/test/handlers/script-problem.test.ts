@@ -28,7 +28,7 @@ test.each([
   ['plain.sh', '#!/bin/sh\n', 0o644, 'not executable (chmod +x '],
   ['windows.sh', '#!/bin/sh\r\necho\r\n', 0o755, 'Windows line endings, so '],
   ['snake.py', '#! /gone/python -u\n', 0o755, 'interpreter /gone/python is not installed'],
-])('%s, which begins with %j and has mode %i: %s', async (name, text, mode, problem) => {
+])('%s, which starts with %j and has mode %i: %s', async (name, text, mode, problem) => {
   const file = write(name, text, mode);
 
   expect(await scriptProblem(`${file} argument`)).toContain(`${file}: ${problem}`);

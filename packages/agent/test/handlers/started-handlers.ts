@@ -29,14 +29,16 @@ type Settings = Omit<Partial<HandlersConfig>, 'handlers'> & {
   readonly handlers?: readonly unknown[];
 };
 
-/** The handlers of an agent, and what they did. */
+/** An agent's handlers, and a record of what they did. */
 export class Started {
   readonly log: string[] = [];
-  /** Log lines about slow scripts: on a busy machine, any script may be slow. */
+  /**
+   * Log lines about slow scripts, kept separate because any script can be slow on a busy machine.
+   */
   readonly slow: string[] = [];
   readonly handlers: Handlers;
   tags: Tags = { role: 'web' };
-  /** Answers to queries. */
+  /** Responses to queries. */
   readonly answers: string[] = [];
   readonly #file = join(dir, `written-${Math.random()}`);
 

@@ -107,7 +107,7 @@ describe('a self-signed certificate that expires in ten days', () => {
   });
 });
 
-test('HTTP has the headers of the options, also the host', async () => {
+test('an HTTP check sends the configured headers, including Host', async () => {
   const port = await listen(
     createServer(({ headers }, response) =>
       response.writeHead(headers.host === 'shop.example' ? 200 : 404).end(),
@@ -119,7 +119,7 @@ test('HTTP has the headers of the options, also the host', async () => {
   expect(await run(check)).toEqual(passed);
 });
 
-test('TCP is fine when the port accepts connections', async () => {
+test('a TCP check passes if the port accepts connections', async () => {
   const port = await listen(createTcpServer((socket) => socket.end()));
 
   expect(await run(`tcp://127.0.0.1:${port}`)).toEqual(passed);
@@ -129,7 +129,7 @@ test('TCP is fine when the port accepts connections', async () => {
   });
 });
 
-test('a server that accepts connections and never answers has failed', async () => {
+test('a server that accepts connections but never responds fails the check', async () => {
   const port = await listen(createTcpServer());
 
   expect(await run({ http: `http://127.0.0.1:${port}`, timeout: '50ms' })).toEqual({
@@ -147,7 +147,7 @@ test('understands a response that arrives in parts', async () => {
   expect(await run(`http://127.0.0.1:${await listen(server)}`)).toEqual(passed);
 });
 
-test('HTTP sends the login and the query of the address', async () => {
+test("an HTTP check sends the URL's credentials and query string", async () => {
   const seen: unknown[] = [];
   const server = createServer(({ url, headers }, response) => {
     seen.push(url, headers.authorization);
@@ -166,13 +166,13 @@ test.each([{ a: 'b\r\nFLUSHALL' }, { 'FLUSHALL\r\na': 'b' }])(
   },
 );
 
-test('the reason of a failed command has its output, but not the command', async () => {
+test('the reason for a failed command includes its output, but not the command', async () => {
   expect(await run('echo no database; PASSWORD=secret; exit 3')).toEqual({
     problem: 'exit status 3: no database',
   });
 });
 
-test('a command that hangs ends with everything that it has started', async () => {
+test("a hung command's process group is killed", async () => {
   const { problem = '' } = await run({
     command: 'sleep 1000 & echo child $!; (sleep 1000; true) & wait',
     timeout: '200ms',

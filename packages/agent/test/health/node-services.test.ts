@@ -69,7 +69,7 @@ const undrained = (condition: ServiceDeclaration['condition']) => [
 const hourly = { everyMs: 3_600_000 };
 
 describe('the drain tag', () => {
-  test('names what any plugin declares as drained, and is sent only when it changes', async () => {
+  test('lists the services that any plugin declares as drained, and is sent only when it changes', async () => {
     const { plugin, announced } = await openNode();
     const deploy = plugin();
     const push = plugin();
@@ -106,7 +106,7 @@ describe('the drain tag', () => {
     expect(log).toEqual([expect.stringContaining('so all its services are drained')]);
   });
 
-  test('is tried again by the next declaration if there was no room at all', async () => {
+  test('is retried on the next declaration if there was no room at all', async () => {
     const { plugin, announced, log, operator } = await openNode({ big: 'x'.repeat(500) });
     const deploy = plugin();
 
@@ -192,7 +192,7 @@ describe('a service', () => {
     expect(announced).toEqual([]);
   });
 
-  test('that has recovered leaves the down tag at once, and serves when peers can know', async () => {
+  test('that has recovered leaves the down tag immediately, and serves once that has propagated', async () => {
     const { plugin, probe, announced } = await openNode();
     const check = vi.fn(() => false);
     plugin().watch('shop', check, hourly);
@@ -209,7 +209,7 @@ describe('a service', () => {
     expect(await probe()).toBe('serving');
   });
 
-  test("is pending for a moment after an operator's drain, which nobody asked about", async () => {
+  test("is pending briefly after an operator's drain, even if nobody queried it in the meantime", async () => {
     const { plugin, probe, operator } = await openNode();
     await plugin().declare(undrained('ready'));
 
@@ -222,14 +222,14 @@ describe('a service', () => {
     expect(await probe()).toBe('serving');
   });
 
-  test("that an operator's down tag names is down, whatever its check says", async () => {
+  test('that an operator lists in the down tag is down, regardless of its check', async () => {
     const { plugin, probe } = await openNode({ down: 'shop' });
     plugin().watch('shop', () => true, hourly);
 
     expect(await probe()).toBe('down');
   });
 
-  test('that goes down right after a successful check is down at once', async () => {
+  test('that goes down right after a successful check is reported down immediately', async () => {
     const { node, plugin, probe } = await openNode();
     const uptime = plugin();
     uptime.report('shop');

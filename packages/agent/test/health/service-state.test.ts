@@ -3,7 +3,9 @@ import { afterCheck, newService } from '../../src/health/service-state.js';
 
 const limits = { failures: 3, recoveries: 2 };
 
-/** The state after each result, `+` or `-`: up or down, as a capital letter while the service flaps. */
+/**
+ * The state after each result, `+` or `-`: up or down, as a capital letter while the service flaps.
+ */
 function states(results: string, first = newService): string {
   let state = first;
   const letters = [...results].map((result) => {
@@ -14,11 +16,11 @@ function states(results: string, first = newService): string {
   return letters.join('');
 }
 
-test('a service is down after three failures in a row, and up after two good answers', () => {
+test('a service is down after three consecutive failures, and up after two successes', () => {
   expect(states('+--+---++')).toBe('uuuuuuddu');
 });
 
-test('the first check after a start decides at once', () => {
+test('the first check after startup takes effect immediately', () => {
   expect(states('-++')).toBe('ddu');
   expect(states('+', { ...newService, isDown: true })).toBe('u');
 });
@@ -30,6 +32,6 @@ test('a service that flaps stays down until its results are steady', () => {
   expect(seen).toMatch(/D{35,}u+$/);
 });
 
-test('a service of which every other check fails flaps, but is not down', () => {
+test('a service that fails every other check is flapping, but not down', () => {
   expect(states('+-+-+-+-')).toBe('uuuuuuUU');
 });

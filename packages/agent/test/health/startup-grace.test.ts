@@ -87,7 +87,7 @@ test('a service that was down stays down across a restart of the agent', async (
   expect(tracker.list()).toMatchObject([{ state: 'down' }]);
 });
 
-test('a check that cannot tell keeps no service out of its pool', async () => {
+test('an inconclusive check does not keep a service out of its pool', async () => {
   expect((await startAgent(() => 'unknown')).changes).toEqual([]);
 });
 

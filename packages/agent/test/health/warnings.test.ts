@@ -17,7 +17,7 @@ function open() {
   return { warnings, tags, gauges };
 }
 
-test('a warning enters the tag at once, and leaves it at most every ten seconds', async () => {
+test('a warning enters the tag immediately, and is removed at most every ten seconds', async () => {
   const { warnings, tags } = open();
 
   warnings.set('check', 'shop', 'expires');

@@ -8,7 +8,7 @@ afterEach(() => void vi.useRealTimers());
 /** When the tag was set, in seconds, and to what. */
 let tags: [number, string][];
 let log: string[];
-/** What the metrics say of each service. */
+/** The gauge value for each service. */
 let gauges: Record<string, number | undefined>;
 
 function open(): Watcher {
@@ -38,7 +38,7 @@ const service = (check: Service['check'], every = 1_000): Service => ({
 
 const bad: CheckResult = { problem: 'status 503' };
 
-test('the tag names the services that are down', async () => {
+test('the tag lists the services that are down', async () => {
   const watcher = open();
   let isFine = true;
   const check = async () => (isFine ? {} : bad);
@@ -82,7 +82,7 @@ test('services that flap are reported, and stay down', async () => {
   watcher.stop();
 });
 
-test('if not all names fit into the tags of the node, some are there', async () => {
+test("if not all names fit in the node's tags, as many as possible are listed", async () => {
   const watcher = open();
   const names = Array.from({ length: 50 }, (_, index) => `service-number-${index}`);
   watcher.watch(new Map(names.map((name) => [name, service(async () => bad)])));
@@ -93,7 +93,7 @@ test('if not all names fit into the tags of the node, some are there', async () 
   watcher.stop();
 });
 
-test('checks of a service never overlap, and those of many are spread in time', async () => {
+test('checks of one service never overlap, and checks of many are staggered', async () => {
   const watcher = open();
   const starts: number[] = [];
   let running = 0;
@@ -138,7 +138,7 @@ test('a clock that jumps by a day changes nothing', async () => {
   expect(checks - before).toBe(10);
 });
 
-test('a service that cannot be judged keeps its state', async () => {
+test('a service with an inconclusive check keeps its state', async () => {
   const watcher = open();
   let result: CheckResult | undefined = bad;
   watcher.watch(new Map([['web', service(async () => result)]]));

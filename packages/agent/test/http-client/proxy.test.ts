@@ -46,7 +46,10 @@ test.each([
   );
 });
 
-/** A site that responds with the proxy login that it has received. Only the proxies know its address. */
+/**
+ * A site that responds with the proxy credentials that it received. Only the proxies know its
+ * address.
+ */
 function site(): Promise<number> {
   return listen(
     createTlsServer(certificate, ({ headers }, response) =>
@@ -59,7 +62,7 @@ function tunnel(client: Socket, port: number): void {
   pipeline(client, connect(port, '127.0.0.1'), client, () => client.destroy());
 }
 
-/** Makes `server` a proxy with the login `ada` and `p@ss`. */
+/** Makes `server` a proxy with the credentials `ada` and `p@ss`. */
 function httpProxy(server: Server): Promise<number> {
   const isAllowed = ({ headers }: IncomingMessage) =>
     headers['proxy-authorization'] === `Basic ${btoa('ada:p@ss')}`;
@@ -89,14 +92,14 @@ function socksProxy(destinations: string[] = []): Promise<number> {
   return listen(server);
 }
 
-test('plain HTTP goes to the proxy with the whole URL and the login of the proxy', async () => {
+test('plain HTTP goes to the proxy with the full URL and the proxy credentials', async () => {
   vi.stubEnv('http_proxy', `ada:p%40ss@127.0.0.1:${await httpProxy(createServer())}`);
 
   expect(await bodyOf('http://bob:pw@site.invalid/a?b')).toBe('http://site.invalid/a?b true');
 });
 
 test.each(['http', 'https'])(
-  'HTTPS is tunneled through an %s proxy, whose login stays there',
+  'HTTPS is tunneled through an %s proxy, whose credentials are not forwarded',
   async (scheme) => {
     const port = await httpProxy(scheme === 'http' ? createServer() : createTlsServer(certificate));
     vi.stubEnv('SSL_CERT_FILE', certificate.file);
@@ -125,7 +128,7 @@ test.each([
   ['socks5h', () => socksProxy(), /^proxy 127\.0\.0\.1:\d+: .*Authentication failed/],
   ['https', async () => 1, /^proxy 127\.0\.0\.1:1: connection refused/],
   ['ftp', async () => 1, /^the variable all_proxy is invalid/],
-])('the error of a proxy for %s names it, without its password', async (scheme, start, message) => {
+])('a proxy error for %s names the proxy, without its password', async (scheme, start, message) => {
   vi.stubEnv('all_proxy', `${scheme}://ada:S3CRET@127.0.0.1:${await start()}`);
 
   const error = await bodyOf('https://site.invalid', { insecure: true }).catch((thrown) => thrown);
@@ -135,7 +138,7 @@ test.each([
 });
 
 test.each(['http', 'socks5h'])(
-  'a silent proxy for %s does not outlast the signal',
+  'a request to an unresponsive proxy for %s can be aborted',
   async (scheme) => {
     const aborter = new AbortController();
     const server = createTcpServer((socket) =>
@@ -149,7 +152,7 @@ test.each(['http', 'socks5h'])(
   },
 );
 
-test('a proxy cannot be used to get around a refusal', async () => {
+test('a proxy cannot be used to bypass an address restriction', async () => {
   vi.stubEnv('http_proxy', `127.0.0.1:${await httpProxy(createServer())}`);
 
   await expect(bodyOf('http://localhost', { refusal: () => 'not allowed' })).rejects.toThrow(

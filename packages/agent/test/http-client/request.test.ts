@@ -57,7 +57,7 @@ describe('a request', () => {
     ['ada:100%', 'ada:100%'],
     ['ada:%ff', 'ada:\xff'],
     ['token', 'token:'],
-  ])('sends the login %s as Basic authentication', async (login, decoded) => {
+  ])('sends the credentials %s as Basic authentication', async (login, decoded) => {
     const { headers } = await received(`http://${login}@${await echoHost()}`);
 
     expect(headers.authorization).toBe(`Basic ${btoa(decoded)}`);
@@ -69,7 +69,7 @@ describe('a request', () => {
     expect((await received(`http://${await echoHost()}${target}#x`)).url).toBe(target);
   });
 
-  test('reaches international names and names below localhost', async () => {
+  test('reaches internationalized names and subdomains of localhost', async () => {
     const port = await listen(createServer(echo));
 
     const { headers } = await received(`http://bücher.localhost:${port}`);
@@ -204,7 +204,7 @@ describe('a response', () => {
 });
 
 describe('a redirect', () => {
-  test('passes credentials on only within the origin', async () => {
+  test('forwards credentials only within the origin', async () => {
     const first = await echoHost();
     const options = { headers: { Cookie: 'a=b' } };
 
@@ -236,7 +236,7 @@ describe('a redirect', () => {
     expect(response).toMatchObject({ status: 302, statusText: 'Found', headers: { location: to } });
   });
 
-  test('to the site in the header Host stays on the chosen server', async () => {
+  test('to the site in the Host header stays on the chosen server', async () => {
     const url = `http://${await echoHost()}/?to=http://shop.invalid/next`;
 
     expect(await received(url, { headers: { Host: 'shop.invalid' } })).toMatchObject({

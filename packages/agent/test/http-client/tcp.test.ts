@@ -39,7 +39,7 @@ test('a distant address still wins after attempts on the others have started', a
   expect(open()).toEqual(['2001:db8::1']);
 });
 
-test('a failed attempt starts the next at once, and the most telling error is reported', async () => {
+test('a failed attempt starts the next immediately, and the most informative error is reported', async () => {
   const connecting = connectTcp(endpoint);
   await vi.advanceTimersByTimeAsync(0);
 

@@ -9,7 +9,7 @@ import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { httpRequest } from '../../src/http-client/client.js';
 import { bodyOf, certificateIssuer, listen, withCleanEnvironment } from './servers.js';
 
-/** Stands for `/etc/ssl` and `/etc/pki`. */
+/** Replaces `/etc/ssl` and `/etc/pki`. */
 const system = vi.hoisted(() => ({ dir: '' }));
 
 vi.mock('node:fs/promises', async (original) => {
@@ -49,7 +49,7 @@ beforeEach(() => {
   install(otherRoot.file);
 });
 
-/** A server that responds with the name that the client has indicated. */
+/** A server that responds with the client's SNI name. */
 async function serve(certificate = leaf, host = 'localhost'): Promise<string> {
   const server = createServer(certificate, ({ socket }, response) =>
     response.end(`${(socket as TLSSocket).servername}`),
@@ -57,7 +57,7 @@ async function serve(certificate = leaf, host = 'localhost'): Promise<string> {
   return `https://${host}:${await listen(server)}/`;
 }
 
-test('follows the trust store of the system while it changes', async () => {
+test('follows changes to the system trust store', async () => {
   const url = await serve();
   await expect(bodyOf(url)).rejects.toMatchObject({ code: 'TLS' });
 
@@ -105,12 +105,12 @@ test('a CA file replaces the trust store, and must be usable', async () => {
   );
 });
 
-test('indicates no IP address, and no trailing dot', async () => {
+test('sends no IP address or trailing dot in SNI', async () => {
   expect(await bodyOf(await serve(leaf, '127.0.0.1'), trusted)).toBe('false');
   expect(await bodyOf(await serve(leaf, 'localhost.'), trusted)).toBe('localhost');
 });
 
-test('the certificate must be for the host, or for the header Host', async () => {
+test('the certificate must match the host, or the Host header', async () => {
   const url = await serve(leaf, 'other.localhost');
 
   await expect(bodyOf(url, trusted)).rejects.toThrow('not valid for other.localhost');
@@ -126,7 +126,7 @@ test('accepts an IP address as the common name of a certificate without other na
   expect(await bodyOf(await serve(old, '127.0.0.1'), trusted)).toBe('false');
 });
 
-test('says so when the port has no TLS', async () => {
+test('reports a port that does not speak TLS', async () => {
   const url = `https://127.0.0.1:${await listen(createPlainServer())}`;
 
   await expect(httpRequest(url)).rejects.toThrow('the server does not speak TLS on this port');

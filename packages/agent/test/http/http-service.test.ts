@@ -10,7 +10,7 @@ import { follow, serve, tokens } from './served-agent.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
-test('shows the metrics in the format of Prometheus, and publishes events for OpenTelemetry', async () => {
+test('serves metrics in the Prometheus format, and publishes events for OpenTelemetry', async () => {
   const published = vi.fn();
   subscribe('tserf:event', published);
   onTestFinished(() => void unsubscribe('tserf:event', published));
@@ -34,7 +34,7 @@ test('shows the metrics in the format of Prometheus, and publishes events for Op
 test('websites do not reach an agent without a token', async () => {
   const { address } = await serve();
 
-  // The browser sends the name of the website, whose address has become that of this machine.
+  // With DNS rebinding, the browser sends the website's name, which now resolves to this machine.
   const request = get(`${address}/metrics`, { headers: { host: 'evil.example' } });
   const [response] = await once(request, 'response');
   response.resume();
@@ -44,7 +44,7 @@ test('websites do not reach an agent without a token', async () => {
 
 const hasIpv6 = JSON.stringify(networkInterfaces()).includes('"::1"');
 
-test.runIf(hasIpv6)('holds both addresses of the names below localhost', async () => {
+test.runIf(hasIpv6)('binds both loopback addresses of localhost', async () => {
   const { port } = new URL((await serve()).address);
   await using other = createServer().listen(0, '::1');
   await once(other, 'listening');
@@ -58,7 +58,7 @@ test.runIf(hasIpv6)('holds both addresses of the names below localhost', async (
   await expect(serve({ httpAddr: `127.0.0.1:${taken.port}` })).rejects.toThrow('already in use');
 });
 
-test('only programs with the token get an answer', async () => {
+test('only clients with the token get a response', async () => {
   const { ask } = await serve({ tokens, httpAddr: '0.0.0.0:0' });
 
   expect((await ask('/metrics')).status).toBe(401);
@@ -119,7 +119,7 @@ test('an agent whose app cannot start does not start', async () => {
   });
 });
 
-test('idle connections of strangers keep no client out, and end no stream of another', async () => {
+test('idle unauthenticated connections neither lock clients out nor close their streams', async () => {
   const { address, ask, request } = await serve({ tokens });
   const stream = follow(await request('/stream', undefined, { authorization: 'Bearer ci' }));
 

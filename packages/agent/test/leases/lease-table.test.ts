@@ -52,7 +52,7 @@ async function lease(by: LeaseHolder, keys = ['a'], services = ['shop']): Promis
 }
 
 describe('a lease', () => {
-  test('reports fresh checks of the services that the node runs, while a survey reports what is known', async () => {
+  test("reports fresh checks of the node's services, while a survey reports cached state", async () => {
     const { offer, services } = survey();
     const down = [{ name: 'shop', availability: 'down' }];
 
@@ -132,7 +132,7 @@ describe('a lease', () => {
 });
 
 describe('waiters', () => {
-  test('are behind the holder, and then in the order of their times and ids', async () => {
+  test('queue behind the holder, ordered by time and ID', async () => {
     const token = await lease(holder('x'));
     const late = survey().offer;
     const b = survey().offer;
@@ -214,7 +214,7 @@ describe('peers', () => {
     expect(survey().peers).toEqual(['new', 'old']);
   });
 
-  test('of every service are among the sixteen of a survey', async () => {
+  test("of every service are represented among a survey's sixteen", async () => {
     for (const service of ['a', 'b', 'c'])
       release(await lease(holder('x'), ['a'], [service]), names(service, 8));
 
@@ -224,12 +224,15 @@ describe('peers', () => {
     expect(peers).toContain('c0');
   });
 
-  test.each(['{', 'null', '[["shop",[1]]]'])('are empty after the damaged text %s', (text) => {
-    saved = text;
-    table = open();
+  test.each(['{', 'null', '[["shop",[1]]]'])(
+    'are empty after loading the corrupt text %s',
+    (text) => {
+      saved = text;
+      table = open();
 
-    expect(survey().peers).toEqual([]);
-  });
+      expect(survey().peers).toEqual([]);
+    },
+  );
 });
 
 test('another protocol version is refused with advice', async () => {

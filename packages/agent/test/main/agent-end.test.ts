@@ -26,7 +26,7 @@ describe.concurrent('signals', () => {
     ['SIGTERM', '{}', 1, 'terminated', false],
     ['SIGINT', '{"skip_leave_on_interrupt":true}', 1, 'interrupt', false],
     ['SIGTERM', '{"leave_on_terminate":true}', 0, 'terminated', true],
-  ] as const)('%s with %s ends with %d', async (signal, config, code, word, leaves) => {
+  ] as const)('%s with %s exits with %d', async (signal, config, code, word, leaves) => {
     const agent = await running(config);
 
     agent.signal(signal);
@@ -38,11 +38,11 @@ describe.concurrent('signals', () => {
   });
 
   test.each(['SIGINT', 'SIGTERM', 'SIGHUP'] as const)(
-    '%s during the leave ends the agent at once with 1',
+    '%s during the leave makes the agent exit immediately with 1',
     async (second) => {
       const agent = await running();
 
-      // Together, because a node without others has left within milliseconds.
+      // Send both together, because a lone node leaves within milliseconds.
       agent.signal('SIGINT');
       agent.signal(second);
 
@@ -62,7 +62,7 @@ describe.concurrent('signals', () => {
     expect(await agent.exitCode).toBe(1);
   });
 
-  test('a signal during a slow join ends the agent with 1', async () => {
+  test('a signal during a slow join makes the agent exit with 1', async () => {
     await using silent = await silentListener();
     const agent = new RunningAgent({
       ...local('a'),
@@ -79,7 +79,7 @@ describe.concurrent('signals', () => {
     );
   });
 
-  test('an agent that is stopped during a join leaves the members that it knows', async () => {
+  test('an agent that is stopped during a join announces its leave to the members that it knows', async () => {
     await using silent = await silentListener();
     const port = await freePort();
     const rpc = await freePort();
@@ -112,7 +112,7 @@ describe.concurrent('signals', () => {
     await first.exitCode;
   });
 
-  test('a signal before the engine has started ends the agent', async () => {
+  test('a signal before the engine has started stops the agent', async () => {
     const agent = new RunningAgent(local('a'));
 
     agent.signal('SIGTERM');
@@ -124,8 +124,8 @@ describe.concurrent('signals', () => {
   });
 });
 
-describe.concurrent('other ends', () => {
-  test('a leave over RPC ends the agent with 0', async () => {
+describe.concurrent('other exits', () => {
+  test('a leave over RPC makes the agent exit with 0', async () => {
     const rpc = await freePort();
     const agent = new RunningAgent({ ...local('a'), 'rpc-addr': `127.0.0.1:${rpc}` });
     await agent.until(streaming);
@@ -137,7 +137,7 @@ describe.concurrent('other ends', () => {
     expect(agent.stdout).toContain('[INFO] agent.ipc: Graceful leave triggered\n');
   });
 
-  test('a leave over RPC ends the agent during a join, too', async () => {
+  test('a leave over RPC also stops the agent during a join', async () => {
     await using silent = await silentListener();
     const rpc = await freePort();
     const agent = new RunningAgent({
@@ -177,7 +177,7 @@ describe.concurrent('other ends', () => {
     await Promise.all(holders.map(({ exitCode }) => exitCode));
   });
 
-  test('with a retry limit of 1, the agent tries twice and ends with 1', async () => {
+  test('with a retry limit of 1, the agent tries twice and exits with 1', async () => {
     const dead = await freePort();
     const agent = new RunningAgent({
       ...local('a'),
@@ -213,7 +213,7 @@ describe.concurrent('other ends', () => {
     expect(await Promise.all([first.exitCode, agent.exitCode])).toEqual([1, 1]);
   });
 
-  test('a signal ends the agent while it waits for the next retry', async () => {
+  test('a signal stops the agent while it waits for the next retry', async () => {
     const dead = await freePort();
     const agent = new RunningAgent({
       ...local('a'),
@@ -228,7 +228,7 @@ describe.concurrent('other ends', () => {
   });
 });
 
-test('when the engine fails, the agent prints an error and ends with 1', async () => {
+test('when the engine fails, the agent prints an error and exits with 1', async () => {
   const posted = vi.spyOn(Worker.prototype, 'postMessage');
   const agent = new RunningAgent(local('a'));
   await agent.until(streaming);

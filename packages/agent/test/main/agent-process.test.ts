@@ -7,7 +7,7 @@ import { freePort } from '../../../../test/harness/ports.js';
 import type { AgentFlags } from '../../src/main/config/flags.js';
 import { eventually, local } from '../running.js';
 
-// Few: each is a process that compiles itself from source.
+// There are only a few tests here, because each starts a process that compiles from source.
 vi.setConfig({ testTimeout: 120_000 });
 
 const loader = fileURLToPath(new URL('../../../../tools/ts-in-workers.mjs', import.meta.url));
@@ -45,7 +45,7 @@ class AgentProcess {
 test.each([
   ['SIGINT', 0, 'interrupt'],
   ['SIGTERM', 1, 'terminated'],
-] as const)('%s ends the process with exit code %d', async (signal, code, word) => {
+] as const)('%s makes the process exit with code %d', async (signal, code, word) => {
   const agent = new AgentProcess(local('a'));
   await agent.until('Log data will now stream in');
 
@@ -56,7 +56,7 @@ test.each([
   expect(agent.stdout.endsWith('[INFO] agent: shutdown complete\n')).toBe(true);
 });
 
-test('neither SIGHUP nor the signals that Serf ignores end the process', async () => {
+test('neither SIGHUP nor the signals that Serf ignores terminate the process', async () => {
   const agent = new AgentProcess(local('a'));
   await agent.until('Log data will now stream in');
 
@@ -73,7 +73,7 @@ test('neither SIGHUP nor the signals that Serf ignores end the process', async (
     agent.kill(signal);
   }
   agent.kill('SIGHUP');
-  // A reload takes several turns of the event loop, so log lines may stand between these two.
+  // A reload takes several event loop ticks, so log lines may appear between these two.
   await agent.until('==> Reloading configuration...\n');
   await agent.until('    Nothing has changed\n');
   agent.kill('SIGINT');
@@ -81,7 +81,7 @@ test('neither SIGHUP nor the signals that Serf ignores end the process', async (
   expect((await agent.ended).code).toBe(0);
 });
 
-test('the exit code is 1 when the start fails', async () => {
+test('the exit code is 1 when startup fails', async () => {
   const agent = new AgentProcess({ ...local('a'), join: [`127.0.0.1:${await freePort()}`] });
 
   expect(await agent.ended).toEqual({ code: 1, signal: null });
@@ -90,7 +90,7 @@ test('the exit code is 1 when the start fails', async () => {
 
 const serf = ['/opt/serf-newest/serf', '/usr/bin/serf'].find((path) => existsSync(path));
 
-test.skipIf(serf === undefined)('the real `serf` can control the agent and end it', async () => {
+test.skipIf(serf === undefined)('the real `serf` can control and stop the agent', async () => {
   const rpc = `127.0.0.1:${await freePort()}`;
   const agent = new AgentProcess({ ...local('web-1'), 'rpc-addr': rpc, tag: ['role=web'] });
   await agent.until('Log data will now stream in');

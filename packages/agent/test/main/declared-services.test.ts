@@ -28,7 +28,7 @@ function entryWith(setup: (context: HandlerContext) => Promise<void>) {
   return handlerConfig({ use }, dir);
 }
 
-/** Declares its service only after a while, which gives peers the time to see the node too early. */
+/** Delays its service declaration, which gives peers a chance to see the node too early. */
 const slowEntry = () =>
   entryWith(async ({ services, signal }) => {
     await pause(400, signal);
@@ -92,7 +92,7 @@ test.each(['snapshot', 'join', 'peer'])(
   },
 );
 
-test('a setup that hangs keeps the node offline for ten seconds only', async () => {
+test('a hung setup keeps the node offline for only ten seconds', async () => {
   const log: string[] = [];
   const entry = entryWith(({ signal }) => pause(Number.POSITIVE_INFINITY, signal));
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
@@ -124,7 +124,7 @@ test('a reload that restarts the plugin keeps the tag, and one that removes it d
   await eventually(() => web.local.tags['drain'] === undefined);
 });
 
-/** Leases the own node, and returns what the plugin then sees. */
+/** Leases the local node, and returns what the plugin then sees. */
 async function leaseSelf({ ask, self, services, leases }: HandlerContext) {
   const { survey, acquire } = leaseProtocol.queries;
   const subject = { protocol, keys: ['shop'], services: ['shop'] } as const;
@@ -156,7 +156,7 @@ test('a plugin can lease its own node while that is still offline', async () => 
   expect(result).toMatchObject(leased);
 });
 
-test('a TestHandler has declarations and leases, too', async () => {
+test('a TestHandler also supports declarations and leases', async () => {
   let result: unknown;
   const setup = async (context: HandlerContext) => {
     result = await leaseSelf(context);

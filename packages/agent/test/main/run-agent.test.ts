@@ -17,7 +17,10 @@ import {
 
 vi.setConfig({ testTimeout: 120_000, maxConcurrency: 4 });
 
-/** The profile `local` gives a join one second, which a busy machine can exceed. This one gives it 30. */
+/**
+ * The `local` profile gives a join one second, which a busy machine can exceed. This one gives it
+ * 30.
+ */
 const patient = { profile: 'wan' };
 
 function accepts(port: number): Promise<boolean> {
@@ -28,8 +31,9 @@ function accepts(port: number): Promise<boolean> {
   });
 }
 
-// Not concurrent: each thread compiles its sources, so several starts at once starve each other on a busy machine.
-describe('a start', () => {
+// Not concurrent: each thread compiles its sources, so several starts at once starve each other on
+// a busy machine.
+describe('startup', () => {
   test("prints exactly Serf's lines, and then the log", async () => {
     const agent = new RunningAgent({ ...local('web-1'), tag: ['role=web'] });
     await agent.until(streaming);
@@ -113,7 +117,7 @@ describe('a start', () => {
     expect(await agent.exitCode).toBe(1);
   });
 
-  test('is followed by a reload if SIGHUP arrived meanwhile', async () => {
+  test('is followed by a reload if SIGHUP arrived in the meantime', async () => {
     const agent = new RunningAgent(local('a'));
     agent.signal('SIGHUP');
 
@@ -155,7 +159,7 @@ describe('a start', () => {
     expect(await agent.exitCode).toBe(1);
   });
 
-  test('reports how many addresses answered the join', async () => {
+  test('reports how many addresses responded to the join', async () => {
     const port = await freePort();
     const first = new RunningAgent({ ...local('a'), ...patient, bind: `127.0.0.1:${port}` });
     await first.until(streaming);
@@ -185,7 +189,7 @@ describe('a start', () => {
     expect(agent.stdout).not.toContain('[INFO]');
   });
 
-  test('begins with warnings about questionable settings', async () => {
+  test('first prints warnings about questionable settings', async () => {
     const agent = new RunningAgent({
       ...local('a'),
       role: 'web',
@@ -211,7 +215,7 @@ describe('a start', () => {
   });
 });
 
-describe.concurrent('a failed start prints one line with the reason and a remedy:', () => {
+describe.concurrent('a failed startup prints one line with the reason and a remedy:', () => {
   const before: [Partial<AgentFlags>, RegExp][] = [
     [{ tag: ['foo'] }, /^Error: Invalid tag: 'foo' \(write -tag name=value\)$/],
     [{ tag: ['=x'] }, /^Error: Invalid tag: '=x'/],
@@ -326,7 +330,7 @@ describe.concurrent('a failed start prints one line with the reason and a remedy
     );
   });
 
-  test('no address of the join answers', async () => {
+  test('no join address responds', async () => {
     const dead = await freePort();
     const agent = new RunningAgent({ ...local('a'), join: [`127.0.0.1:${dead}`] });
 
@@ -339,7 +343,7 @@ describe.concurrent('a failed start prints one line with the reason and a remedy
     );
   });
 
-  test('a host name cannot be resolved, whatever its words', async () => {
+  test('a host name cannot be resolved, whatever it contains', async () => {
     const agent = new RunningAgent({ ...local('a'), join: ['letsencrypt.invalid:7946'] });
 
     expect(await agent.exitCode).toBe(1);
@@ -348,7 +352,7 @@ describe.concurrent('a failed start prints one line with the reason and a remedy
     );
   });
 
-  test('the cluster has another key', async () => {
+  test('the cluster has a different key', async () => {
     const port = await freePort();
     const first = new RunningAgent({
       ...local('a'),

@@ -9,7 +9,10 @@ import {
   type VirtualNode,
 } from './virtual-cluster.js';
 
-/** Leases `shop` on a node as a rollout or a reconciliation does. Returns the function that releases it. */
+/**
+ * Leases `shop` on a node as a rollout or a reconciliation does. Returns the function that releases
+ * it.
+ */
 async function leaseToRollout(
   { running: { leases } }: VirtualNode,
   isPreemptible = false,
@@ -28,7 +31,7 @@ async function leaseToRollout(
 }
 
 test.for(['start', 'retire'] as const)(
-  '%s refuses to take out the last serving node, and tells nobody else',
+  '%s refuses to take out the last serving node, and notifies no other member',
   async (verb) => {
     const cluster = await VirtualCluster.start(3);
     cluster.web(2).services.set('shop', 'down');
@@ -112,7 +115,7 @@ test('a command waits for a rollout, also with -allow-downtime, and leaves no le
     expect(running.leases.holderOf([serviceKey('shop')])).toBeUndefined();
 });
 
-test('a command waits for a node that reconciles only if no other serves', async () => {
+test('a command waits for a reconciling node only if no other node is serving', async () => {
   const cluster = await VirtualCluster.start(3);
   cluster.web(3).services.set('shop', 'changing');
   await leaseToRollout(cluster.web(3), true);
@@ -123,7 +126,7 @@ test('a command waits for a node that reconciles only if no other serves', async
   });
 });
 
-test('extending or ending a maintenance does not wait for a rollout', async () => {
+test('extending or ending maintenance does not wait for a rollout', async () => {
   const cluster = await VirtualCluster.start(2);
   await cluster.web(2).submit(command('start', 'web-1'));
   await leaseToRollout(cluster.web(2));
@@ -134,7 +137,7 @@ test('extending or ending a maintenance does not wait for a rollout', async () =
   }
 });
 
-test('a node that is listed as alive but silent is not reported as drained', async () => {
+test('a node that is listed as alive but unresponsive is not reported as drained', async () => {
   const cluster = await VirtualCluster.start(2);
   cluster.web(2).isMute = true;
 

@@ -6,7 +6,7 @@ import { RecordStore } from '../../src/maintenance/record-store.js';
 import type { Agent } from '../../src/node/agent.js';
 import { command, hour } from './virtual-cluster.js';
 
-test('a maintenance that expires while the agent starts does not leave it drained', async () => {
+test('maintenance that expires while the agent starts does not leave it drained', async () => {
   const file = { path: 'records', read: async () => undefined, write: async () => {} };
   const store = await RecordStore.open('web-1', file, () => {});
   const expired = parseNodeCommand(command('start', 'web-1', { atMs: Date.now() - hour }));

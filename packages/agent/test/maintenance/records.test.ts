@@ -4,7 +4,7 @@ import { RecordTable } from '../../src/maintenance/record-table.js';
 import { ada, command, hour, minute, run, second, VirtualCluster } from './virtual-cluster.js';
 
 describe('maintenance', () => {
-  test('expires by itself, and can be extended', async () => {
+  test('expires automatically, and can be extended', async () => {
     const cluster = await VirtualCluster.start(2);
     await cluster.web(1).submit(command('start', 'web-2', { forMs: minute }));
     await run(50 * second);
@@ -26,7 +26,7 @@ describe('maintenance', () => {
     expect(cluster.web(2).isDrained).toBe(true);
   });
 
-  test('reaches a node that was off, and one that joins later', async () => {
+  test('reaches a node that was offline, and one that joins later', async () => {
     const cluster = await VirtualCluster.start(4);
     cluster.web(2).stop();
     cluster.web(3).stop();
@@ -69,7 +69,7 @@ describe('maintenance', () => {
     expect(full.disk).toContain('maintenance');
   });
 
-  test('a misspelled name, and the end of no maintenance, are refused', async () => {
+  test('a misspelled name, or ending maintenance that is not in effect, is refused', async () => {
     const one = (await VirtualCluster.start(1)).web(1);
 
     expect(await one.submit(command('start', 'web1'))).toMatchObject({
@@ -93,7 +93,7 @@ describe('maintenance', () => {
     expect(cluster.messages).toBe(0);
   });
 
-  test('a replayed command does not revive a maintenance that has ended, also after a restart', async () => {
+  test('a replayed command does not revive maintenance that has ended, even after a restart', async () => {
     const cluster = await VirtualCluster.start(3);
     const start = command('start', 'web-2');
     await cluster.web(1).submit(start);
@@ -109,7 +109,7 @@ describe('maintenance', () => {
     expect(cluster.nodes.flatMap(({ records }) => records)).toEqual([]);
   });
 
-  test('a full table drops its oldest record, and does not take it back', () => {
+  test('a full table evicts its oldest record, and does not accept it again', () => {
     const table = new RecordTable();
     const endAt = (atMs: number): NodeCommand => ({
       verb: 'end',
@@ -141,7 +141,7 @@ describe('retirement', () => {
     expect(cluster.web(2).status).toBe('pruned');
   });
 
-  test('a node that was off is pruned at once, and leaves when it returns', async () => {
+  test('a node that was offline is pruned immediately, and leaves when it returns', async () => {
     const cluster = await VirtualCluster.start(2);
     cluster.web(2).stop();
     await cluster.web(1).submit(command('retire', 'web-2'));
@@ -154,7 +154,7 @@ describe('retirement', () => {
     expect(cluster.web(2).status).toBe('pruned');
   });
 
-  test('a new machine with the name counts on all nodes, inherits no maintenance, and can be retired in turn', async () => {
+  test('a new machine with the same name counts on all nodes, inherits no maintenance, and can itself be retired', async () => {
     const cluster = await VirtualCluster.start(3);
     const two = cluster.web(2);
     await cluster.web(1).submit(command('start', 'web-2'));

@@ -37,7 +37,7 @@ test('a member cannot drain or retire a node without the signature of an operato
   });
 });
 
-test('a stranger cannot retire an agent that has neither operators nor a gossip key', async () => {
+test('an outsider cannot retire an agent that has neither operators nor a gossip key', async () => {
   const cluster = await VirtualCluster.start(1);
   cluster.signatures = 'none';
   cluster.isOpenToNetwork = true;
@@ -72,7 +72,7 @@ test('each node verifies and audits a command once, and the reply names those th
   expect(cluster.web(1).audit.map(({ result }) => result)).toEqual(['accepted', 'succeeded']);
 });
 
-test('a command that its node refuses silences that node nowhere', async () => {
+test('a command that its target refuses does not silence that node anywhere', async () => {
   const cluster = await VirtualCluster.start(2);
   cluster.web(2).operators = bob.line;
 
@@ -92,7 +92,7 @@ test('with "signatures: log", an unsigned command is tolerated', async () => {
   expect(cluster.web(2).audit).toMatchObject([{ result: 'tolerated' }]);
 });
 
-test('removing a key ends its maintenance, but a damaged operators file does not', async () => {
+test('removing a key ends its maintenance, but a corrupt operators file does not', async () => {
   const cluster = await VirtualCluster.start(2);
   await cluster.web(1).submit(command('start', 'web-2'));
 
@@ -104,7 +104,7 @@ test('removing a key ends its maintenance, but a damaged operators file does not
   expect(cluster.nodes.flatMap(({ records }) => records)).toEqual([]);
 });
 
-test('a maintenance that would outlast its key is refused', async () => {
+test('maintenance that would outlast its key is refused', async () => {
   const cluster = await VirtualCluster.start(2);
   cluster.operators = withBobUntil(Date.now() + 10 * minute);
 

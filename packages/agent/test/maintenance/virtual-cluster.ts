@@ -32,10 +32,10 @@ export class VirtualNode {
   /** The availability of each service while the node is not drained. */
   readonly services = new Map<string, ServiceAvailability>([['shop', 'serving']]);
   readonly audit: AuditEntry[] = [];
-  /** The content of the file with the records. */
+  /** The content of the record file. */
   disk: string | undefined;
   isDiskFull = false;
-  /** It is listed as alive, but never answers, like a Serf agent. */
+  /** The node is listed as alive but never responds, like a Serf agent. */
   isMute = false;
   status: 'alive' | 'failed' | 'left' | 'pruned' = 'failed';
   /** Its own operators file, instead of the cluster's. */
@@ -115,7 +115,7 @@ export class VirtualNode {
       for (const other of this.#cluster.live) other.running.maintenance.membersLeft();
   }
 
-  /** Has this node coordinate a command, and lets time pass until it has finished. */
+  /** Submits a command through this node, and advances time until it has finished. */
   submit(text: string) {
     return finish(this.begin(text));
   }
@@ -124,7 +124,7 @@ export class VirtualNode {
     return this.running.maintenance.requests.submit({ text }, undefined as never);
   }
 
-  /** Hands a command to this node alone, as any member can. */
+  /** Sends a command to this node only, as any member could. */
   async receive(text: string) {
     return this.running.maintenance.queries.store({ text }, undefined as never);
   }
@@ -159,7 +159,7 @@ export class VirtualCluster {
   readonly nodes: VirtualNode[] = [];
   /** The content of the operators file. */
   operators = ada.line;
-  /** `none`: the nodes have no `operators`. */
+  /** `none` means that the nodes have no `operators` setting. */
   signatures: 'require' | 'log' | 'none' = 'require';
   /** Applies to the nodes that start from now on. */
   isOpenToNetwork = false;
@@ -234,7 +234,7 @@ export async function run(ms: number): Promise<void> {
   await vi.advanceTimersByTimeAsync(ms);
 }
 
-/** Lets time pass until `work` has settled. */
+/** Advances time until `work` has settled. */
 export async function finish<Result>(work: Promise<Result>): Promise<Result> {
   let isSettled = false;
   void Promise.allSettled([work]).then(() => {
@@ -251,7 +251,7 @@ interface CommandOptions {
   readonly allowDowntime?: boolean;
 }
 
-/** The text of a signed command. A maintenance lasts an hour by default. */
+/** Returns the text of a signed command. Maintenance lasts an hour by default. */
 export function command(
   verb: 'start' | 'end' | 'retire',
   node: string,

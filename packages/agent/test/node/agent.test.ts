@@ -44,7 +44,7 @@ test('several agents in one process form a cluster, each with its own RPC port',
   }
 });
 
-test("log lines of the engine's start precede later lines of the agent", async () => {
+test("the engine's startup log lines precede the agent's later lines", async () => {
   const lines: string[] = [];
   const agent = await startAgent(options('a'), { onLog: ({ text }) => lines.push(text) });
   try {
@@ -153,7 +153,7 @@ test('`shutdown` may be called twice, and `closed` reports a shutdown', async ()
   await expect(agent.join(['127.0.0.1:1'])).rejects.toThrow('shut down');
 });
 
-test('tags set at run time reach the cluster, and the tags file restores them after a restart', async () => {
+test('tags set at runtime reach the cluster, and the tags file restores them after a restart', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'tserf-agent-'));
   const tagsFile = join(dir, 'tags.json');
   try {
@@ -189,7 +189,7 @@ test('the log shows the number of keys in the keyring file, counted as in Serf',
   }
 });
 
-test('events and queries reach all agents and are logged as in Serf; acks and answers come back', async () => {
+test('events and queries reach all agents and are logged as in Serf, and acks and responses come back', async () => {
   const lines: string[] = [];
   const onLog = ({ level, text }: LogRecord) => lines.push(`[${level}] ${text}`);
   const [a, b] = await Promise.all([
@@ -236,7 +236,7 @@ test('events and queries reach all agents and are logged as in Serf; acks and an
   }
 });
 
-test('the log shows only the beginning of a payload that is too large', async () => {
+test('the log truncates an oversized payload', async () => {
   const lines: string[] = [];
   const agent = await startAgent(options('a'), { onLog: ({ text }) => lines.push(text) });
   try {

@@ -19,7 +19,7 @@ describe('a provider address', () => {
     ['provider=aws tag_value="web servers" a=b', { tag_value: 'web servers', a: 'b' }],
     [String.raw`provider=aws a="say \"hi\" \\o/" b=`, { a: String.raw`say "hi" \o/`, b: '' }],
     ['provider=aws endpoint=http://x/?a=b', { endpoint: 'http://x/?a=b' }],
-  ])('%j is split at blanks', (text, keys) => {
+  ])('%j is split at whitespace', (text, keys) => {
     expect(parseProviderAddress(text)).toEqual({ provider: 'aws', keys });
   });
 
@@ -47,7 +47,7 @@ const addresses: fc.Arbitrary<ProviderAddress> = fc.record({
   keys: fc.dictionary(keyNames, fc.string({ unit: 'grapheme' }), { noNullPrototype: true }),
 });
 
-test('every address is read as it was written', () => {
+test('formatting and parsing an address round-trips', () => {
   fc.assert(
     fc.property(addresses, (address) => {
       expect(parseProviderAddress(formatProviderAddress(address))).toEqual(address);
@@ -80,7 +80,7 @@ test('masking replaces the values of secret keys and nothing else', () => {
   );
 });
 
-test('no invalid address shows its secret, masked or in the message about it', () => {
+test('an invalid address never reveals its secret, either when masked or in the error', () => {
   const pieces = fc.array(
     fc.constantFrom(' ', '"', '\\', '=', 'a', 'a=', 'provider=aws ', 'token='),
   );
@@ -88,7 +88,7 @@ test('no invalid address shows its secret, masked or in the message about it', (
   fc.assert(
     fc.property(pieces, pieces, (before, after) => {
       const text = `${before.join('')} token=hunter2${after.join('')}`;
-      // Inside of quotes, it is not the value of this key.
+      // Inside quotes, it would not be this key's value.
       fc.pre((before.join('').match(/"/g) ?? []).length === 0);
 
       expect(maskSecrets(text)).not.toContain('hunter2');

@@ -13,7 +13,10 @@ import { timelineQuery } from '../../src/node/timeline-protocol.js';
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 const soon = { timeout: 30_000 };
 
-/** The plugin imports nothing, so that a thread can load it without a build. This function is part of its source. */
+/**
+ * The plugin imports nothing, so that a thread can load it without a build. This function is part
+ * of its source.
+ */
 function declare(text: z.ZodString, any: z.ZodAny) {
   const signed = { action: 'backup', resource: (volume: string) => volume };
   return {
@@ -98,7 +101,7 @@ const agents = new Map<string, Awaited<ReturnType<typeof start>>>();
 const agentOf = (node: string) => agents.get(node) ?? expect.unreachable();
 const connect = (node: string, authKey = '') =>
   Client.connect({ address: `127.0.0.1:${agentOf(node).rpcAddress.port}`, authKey });
-/** Connected to the agent without the plugin. */
+/** A client of the agent that doesn't have the plugin. */
 let client: Client;
 
 beforeAll(async () => {
@@ -110,7 +113,8 @@ beforeAll(async () => {
   const entries = { bare: [], main: [{}], thread: [{ thread: true }] };
   for (const [node, handlers] of Object.entries(entries))
     agents.set(node, await start(node, handlers));
-  // Member events that arrive during `setup` are counted, which would disturb the tests of the counters.
+  // Member events that arrive during `setup` are counted, which would disturb the tests of the
+  // counters.
   for (const node of ['main', 'thread'])
     await vi.waitFor(() => expect(agentOf(node).handlers()[0]?.state).toBe('idle'), soon);
   for (const node of ['main', 'thread'])
@@ -140,7 +144,7 @@ const signedFor = (call: Protocol['queries' | 'requests'][string], volume: strin
     ...fields,
   });
 
-describe.each(['main', 'thread'])('a plugin on the node %s', (node) => {
+describe.each(['main', 'thread'])('a plugin on node %s', (node) => {
   const there = { nodes: [node], timeoutMs: 30_000 };
   const act = (name: string) => only(client.ask(queries.act, name, there));
   const record = () => agentOf(node).handlers()[0];
@@ -162,7 +166,7 @@ describe.each(['main', 'thread'])('a plugin on the node %s', (node) => {
     expect(record()).toMatchObject({ succeeded, plugin: 'store', traits: ['storage'] });
   });
 
-  test('asks all members, and hears at once from those without the plugin', async () => {
+  test('queries all members, and gets an immediate reply from those without the plugin', async () => {
     await using own = await connect(node);
 
     expect(await own.call(requests.askAll, 'hi')).toEqual({
@@ -187,7 +191,7 @@ describe.each(['main', 'thread'])('a plugin on the node %s', (node) => {
     await vi.waitFor(() => expect(record()?.counters).toEqual({ noted: 1 }), soon);
   });
 
-  test("counts its own failures, but not the sender's mistakes", async () => {
+  test("counts its own failures, but not the sender's errors", async () => {
     expect(await act(7 as never)).toMatchObject({
       code: 'INVALID_INPUT',
       message: 'invalid input: expected text',
@@ -204,13 +208,13 @@ describe.each(['main', 'thread'])('a plugin on the node %s', (node) => {
     expect(await only(client.ask(forged, 'throw', there))).toMatchObject({ code: 'NO_PLUGIN' });
   });
 
-  test('limits the input of what a read-only client may send', async () => {
+  test('limits the input size for read-only clients', async () => {
     expect(await only(client.ask(queries.who, 'x'.repeat(5_000), there))).toMatchObject({
       code: 'INVALID_INPUT',
     });
   });
 
-  test('needs the declared permission of a request', async () => {
+  test('enforces the declared permission of a request', async () => {
     const { token } = await (await connect(node)).temporaryToken({ permissions: ['read'] });
     await using reader = await connect(node, token);
 
@@ -370,7 +374,7 @@ test('a request for a missing handler names the plugins that the node has', asyn
   });
 });
 
-test('a request that fits several handlers must name one', async () => {
+test('a request that matches several handlers must name one', async () => {
   agents.set('twice', await start('twice', [{ name: 'live' }, { name: 'staging' }]));
   await using own = await connect('twice');
 

@@ -5,7 +5,10 @@ import type { Handlers } from '../../src/handlers/handlers.js';
 
 type Calls = Readonly<Record<string, Permission | { permission: Permission; signed: string }>>;
 
-/** The source of a protocol whose calls accept anything, for plugin files that import nothing. `signed` is an action. */
+/**
+ * The source of a protocol whose calls accept anything, for plugin files that import nothing.
+ * `signed` is an action.
+ */
 export function protocolSource(
   plugin: string,
   calls: { requests?: Calls; queries?: Calls },

@@ -25,7 +25,7 @@ const use: FakeCluster['use'] = (...entry) => cluster.use(...entry);
 const logged = (line: string) => cluster.logged(line);
 
 describe('a plugin', () => {
-  test('gets the events that it has a function for, and answers queries', async () => {
+  test('receives the events that it has a function for, and responds to queries', async () => {
     await configure(
       'probe.mjs',
       `onUser: ({ text }, { log }) => log.info('user ' + text),
@@ -47,7 +47,7 @@ describe('a plugin', () => {
     expect(handlers.states()).toMatchObject([{ name: 'probe', succeeded: 2, failed: 0 }]);
   });
 
-  test('keeps its state in `setup`, for each entry of the configuration its own', async () => {
+  test('keeps separate `setup` state for each configuration entry', async () => {
     await configure(
       'counter.mjs',
       `setup({ log }) {
@@ -70,7 +70,7 @@ describe('a plugin', () => {
       'INFO agent: two: 1',
       'INFO agent: two: 2',
     ]);
-    // It has no function for members.
+    // It has no `onMembers` function.
     handlers.take({ type: 'member-join', members: [] });
     expect(handlers.states()).toMatchObject([{ waiting: 0 }, { waiting: 0 }]);
   });
@@ -82,7 +82,7 @@ describe('a plugin', () => {
     ],
     ['setup: () => ({ onMember() {} })', "unknown key 'onMember', did you mean 'onMembers'?"],
     ['setup: () => () => {}', 'setup returned a function (return { stop() { … } })'],
-  ])('whose setup returns a mistake is not used: %s', async (members, problem) => {
+  ])('whose setup returns an invalid result is not used: %s', async (members, problem) => {
     await configure('mistake.mjs', members);
 
     await logged(`ERR agent: Error starting plugin 'probe': ${problem}`);
@@ -90,7 +90,7 @@ describe('a plugin', () => {
 
   const protocol = protocolSource('probe', { requests: { where: 'read' } });
 
-  test('answers requests under its own name if it has another one in the configuration', async () => {
+  test('serves requests under its own name even if the configuration renames it', async () => {
     const members = `protocol: ${protocol}, setup: (context) => ({ requests: { where: () => context.dir } })`;
     await configure('probe.mjs', members, {
       name: 'releases',
@@ -159,7 +159,7 @@ describe('a plugin', () => {
       'invalid increment for counter "tries": x (counters can only increase)',
     ],
     ["gauge('load', 'x')", 'invalid value for gauge "load": x (expected a number)'],
-  ])('cannot report what is no metric: %s', async (call, reason) => {
+  ])('cannot report an invalid metric: %s', async (call, reason) => {
     await configure('probe.mjs', `onUser(event, { count, gauge }) { ${call}; }`);
 
     handlers.take(new UserEvent({ name: 'deploy' }));
@@ -187,7 +187,7 @@ describe('a plugin', () => {
     ]);
   });
 
-  test('reports a lasting problem, which is logged once and shown until it is over', async () => {
+  test('reports an ongoing problem, which is logged once and shown until it is resolved', async () => {
     await configure('picky.mjs', `onUser: ({ text }, { problem }) => problem(text || undefined)`);
     const problem = () => handlers.states()[0]?.problem;
 
@@ -202,7 +202,7 @@ describe('a plugin', () => {
     expect(problem()).toBeUndefined();
   });
 
-  test('that fails with a long message does not make the list of handlers long', async () => {
+  test('that fails with a long message does not bloat the handler list', async () => {
     await configure('long.mjs', `onUser() { throw new Error('x'.repeat(1_000_000)); }`);
 
     handlers.take(new UserEvent({ name: 'deploy' }));
@@ -214,7 +214,7 @@ describe('a plugin', () => {
     expect(handlers.states()[0]?.lastError).toHaveLength(2_000);
   });
 
-  test('that has a mistake is logged with its place', async () => {
+  test('that has a bug is logged with its position', async () => {
     await configure('bug.mjs', 'onUser(event) {\nevent.foo.bar; }');
 
     handlers.take(new UserEvent({ name: 'deploy' }));
@@ -223,7 +223,7 @@ describe('a plugin', () => {
     await logged(`ERR agent: Error invoking plugin 'probe': ${reason}`);
   });
 
-  test('whose setup fails is set up again at the next event', async () => {
+  test('whose setup fails is set up again on the next event', async () => {
     await configure(
       'late.mjs',
       `setup({ log }) {
@@ -274,7 +274,7 @@ describe('a plugin', () => {
     ]);
   });
 
-  test('ends once although it was configured twice, and before a later reload starts another one', async () => {
+  test('stops only once if it was configured twice, and before a later reload starts another instance', async () => {
     const source = `async setup({ log }) {
         log.info('starts');
         return {
@@ -344,7 +344,7 @@ describe('a plugin', () => {
   test.each([
     ['setup', () => new Promise<void>(() => {})],
     ['its stop function', () => ({ stop: () => new Promise<void>(() => {}) })],
-  ])('does not delay the end for long when %s hangs', async (_, setup) => {
+  ])('does not delay shutdown for long when %s hangs', async (_, setup) => {
     const runner = new PluginRunner(
       { file: '', definition: { name: 'x', setup }, options: {} },
       'x',
@@ -358,7 +358,7 @@ describe('a plugin', () => {
     expect(log).toEqual(["WARN agent: No longer waiting for plugin 'x' to stop (10ms)"]);
   });
 
-  test('is mentioned in the log while its setup hangs', async () => {
+  test('logs a warning while its setup hangs', async () => {
     vi.useFakeTimers();
     try {
       const definition = { name: 'x', setup: () => new Promise<void>(() => {}) };
@@ -375,7 +375,7 @@ describe('a plugin', () => {
     }
   });
 
-  test('shows that events wait for its setup', async () => {
+  test('shows that events are waiting for its setup', async () => {
     await configure(
       'patient.mjs',
       `setup: ({ signal }) => new Promise((resolve) => signal.addEventListener('abort', resolve)),
@@ -387,7 +387,7 @@ describe('a plugin', () => {
     expect(handlers.states()).toMatchObject([{ state: 'starting', running: 0, waiting: 2 }]);
   });
 
-  test('may end its setup with an error when it is stopped meanwhile', async () => {
+  test('may reject its setup if it is stopped in the meantime', async () => {
     await configure(
       'patient.mjs',
       `setup: ({ log, signal }) => new Promise((resolve, reject) => {
@@ -437,7 +437,7 @@ describe('a plugin', () => {
     expect(log).toContain("ERR agent: Error invoking plugin 'probe': [Object: null prototype] {}");
   });
 
-  test('learns why its answer was not sent', async () => {
+  test('learns why its response was not sent', async () => {
     await configure('second.mjs', `onQuery: () => 'b'`);
     const reason = 'response already sent';
     const respond = () => Promise.reject(new Error(`failed to respond to key query: ${reason}`));
@@ -447,7 +447,7 @@ describe('a plugin', () => {
     await logged(`ERR agent: Error invoking plugin 'probe': the response was not sent: ${reason}`);
   });
 
-  test('that returns null sends no answer', async () => {
+  test('that returns null sends no response', async () => {
     await configure('null.mjs', 'onQuery: () => null');
     const answers: unknown[] = [];
     const respond = async (answer?: unknown) => void answers.push(answer);
@@ -461,7 +461,7 @@ describe('a plugin', () => {
     expect(answers).toEqual([]);
   });
 
-  test('sees its signal aborted at the timeout, which is a failure of its own kind', async () => {
+  test('sees its signal aborted at the timeout, which is counted separately from failures', async () => {
     await configure(
       'slow.mjs',
       `onUser: (event, { signal }) => new Promise((resolve, reject) =>

@@ -110,7 +110,7 @@ test('a package in a directory above the configuration does not replace an insta
   expect(moduleUrl('@tserf/handlers/uptime', join(dir, 'private'))).not.toContain(planted);
 });
 
-describe('a package that is not installed beside the agent', () => {
+describe('a package that is not installed next to the agent', () => {
   const manifest = '{ "name": "acme", "exports": "./index.js" }';
   function writePackage(packageDir: string): string {
     mkdirSync(packageDir, { recursive: true });
@@ -129,7 +129,7 @@ describe('a package that is not installed beside the agent', () => {
   });
 
   // Only root can create files for another user.
-  describe.runIf(process.geteuid?.() === 0)('in a public directory', () => {
+  describe.runIf(process.geteuid?.() === 0)('in a world-writable directory', () => {
     test.each([
       ['node_modules', 'node_modules/acme'],
       ['package.json', '.'],

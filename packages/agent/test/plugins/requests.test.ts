@@ -24,7 +24,7 @@ const plugin = `
 const patient = { timeoutMs: 60_000 };
 const soon = { timeout: 30_000 };
 
-/** An agent with the plugin, and a program that embeds the library. */
+/** Starts an agent with the plugin, and an application that embeds the library. */
 async function start(cluster: HandlerCluster, entry: object) {
   writeFileSync(join(cluster.dir, 'shard.mjs'), plugin);
   const agent = await cluster.start('agent', [{ use: './shard.mjs', ...entry }]);
@@ -47,7 +47,7 @@ async function start(cluster: HandlerCluster, entry: object) {
 
 describe('a plugin', { timeout: 120_000 }, () => {
   test.each([false, true])(
-    'works with a program that embeds the library (thread: %s)',
+    'works with an application that embeds the library (thread: %s)',
     async (thread) => {
       await using cluster = new HandlerCluster();
       await using started = await start(cluster, { thread, concurrency: 2 });
@@ -77,7 +77,7 @@ describe('a plugin', { timeout: 120_000 }, () => {
     },
   );
 
-  test('answers requests by the rules of its entry, also after a reload', async () => {
+  test("applies its entry's rules to requests, even after a reload", async () => {
     await using cluster = new HandlerCluster();
     await using started = await start(cluster, {});
     const { agent, send } = started;

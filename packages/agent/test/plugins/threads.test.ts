@@ -77,7 +77,7 @@ test('a plugin in a thread has the same context', async () => {
   expect(cluster.log.at(-1)).toBe('INFO agent: all: stopped');
 });
 
-test('a new plugin starts when the one that it replaces has ended, also when an event waits for it', async () => {
+test('a new plugin starts after the one that it replaces has stopped, even if an event is waiting', async () => {
   const server = `
     setup({ log }) {
       log.info('starts');
@@ -105,7 +105,7 @@ test('a new plugin starts when the one that it replaces has ended, also when an 
   ]);
 });
 
-test('`concurrency` gives a plugin as many threads, and one that loops is killed at its timeout', {
+test("`concurrency` sets a plugin's thread count, and a looping thread is killed at its timeout", {
   tags: ['slow'],
 }, async () => {
   const busy = `
@@ -130,7 +130,7 @@ test('`concurrency` gives a plugin as many threads, and one that loops is killed
   send('a');
   send('b');
   await until(() => state()?.succeeded === 2);
-  // Each thread has the state of its own setup.
+  // Each thread has its own setup state.
   expect(await callPlugin(cluster.handlers, 'busy', 'events')).toBe(1);
 
   send('c', 'loop');
@@ -140,7 +140,7 @@ test('`concurrency` gives a plugin as many threads, and one that loops is killed
   expect(state()).toMatchObject({ state: 'idle', problem: undefined });
 });
 
-test('a thread that keeps too many buffers ends, and the next event starts another one', async () => {
+test('a thread that holds too many buffers is terminated, and the next event starts another one', async () => {
   const name = 'hoard';
   const buffers = 'globalThis.kept = Buffer.alloc(300 * 2 ** 20)';
   await configure({ [name]: `onUser({ text }) { if (text === 'much') ${buffers}; }` });
@@ -157,7 +157,7 @@ test('a thread that keeps too many buffers ends, and the next event starts anoth
   );
 });
 
-test('a setup that fails is reported, and mistakes in the module are refused', async () => {
+test('a failing setup is reported, and an invalid module is refused', async () => {
   await configure({ late: `setup() { throw new Error('the port is taken'); }, onUser() {}` });
 
   await cluster.logged("ERR agent: Error starting plugin 'late': the port is taken");

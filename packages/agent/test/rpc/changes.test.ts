@@ -2,7 +2,7 @@ import { Client, KeyError } from '@tserf/client';
 import { describe, expect, test } from 'vitest';
 import { answer, FakeHost, keyReport, ok, request, startServer, text } from './fake-host.js';
 
-test('events are passed on unchanged', async () => {
+test('events are forwarded unchanged', async () => {
   await using rpc = await startServer();
   await using client = await Client.connect(rpc);
 
@@ -76,7 +76,7 @@ test('the number of unfinished events of a client is limited', async () => {
   expect(host.asked).toHaveLength(1_000);
 });
 
-test('changes of tags reach the host, even if they are empty', async () => {
+test('tag changes reach the host, even if they are empty', async () => {
   await using rpc = await startServer();
   await using client = await Client.connect(rpc);
 
@@ -141,7 +141,7 @@ describe('keys', () => {
     ]);
   });
 
-  test('are listed with how many hold and use them; a change tells neither', async () => {
+  test('are listed with how many nodes hold and use them, which a change does not report', async () => {
     const host = new FakeHost();
     host.report = keyReport({
       numNodes: 3,

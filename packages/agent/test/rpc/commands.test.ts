@@ -9,7 +9,7 @@ async function collect<T>(stream: AsyncIterable<T>): Promise<T[]> {
   return records;
 }
 
-test('a join returns the number of addresses that answered', async () => {
+test('a join returns the number of addresses that responded', async () => {
   await using rpc = await startServer();
   await using client = await Client.connect(rpc);
 
@@ -34,7 +34,7 @@ test('the client gets the text of an error unchanged', async () => {
   expect(await client.members()).toHaveLength(2);
 });
 
-test('a force-leave passes on the node and whether to prune it', async () => {
+test('a force-leave forwards the node and the prune flag', async () => {
   await using rpc = await startServer();
   await using client = await Client.connect(rpc);
 
@@ -75,7 +75,7 @@ test('members have readable addresses, and any tags', async () => {
   expect(members[0]?.versions).toEqual(alpha.versions);
 });
 
-test('handlers are passed on unchanged', async () => {
+test('handlers are returned unchanged', async () => {
   const host = new FakeHost();
   const none = { runningSince: undefined, problem: undefined, lastError: undefined };
   host.handlerList = [
@@ -106,7 +106,7 @@ test('handlers are passed on unchanged', async () => {
   expect(await client.handlers()).toEqual(host.handlerList);
 });
 
-test('ten thousand members fit into one answer', async () => {
+test('ten thousand members fit in one response', async () => {
   const host = new FakeHost();
   host.list = Array.from({ length: 10_000 }, (_, index) =>
     member(`node-${index}`, { tags: { role: 'web', zone: `z${index % 3}` } }),
@@ -274,7 +274,7 @@ describe('stream', () => {
     );
   });
 
-  test('ends with `stop`, or with its connection', async () => {
+  test('stops on `stop`, or when its connection closes', async () => {
     await using rpc = await startServer();
     const client = await Client.connect(rpc);
     const first = await client.events();
@@ -290,7 +290,7 @@ describe('stream', () => {
     expect(rpc.host.subscribers).toBe(0);
   });
 
-  test('counts towards the limit of its connection', async () => {
+  test("counts toward its connection's limit", async () => {
     await using rpc = await startServer();
     await using client = await Client.connect(rpc);
     await Promise.all(Array.from({ length: 256 }, () => client.events()));
@@ -300,7 +300,7 @@ describe('stream', () => {
 });
 
 describe('monitor', () => {
-  test('sends the kept records of at least its level, then new ones', async () => {
+  test('sends the buffered records at or above its level, then new ones', async () => {
     const host = new FakeHost();
     for (let index = 1; index <= 600; index++) host.log('DEBUG', `test: ${index}`);
     await using rpc = await startServer({}, host);

@@ -64,7 +64,7 @@ export function keyReport(changes: Partial<KeyReport> = {}): KeyReport {
   };
 }
 
-/** A query whose answers a test provides. */
+/** A query whose responses a test provides. */
 export class FakeQuery implements Pick<Query, 'close' | typeof Symbol.asyncIterator> {
   readonly #updates = new PassThrough({ objectMode: true, highWaterMark: 1_000 });
   readonly #onClose: () => void;
@@ -113,7 +113,7 @@ export class FakeHost {
   lastQuery: FakeQuery | undefined;
   readonly #listeners = new Set<(event: ClusterEvent) => void>();
 
-  /** Has everything that RPC uses. */
+  /** Implements everything that RPC uses. */
   get agent(): Agent {
     return this as unknown as Agent;
   }

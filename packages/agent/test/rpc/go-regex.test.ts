@@ -11,7 +11,7 @@ test.each([
   ['*', 'anything', true],
   ['', '', true],
   ['', 'a', false],
-])('%j is held against all of %j, without a group: %s', async (pattern, text, matches) => {
+])('%j is matched against all of %j, without a group: %s', async (pattern, text, matches) => {
   const regex = await compileWrapped(pattern);
 
   expect(regex(text)).toBe(matches);

@@ -45,7 +45,7 @@ test("on Windows, the agent's user may do everything, and another user may only 
   expect(await permissionsAt(address)).toEqual(['read']);
 });
 
-test('a client with a token of its own does not get the permissions of the owner', async () => {
+test("a client with its own token does not get the owner's permissions", async () => {
   const host = new FakeHost();
   const address = await start('127.0.0.1:0', host);
   const { token } = host.access.grant('a script', ['read']);

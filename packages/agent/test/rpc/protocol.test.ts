@@ -241,7 +241,7 @@ test('the server waits for the rest of an incomplete object', async () => {
   await client.expect(ok(1), emptyMembers);
 });
 
-test('only the arrival of a client is logged, not its end', async () => {
+test("a client's connection is logged, but not its disconnection", async () => {
   await using rpc = await startServer();
   const client = await (await rpc.connect()).shakeHands();
   const { localPort } = client.socket;
@@ -279,7 +279,7 @@ describe('with a token', () => {
     await client.expect(answer(1, invalid), ok(2), answer(3, invalid), ok(4));
   });
 
-  test('without a configured token, only the empty one is right', async () => {
+  test('without a configured token, only the empty one is valid', async () => {
     await using rpc = await startServer();
     const client = await (await rpc.connect()).shakeHands();
 

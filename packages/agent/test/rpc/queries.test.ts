@@ -94,7 +94,7 @@ describe('a query', () => {
     ]);
   });
 
-  test('is answered before its records are sent', async () => {
+  test('is acknowledged before its records are sent', async () => {
     const host = new FakeHost();
     host.query = async () => {
       const query = new FakeQuery();
@@ -117,7 +117,7 @@ describe('a query', () => {
     await client.expect(record('gamma', 'c400', 'response'), ok(1), done);
   });
 
-  test('ends some time after the last answer', async () => {
+  test('finishes shortly after the last response', async () => {
     await using rpc = await startServer();
     const client = await (await rpc.connect()).shakeHands();
     const asked = await ask(client, rpc.host);
@@ -133,7 +133,7 @@ describe('a query', () => {
     expect(performance.now() - startMs).toBeGreaterThan(40);
   });
 
-  test('does not block its connection, and several run at once', async () => {
+  test('does not block its connection, and several can run concurrently', async () => {
     await using rpc = await startServer();
     const client = await (await rpc.connect()).shakeHands();
     const first = await ask(client, rpc.host, 1);
@@ -144,7 +144,7 @@ describe('a query', () => {
     await client.expect(ok(3));
     second.ack('alpha');
     await client.expect(ok(2), record('alpha', 'c0', 'ack'));
-    // `stop` ends streams only, so the query continues.
+    // `stop` only applies to streams, so the query continues.
     first.done();
     await client.expect(ok(1), done);
   });
@@ -168,7 +168,7 @@ describe('a query', () => {
     [`81${text('Name')}${text('_serf_tserf_x')}`, true],
     [`82${text('Name')}${text('_serf_tserf_x')}${text('Payload')}c400`, false],
     [`81${text('Name')}${text('serf_x')}`, true],
-  ])('%s of the reserved names: taken is %s', async (body, isTaken) => {
+  ])('reserved names: %s is accepted: %s', async (body, isTaken) => {
     await using rpc = await startServer();
     const client = await (await rpc.connect()).shakeHands();
 
@@ -194,7 +194,7 @@ describe('a query', () => {
     expect(await other.members()).toHaveLength(2);
   });
 
-  test('counts towards the limit of its connection until it ends', async () => {
+  test("counts toward its connection's limit until it finishes", async () => {
     await using rpc = await startServer();
     await using client = await Client.connect(rpc);
     const first = await client.query('load');
@@ -207,7 +207,7 @@ describe('a query', () => {
     await client.query('load');
   });
 
-  test('loses answers when the client does not read them, but never the last record', async () => {
+  test('drops responses if the client does not read them, but never the last record', async () => {
     const host = new FakeHost();
     host.list = [alpha];
     await using rpc = await startServer({}, host);
@@ -233,7 +233,7 @@ describe('a query', () => {
   });
 });
 
-describe('an answer', () => {
+describe('a response', () => {
   const respond = (seq: number, id: string, payload = 'c0') =>
     `${request('respond', seq)}82${text('ID')}${id}${text('Payload')}${payload}`;
 
@@ -304,10 +304,10 @@ describe('an answer', () => {
     expect(host.asked).toEqual([]);
   });
 
-  test('is possible for the newest of very many queries', async () => {
+  test('is still possible for the newest of a large number of queries', async () => {
     const { rpc, client, host } = await listening();
     await using _ = rpc;
-    // In two portions, as more than 512 at once would be dropped.
+    // Send them in two batches, because more than 512 at once would be dropped.
     for (let count = 0; count < 5_000; count++) {
       host.emit(query({ query: count }));
       if (count % 400 === 399) await pause(5);

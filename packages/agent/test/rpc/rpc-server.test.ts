@@ -49,7 +49,7 @@ test('an IPv4 client of a listener for both IP families is logged with its IPv4 
   expect(host.lines[0]).toMatch(/agent\.ipc: Accepted client: 127\.0\.0\.1:\d+$/);
 });
 
-test('a client that connects before the agent is ready gets its answer later', async () => {
+test('a client that connects before the agent is ready gets its response later', async () => {
   const listener = await listen('127.0.0.1:0');
   const client = await RawClient.connect(listener.address.port);
   client.send(handshake);
@@ -63,7 +63,7 @@ test('a client that connects before the agent is ready gets its answer later', a
   await server.stop();
 });
 
-test('a client that waits is disconnected when the start fails', async () => {
+test('a waiting client is disconnected if startup fails', async () => {
   const listener = await listen('127.0.0.1:0');
   const client = await RawClient.connect(listener.address.port);
   client.send(handshake);
@@ -90,10 +90,10 @@ test('clients above the limit are refused, with one log line', async () => {
   await using _ = await Client.connect(rpc);
 });
 
-test('idle connections keep nobody out, and end after a while', async () => {
+test('idle connections lock nobody out, and are eventually closed', async () => {
   await using rpc = await startServer({ authTimeoutMs: 500 });
   const idle: RawClient[] = [];
-  // The system forgets some of them when more than 511 wait to be accepted.
+  // The kernel drops some connections if more than 511 are waiting to be accepted.
   while (idle.length < 1_100)
     idle.push(...(await Promise.all(Array.from({ length: 100 }, () => rpc.connect()))));
 
@@ -121,7 +121,7 @@ test.each([
   },
 );
 
-test('stopping closes every connection and the port, and may be repeated', async () => {
+test('stopping closes every connection and the port, and is idempotent', async () => {
   const rpc = await startServer();
   const client = await Client.connect(rpc);
   const idle = connect(rpc.port, '127.0.0.1');
@@ -135,7 +135,7 @@ test('stopping closes every connection and the port, and may be repeated', async
   idle.destroy();
 });
 
-test('a client that reads nothing does not delay the end', async () => {
+test('a client that reads nothing does not delay shutdown', async () => {
   const host = new FakeHost();
   host.list = Array.from({ length: 200 }, () => host.list).flat();
   const rpc = await startServer({}, host);

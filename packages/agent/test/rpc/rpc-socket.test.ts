@@ -20,7 +20,7 @@ afterEach(() => fs.rmSync(dir, { recursive: true }));
 
 const open = (at = path) => RpcSocket.open(at, (socket) => socket.destroy());
 
-test('the socket is for user and group, needs no token, and is removed at the end', async () => {
+test('the socket is accessible to the user and group, needs no token, and is removed on shutdown', async () => {
   const host = new FakeHost();
   host.config.rpcSocket = path;
   const { server } = await startServer({ authKey: 'secret' }, host);
@@ -50,7 +50,7 @@ test('a file, a long path and a directory that others can write to are refused',
   await expect(open(`${path}2`)).rejects.toThrow('other users can write to its directory');
 });
 
-test('in a directory that all can write to, the error names a path that works', async () => {
+test('in a world-writable directory, the error suggests a path that works', async () => {
   fs.chmodSync(dir, 0o777);
   const nested = join(dir, 'tserf', 'rpc.sock');
   await expect(open()).rejects.toThrow(nested);
@@ -77,7 +77,7 @@ test("the agent's user keeps all permissions when a reload restricts TCP", async
   expect((await client.temporaryToken()).permissions).toEqual(['all']);
 });
 
-test('a client that connects during the start finds the private socket, too', async () => {
+test('a client that connects during startup also finds the private socket', async () => {
   const listener = new RpcListener(':0');
   await listener.ready;
   const connecting = Client.connect({ address: `127.0.0.1:${listener.address.port}` });

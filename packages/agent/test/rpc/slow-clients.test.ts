@@ -12,7 +12,10 @@ const event = (number: number) =>
 
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
-/** A client that has started a stream and stopped reading, and a function that floods it with events. */
+/**
+ * A client that has started a stream and stopped reading, and a function that floods it with
+ * events.
+ */
 async function stuckClient(options: Parameters<typeof startServer>[0] = {}) {
   const rpc = await startServer(options);
   const client = await (await rpc.connect()).shakeHands();
@@ -21,7 +24,10 @@ async function stuckClient(options: Parameters<typeof startServer>[0] = {}) {
   client.socket.pause();
 
   let sent = 0;
-  /** Emits events up to a number, or until a line with this text is logged. Returns the number of events. */
+  /**
+   * Emits events up to a number, or until a line with this text is logged. Returns the number of
+   * events.
+   */
   const floodUntil = async (end: number | string) => {
     const isOver = () =>
       typeof end === 'number' ? sent >= end : rpc.lines.some((line) => line.includes(end));
@@ -52,7 +58,7 @@ test('a client that stops reading loses the newest events, the log counts them, 
     new RegExp(`Dropping event to ipc\\.client: 127\\.0\\.0\\.1:${localPort} \\(\\d+ dropped\\)$`),
   );
 
-  // When the client reads again, it gets the kept events complete and in order.
+  // When the client reads again, it gets the buffered events intact and in order.
   client.socket.resume();
   for (let count = 0, last = -1; count < total - dropped; count++) {
     const number = numberIn(await client.read(recordBytes));
@@ -84,7 +90,8 @@ test('a client that reads nothing for too long is disconnected', async () => {
   const { rpc, client, floodUntil } = await stuckClient({ stallTimeoutMs: 200 });
   await using _ = rpc;
 
-  // The timeout starts only when the socket buffers of the kernel are full, and they grow under load.
+  // The timeout starts only when the socket buffers of the kernel are full, and they grow under
+  // load.
   await floodUntil('Closing');
 
   expect(rpc.lines.filter((line) => line.includes('Closing'))).toEqual([

@@ -32,7 +32,7 @@ const file = new URL('../vectors/rpc-transcripts.json', import.meta.url);
 const transcripts = JSON.parse(readFileSync(file, 'utf8')) as Transcript[];
 
 /** Events from the rest of the cluster, by the comment in the transcript. */
-const happenings: Readonly<Record<string, (host: FakeHost) => void>> = {
+const clusterEvents: Readonly<Record<string, (host: FakeHost) => void>> = {
   'another client fires event deploy / abc / coalesce': (host) =>
     host.emit(userEvent('deploy', { ltime: 2, text: 'abc', coalesce: true })),
   'another client fires query load / 15m': (host) =>
@@ -115,7 +115,8 @@ class TranscriptHost extends FakeHost {
   }
 }
 
-// The only deliberate difference: tserf answers an invalid pattern instead of disconnecting (protocol/rpc §8.5).
+// The only deliberate difference: tserf answers an invalid pattern instead of disconnecting
+// (protocol/rpc §8.5).
 const ours = new Set(['82a7436f6d6d616e64b06d656d626572732d66696c7465726564a353657104']);
 
 test.each(transcripts)('§$section $title', async ({ section, steps }) => {
@@ -135,7 +136,7 @@ test.each(transcripts)('§$section $title', async ({ section, steps }) => {
 
   for (const step of steps) {
     if (step.note?.startsWith('new connection')) client = await rpc.connect();
-    else if (step.note !== undefined) happenings[step.note]?.(host);
+    else if (step.note !== undefined) clusterEvents[step.note]?.(host);
     else if (step.closed) expect(await client.untilClosed()).toBe('');
     else if (step.client !== undefined) {
       if (ours.has(step.client)) break;
@@ -147,8 +148,9 @@ test.each(transcripts)('§$section $title', async ({ section, steps }) => {
 });
 
 /**
- * Compares values: Go writes maps in random order, and an integer that is a float with eight bytes. Serf sends IPv4 addresses with 4
- * bytes, rarely with 16; tserf always with 4.
+ * Compares decoded values instead of bytes, because Go writes maps in random order and encodes
+ * whole-number floats with eight bytes. Serf usually sends IPv4 addresses as 4 bytes and rarely as
+ * 16; tserf always uses 4.
  */
 async function expectObject(client: RawClient, wanted: string): Promise<void> {
   const value = decode(bytesOf(wanted)) as { Members?: { Addr: Uint8Array }[] };
@@ -159,5 +161,5 @@ async function expectObject(client: RawClient, wanted: string): Promise<void> {
   expect(decode(bytesOf(got))).toEqual(value);
 }
 
-/** Not a Buffer, from which decoded bytes would be Buffers, too. */
+/** Use a plain Uint8Array, because bytes decoded from a Buffer would also be Buffers. */
 const bytesOf = (hex: string) => new Uint8Array(Buffer.from(hex, 'hex'));

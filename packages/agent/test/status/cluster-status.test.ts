@@ -15,7 +15,9 @@ interface TestNode extends Partial<KnownNode> {
   readonly version?: string;
 }
 
-/** The status of the nodes `web-1`, `web-2`, …, which run `notes` unless they have other services. */
+/**
+ * The status of the nodes `web-1`, `web-2`, …, which run `notes` unless they have other services.
+ */
 function statusOf(nodes: readonly TestNode[], facts: Partial<StatusFacts> = {}) {
   const named = nodes.map((node, index) => ({ name: `web-${index + 1}`, ...node }));
   return clusterStatus({
@@ -108,7 +110,7 @@ test('a state keeps the time at which it was first seen, so a lasting drain leav
 });
 
 describe('a node that has left', () => {
-  test('is stopped, and overdue after the grace period, also when it is no longer a member', () => {
+  test('is stopped, and overdue after the grace period, even if it is no longer a member', () => {
     const { nodes } = statusOf([rebooting, poweredOff, { ...poweredOff, status: 'reaped' }]);
 
     expect(nodes).toMatchObject([
@@ -123,7 +125,7 @@ describe('a node that has left', () => {
     ['was retired', {}, { records: [{ type: 'retired', node: 'web-2', by: 'ada', atMs: 0 }] }],
     ['is ephemeral', { isEphemeral: true, awayMinutes: 0 }, {}],
     ['is not in the inventory, like a Serf agent', { node: 'web-1' }, {}],
-  ])('is not missed if it %s', (_, node, facts) => {
+  ])('is not reported missing if it %s', (_, node, facts) => {
     const status = statusOf([serving, { ...poweredOff, ...node }], facts);
 
     expect(status.nodes).toMatchObject([{ name: 'web-1' }]);

@@ -147,7 +147,7 @@ test('an entry that is too large for gossip arrives as fast', async () => {
   expect(services()).toHaveLength(501);
 });
 
-test('anti-entropy makes up for lost gossip', async () => {
+test('anti-entropy repairs lost gossip', async () => {
   network.losesGossip = true;
   await network.change('web-2', { services: [] });
 
@@ -156,7 +156,7 @@ test('anti-entropy makes up for lost gossip', async () => {
   expect(services()).toMatchObject([{ total: 1 }]);
 });
 
-test('a node that joins later learns how and since when a reaped node is away', async () => {
+test('a node that joins later learns why and since when a reaped node is absent', async () => {
   await network.stop('web-2', 'failed');
   const [missing] = network.statusOn('monitor').nodes;
   network.statuses.delete('web-2');
@@ -168,7 +168,7 @@ test('a node that joins later learns how and since when a reaped node is away', 
   expect(network.statusOn('web-3').nodes[0]).toEqual(missing);
 });
 
-test('an agent that was away itself learns since when a node is missing', async () => {
+test('an agent that was itself offline learns since when a node is missing', async () => {
   await network.stop('monitor', 'left');
   await network.stop('web-2', 'left');
   await network.pass(graceMs);
@@ -197,7 +197,7 @@ test('an agent remembers missing nodes across its restart, without any peer', as
   expect(network.agent('monitor').inventory.isSettled).toBe(true);
 });
 
-test('a removed node stays removed when an agent returns that missed the removal', async () => {
+test('a removed node stays removed when an agent that missed the removal returns', async () => {
   await network.stop('web-2', 'left');
   await network.stop('web-1', 'left');
   await network.agent('monitor').inventory.remove('web-2');
@@ -230,7 +230,7 @@ test.each<[string, LocalService[], string[]]>([
   ['the configuration', [], []],
   ['the disk', [{ name: 'notes', condition: 'empty' }], ['undeployed']],
 ])(
-  'a service that is removed from %s while a node is away is no outage',
+  'a service that is removed from %s while a node is absent is not an outage',
   async (_, rest, states) => {
     await network.stop('web-2', 'failed');
 
@@ -250,7 +250,7 @@ test('moving a service off one node does not hide a later outage', async () => {
   expect(services()).toMatchObject([{ state: 'outage' }]);
 });
 
-test('the services of a plugin that has crashed are not taken for removed', async () => {
+test('the services of a crashed plugin are not treated as removed', async () => {
   await network.change('web-2', { services: [], arePluginsRunning: false });
 
   expect(services()).toMatchObject([{ total: 2 }]);
@@ -268,7 +268,7 @@ test('services cause a warning while their plugin stays down, but not during its
   expect(network.unchecked.get('web-2')).toBeUndefined();
 });
 
-test('of ephemeral nodes that are gone, one is kept for a service without nodes until it is removed', async () => {
+test('one departed ephemeral node is kept for a service that has no other nodes, until it is removed', async () => {
   const jobs = { ...notes, name: 'jobs' };
   for (const name of ['job-1', 'job-2', 'job-3']) await network.start(name, [jobs], true);
   for (const name of ['job-2', 'job-1', 'job-3']) await network.stop(name, 'left');

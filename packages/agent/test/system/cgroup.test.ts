@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { cgroupMemory } from '../../src/system/cgroup.js';
 
-/** The memory on a machine of 10,000 bytes, with these files below `/sys/fs/cgroup`. */
+/** Measures memory on a 10,000-byte machine with these files under `/sys/fs/cgroup`. */
 function memoryWith(membership: string, files: Record<string, string>) {
   const root = mkdtempSync(join(tmpdir(), 'tserf-cgroup-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
@@ -17,7 +17,7 @@ function memoryWith(membership: string, files: Record<string, string>) {
   return cgroupMemory(10_000, root);
 }
 
-test('in a container, the limit is the total, and the file cache is not used memory', async () => {
+test('in a container, the limit is the total, and the page cache does not count as used', async () => {
   const memory = await memoryWith('0::/', {
     'memory.max': '512',
     'memory.current': '400',
@@ -27,7 +27,7 @@ test('in a container, the limit is the total, and the file cache is not used mem
   expect(memory).toEqual({ used: 100, total: 512 });
 });
 
-test('the lowest limit above the process counts', async () => {
+test('the lowest limit among the enclosing cgroups applies', async () => {
   const memory = await memoryWith('0::/pods/pod/container', {
     'pods/memory.max': '9000',
     'pods/pod/memory.max': '512',

@@ -31,7 +31,7 @@ test('a request is one line, and resolves to the output before the status', asyn
   expect(lines).toEqual(['unit log shop 2', 'exit 3']);
 });
 
-test('a huge line is cut, and the lines after it arrive', async () => {
+test('a huge line is truncated, and subsequent lines still arrive', async () => {
   await serve(() => `${'x'.repeat(1_000_000)}\nnext\nexit 0\n`);
 
   const lines = await requestControl(['app', 'log', 'shop', '2'], { socketPath });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createDir } from '../../src/system/create-dir.js';
 
-test('refuses a directory that another user has prepared in a public one', () => {
+test('refuses a directory that another user pre-created in a world-writable one', () => {
   const shared = mkdtempSync(join(tmpdir(), 'tserf-public-'));
   onTestFinished(() => rmSync(shared, { recursive: true }));
   chmodSync(shared, 0o1777);

@@ -22,7 +22,7 @@ afterEach(() => {
   rmSync(dir, { recursive: true });
 });
 
-/** Nothing is opened for another purpose. */
+/** Syncing is the only reason that anything is opened. */
 const synced = () => vi.mocked(open).mock.calls.map(([path]) => path);
 
 test('only new directories get mode 755, whatever the umask, and their names are synced', async () => {
@@ -38,7 +38,7 @@ test('only new directories get mode 755, whatever the umask, and their names are
   expect(await createPublicDir(inner)).toEqual([]);
 });
 
-test('a directory that cannot be synced is no error, but a missing one is', async () => {
+test('a directory that cannot be synced is not an error, but a missing one is', async () => {
   vi.mocked(open).mockRejectedValueOnce(Object.assign(new Error('no'), { code: 'EINVAL' }));
 
   await expect(syncDir(dir)).resolves.toBeUndefined();
@@ -52,7 +52,7 @@ describe.runIf(process.platform === 'linux')('syncing a tree', () => {
     vi.stubEnv('PATH', dir);
   }
 
-  test('syncs each file and directory if `sync` does not know -f, and follows no link', async () => {
+  test('syncs each file and directory if `sync` lacks -f, without following links', async () => {
     fakeSync('echo "invalid option" >&2; exit 1');
     const tree = join(dir, 'tree');
     mkdirSync(join(tree, 'sub'), { recursive: true });

@@ -21,7 +21,7 @@ test('on macOS, the file cache and purgeable pages do not count as used memory',
   expect(usedBytesInVmStat(vmStat)).toBe((280_000 + 120_000 + 90_000) * 16_384);
 });
 
-test('output of vm_stat that lacks a figure is an error, not a wrong number', () => {
+test('vm_stat output that lacks a value is an error, not a wrong number', () => {
   expect(() => usedBytesInVmStat(vmStat.replace('wired down', 'pinned'))).toThrow(
     "vm_stat did not print 'Pages wired down'",
   );

@@ -28,7 +28,7 @@ test('separators in names are replaced; dots stay', () => {
   ]);
 });
 
-test('people get totals, and the mean of a sample', () => {
+test('the human-readable format shows totals, and the mean of a sample', () => {
   const metrics = new Metrics({ time: 'sample', runs: 'counter', size: 'gauge' });
   for (const ms of [1, 2, 7]) metrics.add('time', ms, 'x.sh');
   metrics.add('runs', 3);

@@ -8,7 +8,10 @@ import { serfMetrics, unknownToNode } from './serf-metrics.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
-/** Collects the metrics of agents as `name type`, without service and host name, and without those of the engine. */
+/**
+ * Collects the metrics of agents as `name type`, without service and host name, and without those
+ * of the engine.
+ */
 async function listen() {
   const names = new Set<string>();
   const socket = createSocket('udp4');

@@ -1,6 +1,6 @@
 /**
- * The metrics of protocol/agent §13.2 that the agent measures, without the service prefix. The tests of core have those
- * of the engine. `<command>` is the command of a handler.
+ * The metrics of protocol/agent §13.2 that the agent measures, without the service prefix. The
+ * tests of core have those of the engine. `<command>` is the command of a handler.
  */
 export const serfMetrics = {
   g: [

@@ -87,7 +87,7 @@ describe('telemetry', () => {
     }
   });
 
-  test('a lost server is logged once and connected again', async () => {
+  test('a lost server is logged once and reconnected', async () => {
     const said: string[] = [];
     const first = await statsite();
     const telemetry = start({ statsiteAddr: first.address }, said);
@@ -128,7 +128,7 @@ describe('telemetry', () => {
     expect(await telemetry.dump()).toMatch(/^agent\.ipc\.accept: 1\n.*^lost_peers: 0\n/ms);
   });
 
-  test('does not fail after the engine has ended', async () => {
+  test('does not fail after the engine has stopped', async () => {
     const udp = await statsd();
     const telemetry = new Telemetry({
       config: { statsdAddr: udp.address, statsiteAddr: undefined },

@@ -10,7 +10,7 @@ const hasIPv6 = Object.values(networkInterfaces()).some((all) =>
   all?.some(({ address }) => address === '::1'),
 );
 
-test.runIf(hasIPv6)('a name that has an IPv6 address only is reached', async () => {
+test.runIf(hasIPv6)('a name that has only an IPv6 address is reachable', async () => {
   const server = createSocket('udp6').bind(0, '::1');
   await once(server, 'listening');
   const message = once(server, 'message');

@@ -93,7 +93,7 @@ test('the plugin gets its own reply and those that the test gives for other memb
   expect(handler.asked).toMatchObject([{ plugin: 'backup', name: 'label', input: {} }]);
 });
 
-test('a service that the plugin reports is listed, and sets the tag down', async () => {
+test('a service that the plugin reports is listed, and sets the down tag', async () => {
   await using handler = await TestHandler.start(backup, { operators });
 
   await handler.tell(broken, { volume: 'logs' });

@@ -25,7 +25,7 @@ function keyOf(owner: string): string {
   return [...'abcdefghij'].find((key) => owners.ownerOf(key)?.name === owner) ?? '';
 }
 
-test('requests arrive, and made-up members respond to those of the plugin', async () => {
+test("requests are delivered, and simulated members respond to the plugin's", async () => {
   const responders = { get: (_: unknown, member: string) => `from ${member}` };
   await using handler = await TestHandler.start(cache, { tags, members, responders });
 
@@ -44,7 +44,7 @@ test('requests fail as in a cluster', async () => {
   });
 });
 
-test('a change of members resolves when the listeners of watchOwners have run', async () => {
+test('a membership change resolves once the watchOwners listeners have run', async () => {
   await using handler = await TestHandler.start(cache, { tags, members });
 
   await handler.fail('other');

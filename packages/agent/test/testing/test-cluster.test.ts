@@ -11,7 +11,7 @@ const ada = new TestOperator('ada');
 const operators = [ada];
 const { run, broken } = protocol.queries;
 
-test('copies of a plugin ask each other, take signed queries and report services', async () => {
+test('plugin instances query each other, accept signed queries and report services', async () => {
   await using cluster = await TestCluster.start(backup, {
     nodes: ['a', { name: 'b', options: { label: 'own' } }, { name: 'c', hasPlugin: false }],
     optionsFor: ({ name }) => ({ label: `of ${name}` }),
@@ -107,7 +107,7 @@ test('a plugin that is given by its path can run in a thread', async () => {
   expect(cluster.node('a').log).toContain('INFO agent: p: main: false');
 });
 
-test('what an agent refuses fails the start, which leaves nothing behind', async () => {
+test('a configuration that an agent would refuse fails startup and leaves nothing behind', async () => {
   const { exit } = process;
   let dir = '';
   const quitter = defineHandler({

@@ -40,7 +40,7 @@ test('a handler sees the members of the test cluster change, and what it sends i
   await handler.stop();
 });
 
-test('a handler gets the answers that the test gives to its queries', async () => {
+test('a handler gets the responses that the test provides for its queries', async () => {
   const handler = await TestHandler.start(greeter, { answer: () => ({ 'web-1': '0.5' }) });
 
   await handler.event('report', '1m');
@@ -67,7 +67,7 @@ test('a handler sets and deletes tags of its node, but not those of the operator
   await handler.stop();
 });
 
-test('a lasting problem is seen until the handler says that it is over', async () => {
+test('an ongoing problem is visible until the handler clears it', async () => {
   const watcher = defineHandler({
     name: 'watcher',
     onUser: ({ text }, { problem }) => problem(text || undefined),
@@ -101,7 +101,7 @@ test('the directory of a handler exists until it stops', async () => {
   expect(existsSync(dir)).toBe(false);
 });
 
-test('what an agent refuses fails in a test, too', async () => {
+test('a plugin that an agent would refuse also fails in a test', async () => {
   const wrong = defineHandler({
     name: 'wrong',
     onUser: ({ name }, { event }) => event(name, new Map()),
@@ -124,7 +124,7 @@ test('what an agent refuses fails in a test, too', async () => {
   );
 });
 
-test('a handler gets the events of its `on` only', async () => {
+test('a handler gets only the events in its `on`', async () => {
   const deployer = defineHandler({
     name: 'deployer',
     on: ['user:deploy'],
@@ -143,7 +143,7 @@ test('a handler gets the events of its `on` only', async () => {
   await Promise.all([handler.stop(), configured.stop()]);
 });
 
-test('a plugin cannot end the process of its test', async () => {
+test('a plugin cannot exit the test process', async () => {
   const { exit } = process;
   const quitter = defineHandler({ name: 'quitter', onUser: () => process.exit(0) });
   const broken = defineHandler({ name: 'broken', onUser() {}, setup: () => process.exit(0) });

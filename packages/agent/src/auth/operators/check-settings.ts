@@ -51,7 +51,7 @@ export async function operatorWarnings(
   const { parseTrust, readTrustFiles, roleMistakes } = await import('@tserf/signing');
   try {
     const { signers } = parseTrust(await readTrustFiles({ operators }));
-    return roleMistakes(signers, pluginRoles).map((mistake) => `Warning: ${operators}: ${mistake}`);
+    return roleMistakes(signers, pluginRoles).map((problem) => `Warning: ${operators}: ${problem}`);
   } catch {
     return [];
   }

@@ -13,7 +13,10 @@ import { isSameName } from './service.js';
 const maxMessageBytes = 9_000;
 /** A message with more questions is not from an agent. */
 const maxQuestions = 32;
-/** This bit in a question's class requests a unicast answer (RFC 6762 §5.4). The decoder returns it as part of the class. */
+/**
+ * This bit in a question's class requests a unicast answer (RFC 6762 §5.4). The decoder returns it
+ * as part of the class.
+ */
 const unicastBit = 0x8000;
 
 export interface Query {
@@ -60,8 +63,8 @@ export function replyTo(query: Query, answers: readonly Answer[]): Buffer {
 }
 
 /**
- * Returns the agents in a message that belong to the service: those with a PTR, an SRV, a TXT and an address record
- * (protocol/agent §9).
+ * Returns the agents in a message that belong to the service: those with a PTR, an SRV, a TXT and
+ * an address record (protocol/agent §9).
  */
 export function readFoundHosts(bytes: Buffer, serviceName: string): FoundHost[] {
   const packet = read(bytes);

@@ -60,7 +60,10 @@ export function service({ cluster, node, machine, host, port }: ServiceFacts): S
   };
 }
 
-/** Returns the answers to a question; none if it is about another service (see the table in protocol/agent §9). */
+/**
+ * Returns the answers to a question; none if it is about another service (see the table in
+ * protocol/agent §9).
+ */
 export function answersTo(question: Question, service: Service): Answer[] {
   const { name } = question;
   // The library's types omit `ANY`, but its decoder returns it.

@@ -27,7 +27,10 @@ export class ScheduleError extends Error {
   }
 }
 
-/** @throws {ScheduleError} For an invalid cron expression or time zone, and for an expression that never matches. */
+/**
+ * @throws {ScheduleError} For an invalid cron expression or time zone, and for an expression that
+ *   never matches.
+ */
 export async function parseSchedule(config: ScheduleConfig): Promise<Schedule> {
   if (config.type === 'cron') return cronSchedule(config.expression, config.timezone);
   const { intervalMs } = config;

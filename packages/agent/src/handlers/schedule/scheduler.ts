@@ -1,8 +1,9 @@
 /*
  * Runs one handler on its schedule. The guarantee is in docs/guides/handlers.md, "On one member".
  *
- * The scheduler is level-triggered: a run is due while a scheduled time lies between the cursor (`Progress`) and now. The cursor moves
- * only when a run has finished, here or on another member. So a run that a crashed member owed is still due on the one that takes over.
+ * The scheduler is level-triggered: a run is due while a scheduled time lies between the cursor
+ * (`Progress`) and now. The cursor moves only when a run has finished, here or on another member.
+ * So a run that a crashed member owed is still due on the one that takes over.
  *
  *   owner                          its successors                 any standby
  *     |-- exchange (before a run) -->|                               |   has somebody run it, or is somebody running it?
@@ -24,7 +25,10 @@ export interface Progress {
    * are not backfilled.
    */
   readonly sinceMs: number;
-  /** The scheduled time of the latest run that any member is known to have finished; 0 if there is none. */
+  /**
+   * The scheduled time of the latest run that any member is known to have finished; 0 if there is
+   * none.
+   */
   readonly finishedMs: number;
   /** Whether this member is running the handler now. */
   readonly isRunning: boolean;

@@ -47,7 +47,10 @@ export class Schedules {
     this.#host = host;
   }
 
-  /** A handler with the same name and schedule as before keeps its progress, so a reload neither repeats nor loses a run. */
+  /**
+   * A handler with the same name and schedule as before keeps its progress, so a reload neither
+   * repeats nor loses a run.
+   */
   configure(handlers: readonly ScheduledHandler[]): void {
     const desired = new Map<string, ScheduledHandler>();
     for (const handler of handlers) {
@@ -67,7 +70,10 @@ export class Schedules {
     }
   }
 
-  /** When a handler runs next, and which member would run it now. Undefined if it has no schedule, or no member is selected. */
+  /**
+   * When a handler runs next, and which member would run it now. Undefined if it has no schedule,
+   * or no member is selected.
+   */
   nextRun(name: string): { readonly at: number; readonly member: string } | undefined {
     const [next] = [...this.#byKey.values()]
       .filter(({ handler }) => handler.name === name)

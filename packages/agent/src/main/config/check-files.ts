@@ -24,7 +24,10 @@ export interface FileReport {
   readonly problems: readonly string[];
   /** Problems that would not prevent the agent from starting. */
   readonly warnings: readonly string[];
-  /** With `isElsewhere`: plugins and providers whose options were not checked, because they are not installed here. */
+  /**
+   * With `isElsewhere`: plugins and providers whose options were not checked, because they are not
+   * installed here.
+   */
   readonly unchecked: readonly string[];
 }
 

@@ -76,8 +76,8 @@ function withoutInvalidKeys(file: object, issues: readonly z.core.$ZodIssue[]): 
 }
 
 /**
- * Flattens nested keys to match the settings table: `{ mdns: { interface: 'lo' } }` becomes `{
- * 'mdns.interface': 'lo' }`.
+ * Flattens nested keys to match the settings table: `{ mdns: { interface: 'lo' } }` becomes
+ * `{ 'mdns.interface': 'lo' }`.
  */
 function flat(file: object): Settings {
   return Object.fromEntries(

@@ -24,8 +24,9 @@ type Flagged = {
 type NameOf<F extends string> = F extends `${infer Name}=${string}` ? Name : F;
 
 /**
- * The flags of `tserf agent` by command-line name, such as `{ 'log-level': 'debug', tag:
- * ['role=web'] }`. Values are validated together with the files, so the same rules apply to both.
+ * The flags of `tserf agent` by command-line name, such as
+ * `{ 'log-level': 'debug', tag: ['role=web'] }`. Values are validated together with the files, so
+ * the same rules apply to both.
  */
 export type AgentFlags = {
   readonly [K in Flagged as NameOf<(typeof settings)[K]['flag']>]?:

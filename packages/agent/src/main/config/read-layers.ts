@@ -20,8 +20,8 @@ export const agentFormat: ConfigFormat<Settings> = {
  * are validated first so that errors in them are reported before any file is opened. Values from
  * `ec2.…` metadata form the lowest layer, so files override them.
  *
- * @param options.runsScripts Whether the caller is an agent, which will run the scripts that the files
- *   refer to.
+ * @param options.runsScripts Whether the caller is an agent, which will run the scripts that the
+ *   files refer to.
  * @throws {ConfigError} With the problems in all files.
  */
 export async function readLayers(

@@ -25,8 +25,8 @@ export { flagOf, type Setting } from '../../config/setting.js';
  * published JSON Schema, the flags and help of `tserf agent`, `tserf config show`, reloading, and
  * the reference documentation.
  *
- * To add a setting, add a row and run `npm run docs:reference`. Constraints
- * beyond the type belong in the feature's `check-settings.ts`. A `settings.ts` imports only types, because the CLI loads
+ * To add a setting, add a row and run `npm run docs:reference`. Constraints beyond the type belong
+ * in the feature's `check-settings.ts`. A `settings.ts` imports only types, because the CLI loads
  * them all to parse its flags.
  */
 
@@ -118,8 +118,8 @@ export const settingGroups = {
 };
 
 /**
- * All settings, by configuration file key. A dot denotes nesting, as in `mdns: { interface: eth0
- * }`.
+ * All settings, by configuration file key. A dot denotes nesting, as in
+ * `mdns: { interface: eth0 }`.
  */
 export const settings = {
   ...node,

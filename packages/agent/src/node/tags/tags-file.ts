@@ -93,7 +93,10 @@ function unusable(message: string, cause?: unknown): TagsFileError {
   );
 }
 
-/** Writes JSON as Go does: sorted by bytes, indented by two spaces, with Go's escapes and no final newline. */
+/**
+ * Writes JSON as Go does: sorted by bytes, indented by two spaces, with Go's escapes and no final
+ * newline.
+ */
 export function formatTags(tags: Tags): string {
   const names = Object.keys(tags).sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
   if (names.length === 0) return '{}';

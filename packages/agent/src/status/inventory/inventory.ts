@@ -25,7 +25,9 @@ export interface InventoryHost extends Omit<ReplicatorHost, 'merged'> {
    * starting or has crashed.
    */
   arePluginsRunning(): boolean;
-  /** Raises the warning about services that no plugin checks, or resolves it if there is no message. */
+  /**
+   * Raises the warning about services that no plugin checks, or resolves it if there is no message.
+   */
   warn(message: string | undefined): void;
 }
 

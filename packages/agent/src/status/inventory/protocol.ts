@@ -73,7 +73,10 @@ export const inventoryProtocol = defineProtocol({
       permission: 'member',
       input: z.object({ changed: sharedEntrySchema.optional() }),
     },
-    /** If the digests differ, the receiver then syncs with the sender, unless this is already such a follow-up. */
+    /**
+     * If the digests differ, the receiver then syncs with the sender, unless this is already such a
+     * follow-up.
+     */
     sync: {
       permission: 'member',
       input: z.object({

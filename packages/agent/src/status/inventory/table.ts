@@ -89,7 +89,9 @@ export class InventoryTable {
     });
   }
 
-  /** The nodes in the buckets where a peer's digest differs, bucket by bucket from `firstBucket`. */
+  /**
+   * The nodes in the buckets where a peer's digest differs, bucket by bucket from `firstBucket`.
+   */
   differing(digest: readonly number[], firstBucket: number): string[] {
     const turnOf = ({ bucket }: Row) => (bucket + bucketCount - firstBucket) % bucketCount;
     return [...this.#rows.values()]

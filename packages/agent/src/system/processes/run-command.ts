@@ -77,8 +77,8 @@ const quotedCharacters = 1_000;
  *   which are passed unchanged.
  * @throws {Error} On Windows, if cmd.exe would alter the command, for example because it has
  *   several lines.
- * @throws {ShellCommandError} With a message such as `'nginx -t' failed (exit status 1): unknown
- *   directive "sever"`.
+ * @throws {ShellCommandError} With a message such as
+ *   `'nginx -t' failed (exit status 1): unknown directive "sever"`.
  */
 export async function runCommand(
   command: string | readonly string[],

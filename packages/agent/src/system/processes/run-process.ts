@@ -50,7 +50,9 @@ export type ProcessEnd =
 
 export interface ProcessResult {
   readonly end: ProcessEnd;
-  /** The last bytes of standard output and standard error, in the order in which they were written. */
+  /**
+   * The last bytes of standard output and standard error, in the order in which they were written.
+   */
   readonly output: Uint8Array;
   /** The size of the whole output. */
   readonly writtenBytes: number;
@@ -199,7 +201,8 @@ class ProcessRun {
   #write(stream: Writable): void {
     this.#streams.push(stream);
     stream.on('error', (error) => {
-      // Over a socket, even a short input fails if the process exits first. A pipe would have buffered it.
+      // Over a socket, even a short input fails if the process exits first. A pipe would have
+      // buffered it.
       if (this.#options.input.length > pipeBufferBytes) this.#inputError = systemErrorText(error);
     });
     stream.end(this.#options.input);

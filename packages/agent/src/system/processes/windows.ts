@@ -14,7 +14,8 @@ const taskkillLimitMs = 10_000;
 /**
  * Runs a command line in cmd.exe.
  *
- * @throws {CmdSyntaxError} If it has several lines. cmd.exe would run the first one and report success.
+ * @throws {CmdSyntaxError} If it has several lines. cmd.exe would run the first one and report
+ *   success.
  */
 export function cmdProgram(script: string, dir?: string): Program {
   const line = script.trim();
@@ -22,15 +23,18 @@ export function cmdProgram(script: string, dir?: string): Program {
     throw new CmdSyntaxError(
       'on Windows, a command must be a single line (join the lines with &&, or put them in a .cmd file)',
     );
-  // /s removes exactly the outer quotes. /d and /v:off override the registry's AutoRun commands and expansion of !NAME!.
+  // /s removes exactly the outer quotes. /d and /v:off override the registry's AutoRun commands and
+  // expansion of !NAME!.
   const args = ['/d', '/v:off', '/s', '/c', `"${line}"`];
   return { file: systemExecutable('cmd.exe'), args, isVerbatim: true, dir };
 }
 
 /**
- * Runs an executable with its arguments unchanged. Batch files such as `npm`, and built-in commands such as `dir`, need cmd.exe.
+ * Runs an executable with its arguments unchanged. Batch files such as `npm`, and built-in commands
+ * such as `dir`, need cmd.exe.
  *
- * @throws {CmdSyntaxError} If it needs cmd.exe, and an argument has a character that no quoting protects there.
+ * @throws {CmdSyntaxError} If it needs cmd.exe, and an argument has a character that no quoting
+ *   protects there.
  */
 export function windowsProgram(words: readonly string[], dir?: string): Program {
   const [file = '', ...args] = words;

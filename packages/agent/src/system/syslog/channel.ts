@@ -25,14 +25,20 @@ export interface Channel {
   close(): Promise<void>;
 }
 
-/** Connects to the syslog daemon that listens at `path`. Rejects when none does, or when `logger` is not installed. */
+/**
+ * Connects to the syslog daemon that listens at `path`. Rejects when none does, or when `logger` is
+ * not installed.
+ */
 export async function openChannel(path: string): Promise<Channel> {
   // Since macOS 12, records reach the system log only through the C library, which `logger` calls.
   if (process.platform !== 'darwin') await checkDaemon(path);
   return (await isLoggerOfUtilLinux()) ? utilLinuxChannel(path) : posixChannel();
 }
 
-/** The `logger` of util-linux reads a priority from each line, so one process keeps all records in order. */
+/**
+ * The `logger` of util-linux reads a priority from each line, so one process keeps all records in
+ * order.
+ */
 function utilLinuxChannel(path: string): Channel {
   const options = ['--prio-prefix', '--socket-errors=on', '--size=16384', `--socket=${path}`];
   const logger = new LoggerProcess([...options, `--tag=${tag}`, `--id=${process.pid}`]);

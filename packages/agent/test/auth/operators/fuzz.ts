@@ -9,16 +9,19 @@ import { AuditLog } from '../../../src/auth/operators/audit-log.js';
 import type { HandlerQueue } from '../../../src/handlers/handler-queue.js';
 import { SignedEvents, unwrapEvent } from '../../../src/handlers/signed-events.js';
 
-/** Orders expire, so new ones are signed after this many inputs. */
+/** Signed commands expire, so new ones are signed after this many inputs. */
 const roundInputs = 10_000;
 
-/** Signs new orders. Each call of the result gives a node one damaged input, and resolves to the outcome. It rejects if that does harm. */
+/**
+ * Signs new commands. Each call of the returned function feeds a node one corrupted input and
+ * resolves to the outcome, or rejects if the input did harm.
+ */
 export type FuzzTarget = (
   keys: readonly TestKey[],
   operators: Operators,
 ) => Promise<() => Promise<string>>;
 
-/** Resolves to how often each outcome came. */
+/** Resolves to the count of each outcome. */
 export async function fuzz(target: FuzzTarget, count: number): Promise<Map<string, number>> {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-fuzz-'));
   const outcomes = new Map<string, number>();
@@ -37,21 +40,24 @@ export async function fuzz(target: FuzzTarget, count: number): Promise<Map<strin
   }
 }
 
-/** Sends damaged copies of signed events all the way from their bytes to a handler. Each must be refused. */
+/**
+ * Feeds corrupted copies of signed events through the whole path from bytes to handler. Each must
+ * be refused.
+ */
 export const signedEvents: FuzzTarget = async (keys, operators) => {
   const events = new SignedEvents(() => operators);
   const handler = { queue: { state: {} } as HandlerQueue, gate: { take: async () => false } };
   async function refusalOf(payload: Buffer) {
-    const { event, signedCommand: order } = unwrapEvent(
+    const { event, signedCommand: command } = unwrapEvent(
       new UserEvent({ name: 'restart', payload }),
     );
-    return (await events.take(event as UserEvent, order, [handler]))[0]?.refusal;
+    return (await events.take(event as UserEvent, command, [handler]))[0]?.refusal;
   }
   const payload = Buffer.from('now');
   const fields = { action: 'event', resource: 'restart', sha256: payloadHash(payload) };
   const good = keys.map((key) => Buffer.from(wrapPayload(key.order(fields), payload)));
   for (const input of good)
-    if (await refusalOf(input)) throw new Error('an undamaged order was refused');
+    if (await refusalOf(input)) throw new Error('an intact command was refused');
   return async () => {
     const input = damagedCopy(good);
     const refusal = await refusalOf(input).catch((error) => void console.error(error));
@@ -74,9 +80,10 @@ function makeOperators(dir: string) {
   const operators = new Operators({
     policy: () => ({ trustDomain: 'test', signatures: 'require', files }),
     self: () => ({ name: 'web-1', tags: {} }),
-    // Otherwise a damaged signature that passes would be refused as a replay.
+    // Otherwise a corrupted signature that passed would still be refused as a replay.
     used: { add: async () => undefined },
-    // A late record in the directory would make its deletion fail, and that error would hide a finding.
+    // A late write to the directory would make its deletion fail, and that error would mask a
+    // finding.
     audit: new AuditLog({ path: devNull, node: 'web-1', log: () => {} }),
   });
   return { keys: [...plain, authority.certify(TestKey.make(dir, 'bob'), '-n bob')], operators };
@@ -84,7 +91,7 @@ function makeOperators(dir: string) {
 
 export const pick = <Each>(list: readonly Each[]) => list[randomInt(list.length)] as Each;
 
-/** One of the inputs, with changes in one or more places. */
+/** Returns one of the inputs, mutated in one or more places. */
 export function damagedCopy(good: readonly Buffer[]): Buffer {
   let bytes = pick(good);
   while (good.some((each) => each.equals(bytes)) || randomInt(2) === 0) {
@@ -96,7 +103,7 @@ export function damagedCopy(good: readonly Buffer[]): Buffer {
       () => Buffer.from(pick(['null', '[]', '1e999', '"__proto__"'])),
       () => pick(good).subarray(at, at + randomInt(400)),
     ])();
-    // Mostly, the lengths stay right, so that the damage gets past the first reader.
+    // Usually preserve the length, so that the mutation gets past the first parser.
     const removed = randomInt(8) === 0 ? randomInt(100) : part.length;
     bytes = Buffer.concat([bytes.subarray(0, at), part, bytes.subarray(at + removed)]);
   }

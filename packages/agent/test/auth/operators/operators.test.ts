@@ -50,11 +50,11 @@ test.for([
   [{ atMs: Date.now() + hour }, 'in the future (is the clock'],
   [{ atMs: Date.now() - hour }, 'ago (is the clock'],
   [{ atMs: Date.now() - hour, expiresMs: Date.now() + hour }, 'expired'],
-] as const)('an order is refused: $1', async ([fields, reason]) => {
+] as const)('a signed command is refused: $1', async ([fields, reason]) => {
   expect(await (await startNode()).refusal(ada.order(fields))).toContain(reason);
 });
 
-test('a command that is dated back to when its certificate was valid is refused', async () => {
+test('a command that is backdated to when its certificate was valid is refused', async () => {
   const { dir, files, refusal } = await startNode();
   const authority = TestKey.make(dir, 'authority');
   writeFileSync(files.operators, `* cert-authority,namespaces="*@tserf" ${authority.line}`);
@@ -65,22 +65,22 @@ test('a command that is dated back to when its certificate was valid is refused'
   );
 });
 
-test('no order is accepted twice: not at the same time, and not after a restart', async () => {
+test('no command is accepted twice, whether concurrently or after a restart', async () => {
   const node = await startNode();
-  const orders = [1, 2, 3, 4, 5].map((ms) => ada.order({ atMs: Date.now() + ms }));
+  const commands = [1, 2, 3, 4, 5].map((ms) => ada.order({ atMs: Date.now() + ms }));
   const used = 'the command was used before';
 
-  for (const order of orders)
-    expect(await Promise.all([node.refusal(order), node.refusal(order)])).toEqual([
+  for (const command of commands)
+    expect(await Promise.all([node.refusal(command), node.refusal(command)])).toEqual([
       undefined,
       used,
     ]);
 
   const restarted = await startNode('require', node.dir);
-  for (const order of orders) expect(await restarted.refusal(`${order}\nmore`)).toBe(used);
+  for (const command of commands) expect(await restarted.refusal(`${command}\nmore`)).toBe(used);
 });
 
-test('a forgotten order counts as used, but no signer can crowd out the orders of others', async () => {
+test('an evicted command counts as used, but no signer can crowd out the commands of others', async () => {
   const used = await ReplayLog.open(join(root, 'used'), 4);
   const nowMs = Date.now();
   const add = (ms: number, signer: string) => used.add(nowMs + ms, '{}', signer);
@@ -93,7 +93,7 @@ test('a forgotten order counts as used, but no signer can crowd out the orders o
   expect(await add(0, 'ada')).toBeUndefined();
 });
 
-test('a forged order brings no control characters into the audit log', async () => {
+test('a forged command cannot inject control characters into the audit log', async () => {
   const { refusal, records, dir } = await startNode();
 
   await refusal('\x1b[2J\x9b2J');
@@ -106,7 +106,7 @@ test('a padded signature is refused', async () => {
   expect(await (await startNode()).refusal(`${ada.order()}!!!`)).toContain('not signed');
 });
 
-test('a change of the files needs no reload, and files that cannot be trusted allow nothing', async () => {
+test('file changes apply without a reload, and untrusted files allow nothing', async () => {
   const { files, refusal } = await startNode();
   const refuses = (reason: string) =>
     vi.waitFor(async () => expect(await refusal(ada.order())).toContain(reason), 20_000);
@@ -133,26 +133,26 @@ test("with 'signatures: log', the audit log and syslog say what would be refused
   expect(syslog.write.mock.calls[0]?.[0].text).toBe(`audit: ${JSON.stringify(records()[0])}`);
 });
 
-test('a flood of forged orders neither fills the audit log nor keeps a real one out of it', async () => {
+test('a flood of forged commands neither fills the audit log nor keeps a real one out of it', async () => {
   const { refusal, records } = await startNode();
-  const order = ada.order();
+  const command = ada.order();
 
   for (let count = 0; count < 100; count += 1) await refusal(`${count}`.padEnd(30_000, 'x'));
-  await refusal(order);
+  await refusal(command);
 
   const last = records().at(-1);
   expect(JSON.stringify(records()).length).toBeLessThan(20_000);
   expect(last).toMatchObject({ result: 'accepted', signer: 'ada', skipped: 80 });
-  expect(`${last?.command}\n${last?.signature}`).toBe(order);
+  expect(`${last?.command}\n${last?.signature}`).toBe(command);
 });
 
-test('no damaged order reaches a handler', async () => {
+test('no corrupted command reaches a handler', async () => {
   const refusals = await fuzz(signedEvents, 5_000);
 
   expect(refusals.get('the signature does not match the command')).toBeGreaterThan(100);
 });
 
-test('the first audit record after a power failure has a line of its own', async () => {
+test('the first audit record after a power failure starts on a new line', async () => {
   const { dir, refusal } = await startNode();
   writeFileSync(join(dir, 'audit'), '{"time":\0\0\0');
 

@@ -106,7 +106,7 @@ describe('discovery on the loopback interface', () => {
     expect(mute.joined).toEqual([]);
   });
 
-  test('survives invalid messages, and sends nothing after its end', async () => {
+  test('survives invalid messages, and sends nothing after it is stopped', async () => {
     const cluster = newCluster();
     const participant = new Participant(cluster, 1_001);
     await participant.start();

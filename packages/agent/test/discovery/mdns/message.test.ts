@@ -9,7 +9,10 @@ import {
 } from '../../../src/discovery/mdns/message.js';
 import { answersTo, service } from '../../../src/discovery/mdns/service.js';
 
-/** The answer of Serf v0.11.0, node web.1 at 127.0.0.1:21946, to a query for `_serf_clu._tcp.local`. */
+/**
+ * The response of Serf v0.11.0, node web.1 at 127.0.0.1:21946, to a query for
+ * `_serf_clu._tcp.local`.
+ */
 const ofSerf = Buffer.from(
   '000084000000000400000000095f736572665f636c75045f746370056c6f63616c00000c00010000007800080377656201' +
     '31c00cc02c0021000100000078000a000a000155ba02766d00c046000100010000007800047f000001c02c001000010000' +
@@ -39,7 +42,7 @@ describe('a query', () => {
     });
   });
 
-  test('has its id repeated in the answer only if it requests unicast', () => {
+  test('has its ID echoed in the response only if it requests unicast', () => {
     const bytes = encode({ type: 'query', id: 7, questions: [{ type: 'PTR', name }] });
     const unicast = Buffer.from(bytes);
     unicast.writeUInt16BE(0x8001, unicast.length - 2);
@@ -53,7 +56,7 @@ describe('a query', () => {
     expect(replyTo(asked, []).readUInt16BE(0)).toBe(7);
   });
 
-  test('is not accepted with a hundred questions, nor is an answer', () => {
+  test('is rejected if it has a hundred questions or is a response', () => {
     const questions = Array.from({ length: 100 }, () => ({ type: 'PTR' as const, name }));
 
     expect(readQuery(ofSerf)).toBeUndefined();
@@ -61,7 +64,7 @@ describe('a query', () => {
   });
 });
 
-describe('the answer', () => {
+describe('the response', () => {
   test("has the same content as Serf's, and Serf's header", () => {
     const ours = answered('127.0.0.1');
 

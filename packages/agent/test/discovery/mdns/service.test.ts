@@ -19,7 +19,7 @@ const ask = (name: string, type: string) => answersTo({ name, type } as Question
 const types = (name: string, type: string) => ask(name, type).map((answer) => answer.type);
 
 describe('a service', () => {
-  test('has the same names and texts as in Serf', () => {
+  test('has the same names and TXT records as in Serf', () => {
     expect(web).toEqual({
       name: '_serf_clu._tcp.local',
       instance: 'web.1._serf_clu._tcp.local',
@@ -30,7 +30,7 @@ describe('a service', () => {
     });
   });
 
-  test("is refused if the cluster's name does not fit into a DNS label", () => {
+  test('is refused if the cluster name does not fit in a DNS label', () => {
     const facts = { node: 'a', machine: 'vm', host: '10.0.0.1', port: 1 };
 
     expect(() => service({ ...facts, cluster: 'c'.repeat(58) })).toThrow(DiscoveryError);
@@ -38,7 +38,7 @@ describe('a service', () => {
     expect(service({ ...facts, cluster: 'c'.repeat(57) }).name).toHaveLength(74);
   });
 
-  test('cuts long names between characters, and removes empty labels', () => {
+  test('truncates long names at character boundaries, and removes empty labels', () => {
     const named = (node: string) =>
       service({ cluster: 'c', node, machine: 'vm', host: '10.0.0.1', port: 1 }).instance;
 
@@ -81,7 +81,7 @@ describe('the answer to a question', () => {
     expect(types(name, type)).toEqual(expected);
   });
 
-  test('gives an IPv6 address in a record of its own type', () => {
+  test('uses an AAAA record for an IPv6 address', () => {
     const v6 = { ...web, host: 'fd00::2' };
 
     expect(answersTo({ name: web.name, type: 'PTR' }, v6)).toContainEqual(
@@ -90,7 +90,7 @@ describe('the answer to a question', () => {
   });
 });
 
-test('names are compared without case and without the final dot', () => {
+test('name comparison ignores case and the trailing dot', () => {
   expect(isSameName('_Serf_A._tcp.local.', '_serf_a._TCP.local')).toBe(true);
   expect(isSameName('a.local', 'b.local')).toBe(false);
 });

@@ -21,7 +21,7 @@ function provider(name: string, expression: string): void {
 }
 
 describe('a provider in a file', () => {
-  test('gets the keys of the address, and answers with addresses', async () => {
+  test('receives the keys of the address and returns addresses', async () => {
     provider('one.mjs', '["10.0.0.1", "10.0.0.2:" + config.port, "10.0.0.1", "[::1]:7000"]');
 
     expect(await findAddresses('provider=./one.mjs port=7000', { dir })).toEqual([
@@ -39,13 +39,13 @@ describe('a provider in a file', () => {
 
   test.each([
     ['nothing.mjs', 'undefined', 'found undefined, not a list'],
-    // The error repeats a secret.
+    // This error echoes a secret.
     [
       'refused.mjs',
       'Promise.reject(new Error("401 for key " + config.api_key))',
       '401 for key ***',
     ],
-  ])('%s fails with a message about it', async (file, expression, message) => {
+  ])('%s fails with a descriptive message', async (file, expression, message) => {
     provider(file, expression);
 
     const found = findAddresses(`provider=./${file} api_key=hunter2`, { dir });
@@ -53,7 +53,7 @@ describe('a provider in a file', () => {
     await expect(found).rejects.toThrow(`provider=./${file}: ${message}`);
   });
 
-  test('ends when the signal is aborted, also if the provider ignores it', async () => {
+  test('stops when the signal is aborted, even if the provider ignores it', async () => {
     provider('slow.mjs', 'new Promise(() => {})');
     const ending = new AbortController();
 
@@ -64,7 +64,7 @@ describe('a provider in a file', () => {
   });
 });
 
-test('a provider in a package is found from the directory of the configuration', async () => {
+test('a provider package is resolved from the configuration directory', async () => {
   const home = join(dir, 'node_modules', 'tserf-consul');
   mkdirSync(home, { recursive: true });
   writeFileSync(join(home, 'package.json'), '{ "type": "module", "exports": "./index.js" }');
@@ -116,7 +116,7 @@ describe('provider=dns', () => {
     expect(found.sort()).toEqual(['10.0.0.1', '10.0.0.2', 'fd00::1']);
   });
 
-  test('finds hosts and ports of a service, although one host is gone', async () => {
+  test('finds the hosts and ports of a service, even if one host is gone', async () => {
     const found = await findAddresses(`provider=dns name=_serf._tcp.test server=${address}`);
 
     expect(found.sort()).toEqual([
@@ -133,7 +133,7 @@ describe('provider=dns', () => {
     await expect(found).rejects.toThrow("provider=dns: no address found for 'gone.test'");
   });
 
-  test('finds names of the hosts file', async () => {
+  test('finds names in the hosts file', async () => {
     expect(await findAddresses('provider=dns name=localhost')).toContain('127.0.0.1');
   });
 });

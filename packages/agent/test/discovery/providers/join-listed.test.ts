@@ -13,14 +13,14 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(dir, { recursive: true }));
 
-/** An address to join whose provider resolves to the value of this expression. */
+/** Returns a join address whose provider resolves to the value of this expression. */
 function found(name: string, expression: string): string {
   const file = join(dir, `${name}.mjs`);
   writeFileSync(file, `export default { resolve: async () => ${expression} };`);
   return `provider=${file} api_key=hunter2`;
 }
 
-/** The agent at 10.0.0.1:7000, with what it joins and logs. */
+/** Creates a fake agent at 10.0.0.1:7000 that records its joins and log lines. */
 function agentAt(advertised: string) {
   const joined: string[] = [];
   const logged: string[] = [];
@@ -33,7 +33,7 @@ function agentAt(advertised: string) {
   return { agent, joined, logged };
 }
 
-test('found members are joined at the port of this agent, but never the agent itself', async () => {
+test("discovered members are joined on this agent's port, excluding the agent itself", async () => {
   const { agent, joined } = agentAt('203.0.113.1');
   const members = found(
     'members',
@@ -72,7 +72,7 @@ test('without any address, nothing is joined, and the error has the reasons with
   expect(joined).toEqual([]);
 });
 
-test('of hundreds of members, a few are contacted', async () => {
+test('only a few of hundreds of members are contacted', async () => {
   const { agent, joined } = agentAt('10.0.0.1');
 
   await joinListed(

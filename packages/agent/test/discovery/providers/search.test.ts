@@ -12,7 +12,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(dir, { recursive: true }));
 
-test('an agent joins machines that appear later, each once, and goes on after a failure', async () => {
+test('an agent joins machines that appear later, once each, and continues after a failure', async () => {
   // Reads the addresses from a file, which is missing at first.
   const file = join(dir, 'provider.mjs');
   const list = join(dir, 'machines.json');

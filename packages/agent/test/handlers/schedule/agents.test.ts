@@ -7,7 +7,7 @@ import { parseSchedule } from '../../../src/handlers/schedule/schedule.js';
 import { eventually } from '../../running.js';
 import { HandlerCluster } from '../handler-cluster.js';
 
-test('the next agent runs a script for the time that its crashed owner missed', async () => {
+test('the next agent runs a script for the occurrence that its crashed owner missed', async () => {
   await using cluster = new HandlerCluster();
   const ranked = new Owners([{ name: 'a' }, { name: 'b' }, { name: 'c' }]).ownersOf('report');
   const [owner = '', successor = ''] = ranked.map(({ name }) => name);
@@ -16,7 +16,7 @@ test('the next agent runs a script for the time that its crashed owner missed', 
   await cluster.untilAllAgree();
   // Loads the cron library now, so that the reloads below are quick.
   await parseSchedule({ type: 'cron', expression: '@daily', timezone: 'UTC' });
-  // This expression has a single time, so only a late run can write a line.
+  // This expression has a single occurrence, so only a late run can write a line.
   const at = new Date(Math.ceil(Date.now() / 1_000 + 4) * 1_000);
   const fields = [at.getUTCSeconds(), at.getUTCMinutes(), at.getUTCHours(), '* * *'];
   const script = `echo $SERF_SELF_NAME $SERF_EVENT $TSERF_SCHEDULED_AT >>${cluster.dir}/written`;

@@ -10,7 +10,7 @@ function timesAfter(schedule: Schedule, start: string, count: number): string[] 
   return Array.from({ length: count }, () => {
     const before = ms;
     ms = schedule.next(ms);
-    // `latest` must know the same times as `next`.
+    // `latest` must agree with `next`.
     expect([schedule.latest(ms), schedule.latest(ms + 1_500)].map(iso)).toEqual([iso(ms), iso(ms)]);
     expect(schedule.latest(ms - 1)).toBeLessThanOrEqual(before);
     return iso(ms);
@@ -26,7 +26,7 @@ test('an interval is aligned to the clock, not to the start of the agent', async
   ]);
 });
 
-test('a cron expression has names of days', async () => {
+test('a cron expression can use day names', async () => {
   expect(timesAfter(await cron('30 3 * * mon-fri'), '2030-01-04T00:00Z', 2)).toEqual([
     '2030-01-04T03:30Z',
     '2030-01-07T03:30Z',

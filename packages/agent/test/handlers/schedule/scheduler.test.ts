@@ -101,7 +101,7 @@ class World {
 }
 
 describe('a scheduled handler', () => {
-  test('runs on every member, but not for times before its start', async () => {
+  test('runs on every member, but not for occurrences before its start', async () => {
     await until(70);
     const world = new World();
     for (const member of ['a', 'b']) await world.start(member, { isSingle: false });
@@ -111,7 +111,7 @@ describe('a scheduled handler', () => {
     expect(world.summary).toEqual(['a for 120 at 120', 'b for 120 at 120']);
   });
 
-  test('never overlaps itself, and then runs once for the times that it missed', async () => {
+  test('never overlaps itself, and combines missed runs into one', async () => {
     const world = await World.of('a');
     world.runSeconds = 150;
     await until(100);
@@ -123,7 +123,7 @@ describe('a scheduled handler', () => {
     expect(world.log).toEqual([expect.stringContaining("'job' is behind schedule")]);
   });
 
-  test("doesn't make up for the time in which `where` didn't select the node", async () => {
+  test("doesn't backfill the period in which `where` didn't select the node", async () => {
     const world = await World.of('a');
     world.listed.delete('a');
     await until(130);
@@ -134,7 +134,7 @@ describe('a scheduled handler', () => {
     expect(world.summary).toEqual(['a for 180 at 180']);
   });
 
-  test('keeps its progress at a reload, and starts afresh with another schedule', async () => {
+  test('keeps its progress across a reload, and starts over with a different schedule', async () => {
     const world = await World.of('a');
     await until(61);
     await world.configure('a');
@@ -185,7 +185,7 @@ describe('with `single`', () => {
     expect(world.log).toEqual([]);
   });
 
-  test('a run that falls into a takeover happens late', async () => {
+  test('a run that is due during a failover happens late', async () => {
     const world = await World.of('a', 'b', 'c');
     await until(58);
     world.crash('a');
@@ -251,7 +251,7 @@ describe('with `single`', () => {
     ]);
   });
 
-  test('an owner without the handler is passed over, with a warning', async () => {
+  test('an owner without the handler is skipped, with a warning', async () => {
     const world = new World();
     for (const member of 'abc') await world.start(member, { hasHandler: member !== 'a' });
 
@@ -261,7 +261,7 @@ describe('with `single`', () => {
     expect(world.log).toEqual([expect.stringContaining("its owner 'a' doesn't have it")]);
   });
 
-  test('each side of a partition runs it, and one again afterwards', async () => {
+  test('each side of a partition runs it, and only one member once it heals', async () => {
     const world = await World.of('a', 'b');
     world.sees = world.canReach = () => false;
     await until(70);
@@ -285,7 +285,7 @@ describe('with `single`', () => {
     expect(world.summary).toEqual(['a for 60 at 60']);
   });
 
-  test('no time is lost and none is finished twice, whenever members crash and return', async () => {
+  test('no occurrence is lost or finished twice, whenever members crash and return', async () => {
     const outage = fc.record({
       member: fc.constantFrom('a', 'b'),
       after: fc.integer({ min: 20, max: 70 }),

@@ -20,7 +20,7 @@ async function write(name: string, text: string): Promise<string> {
   return join(dir, name);
 }
 
-test('every file has a report, also after a bad one', async () => {
+test('every file gets a report, even after an invalid one', async () => {
   const good = await write('good.yaml', 'tags: { version: 1.10 }');
   const bad = await write('bad.yaml', 'bind: 1\nprofil: lan');
   const missing = join(dir, 'missing');
@@ -57,7 +57,7 @@ test('all invalid values are reported', async () => {
   ]);
 });
 
-test('an unknown key does not hide other mistakes', async () => {
+test('an unknown key does not hide other errors', async () => {
   const file = await write('a.yaml', 'log_level: FOO\nnope: 1\nbind: 5\nprofile: y');
 
   const [report] = await checkConfigFiles([file]);
@@ -79,7 +79,7 @@ test('the size of tags does not matter for protocol 2, which does not send them'
   expect((await checkConfigFiles([old]))[0]?.problems).toEqual([]);
 });
 
-test('files without mistakes can be invalid together', async () => {
+test('individually valid files can be invalid together', async () => {
   const tags = await write('1.yaml', 'tags: { role: web }');
   const file = await write('2.yaml', 'tags_file: ./tags.json');
 
@@ -110,7 +110,7 @@ test('each file of a directory is checked', async () => {
   ]);
 });
 
-test('everything that an agent cannot use on this host is reported, in the order of the file', async () => {
+test('everything that an agent cannot use on this host is reported, in file order', async () => {
   const problems = [
     [
       'bind: ::1',
@@ -184,7 +184,7 @@ function literal(text: string): string {
   return text.replace(/[[\]().]/g, '\\$&');
 }
 
-test('plugins that share a name are a warning', async () => {
+test('plugins that share a name cause a warning', async () => {
   await write('pager.mjs', `export default { name: 'pager', onMembers() {} };`);
   await write('siren.mjs', `export default { name: 'siren', onMembers() {} };`);
   const file = await write(
@@ -197,7 +197,7 @@ test('plugins that share a name are a warning', async () => {
   ]);
 });
 
-test('a plugin that answers its copies on other members can have one entry only', async () => {
+test('a plugin that serves queries from other members can have only one entry', async () => {
   const protocol = protocolSource('pager', { queries: { page: 'member' } });
   await write('pager.mjs', `export default { name: 'pager', protocol: ${protocol}, setup() {} };`);
   const first = await write('a.yaml', 'handlers:\n- use: ./pager.mjs');
@@ -210,7 +210,7 @@ test('a plugin that answers its copies on other members can have one entry only'
   ]);
 });
 
-test('a plugin with queries of its own accepts any events', async () => {
+test('a plugin that declares queries accepts any events', async () => {
   await write(
     'news.mjs',
     `export default { name: 'news', protocol: ${protocolSource('news', { queries: { read: 'read' } })}, setup() {} };`,
@@ -220,7 +220,7 @@ test('a plugin with queries of its own accepts any events', async () => {
   expect(await checkConfigFiles([file])).toMatchObject([{ problems: [] }]);
 });
 
-test('mistakes in the use of a plugin are reported at their places', async () => {
+test('errors in a plugin entry are reported with their positions', async () => {
   const zod = import.meta.resolve('zod');
   await write(
     'pager.mjs',
@@ -282,8 +282,8 @@ test('a schedule that cannot run is reported with its line', async () => {
   `);
 });
 
-test('secrets that every user can read get a warning, which does not show them', async () => {
-  // The temporary directory of a user may be closed to others.
+test('world-readable secrets cause a warning that does not reveal them', async () => {
+  // A user's temporary directory may not be accessible to others.
   await rm(dir, { recursive: true });
   dir = await mkdtemp('/tmp/tserf-check-');
   const keys = await write('keys', '["HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8="]');
@@ -301,7 +301,7 @@ test('secrets that every user can read get a warning, which does not show them',
   expect(await warnings(0o755, 0o640)).toEqual([]);
 });
 
-test('a token in place of its SHA-256 is refused and not shown, and so is an unknown right', async () => {
+test('a token in place of its SHA-256 is refused and not shown, and an unknown permission is refused', async () => {
   const file = await write(
     'a.yaml',
     'tokens: [{ name: ci, sha256: hidden, permissions: [write] }]',
@@ -356,7 +356,7 @@ describe('for another machine', () => {
     expect(report?.problems).toEqual([expect.stringContaining("'sever': unknown key")]);
   });
 
-  test('what is not installed here is reported as unchecked', async () => {
+  test('plugins that are not installed here are reported as unchecked', async () => {
     const report = await check(
       'handlers: [{ use: ./absent.mjs }]\nretry_join: ["provider=@acme/inventory rack=7"]',
     );
@@ -370,7 +370,7 @@ describe('for another machine', () => {
     });
   });
 
-  test('a misspelled plugin of an installed package is a mistake', async () => {
+  test('a misspelled plugin in an installed package is an error', async () => {
     const report = await check('handlers: [{ use: "zod/deplyo" }]');
 
     expect(report).toMatchObject({
@@ -379,7 +379,7 @@ describe('for another machine', () => {
     });
   });
 
-  test('missing operators are a mistake only if the machine has no other files', async () => {
+  test('missing operators are an error only if the machine has no other files', async () => {
     const text = 'handlers: [{ script: ./x.sh, on: user, signed: true }]';
     const missing = [expect.stringContaining("needs the 'operators' setting")];
 
@@ -406,7 +406,7 @@ test("'signed: true' names the queries of a plugin that it would not cover", asy
   ]);
 });
 
-test('a socket needs a directory that not everybody can write to, which need not exist', async () => {
+test('a socket needs a directory that is not world-writable, but it does not have to exist', async () => {
   const check = async (socket: string) => {
     const [report] = await checkConfigFiles([await write('a.yaml', `rpc_socket: ${socket}`)]);
     return report?.problems;

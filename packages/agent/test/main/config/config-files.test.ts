@@ -80,7 +80,7 @@ test('files of a directory that a setting names are not read as configuration', 
   expect(mergeLayers(layers).role).toBeUndefined();
 });
 
-test('the files that npm creates beside the configuration are not read as configuration', async () => {
+test('the files that npm creates next to the configuration are not read as configuration', async () => {
   await write('agent.yaml', 'bind: a');
   await write('package.json', '{"dependencies":{"tserf-backup":"^1.0.0"}}');
   await write('package-lock.json', '{"lockfileVersion":3}');
@@ -123,7 +123,7 @@ test.each(['/nonexistent.json', ''])(
   },
 );
 
-test('one problem is reported in one line, with its place', async () => {
+test('a single problem is reported on one line, with its position', async () => {
   const path = await write('a.json', '{\n  "node_name": 5\n}');
   const problem = `${path}:2:16: 'node_name' must be a string, got the number 5`;
 
@@ -146,7 +146,7 @@ test('several problems are reported together', async () => {
   });
 });
 
-test('a syntax error has its place', async () => {
+test('a syntax error has a position', async () => {
   const path = await write('a.json', '{"a" 1}');
 
   expect(await failure([path])).toMatchObject({

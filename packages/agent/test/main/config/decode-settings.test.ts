@@ -37,7 +37,7 @@ describe('a file that Serf accepts', () => {
 
     expect(Object.keys(settings ?? {})).toHaveLength(44);
     expect(settings).toMatchObject({ reconnect_interval: 30_000, tombstone_timeout: 86_400_000 });
-    // JSON is YAML, and no text of this file looks like another kind of value.
+    // JSON is valid YAML, and no string in this file looks like another type.
     expect(yaml(everyKey).settings).toEqual(settings);
   });
 
@@ -107,7 +107,7 @@ describe('a file that Serf refuses', () => {
     expect(problems(json(text))).toEqual([problem]);
   });
 
-  test('all problems are reported, in the order of the file', () => {
+  test('all problems are reported in file order', () => {
     const text =
       '{\n "nope": 1,\n "bind": true,\n "bar": 2,\n "replay_on_join": 1,\n "retry_interval": "3 h"\n}';
 
@@ -120,7 +120,7 @@ describe('a file that Serf refuses', () => {
     ]);
   });
 
-  test('a problem has its place', () => {
+  test('a problem has a position', () => {
     expect(json('{\n  "tags": {\n    "a": 1\n  }\n}').problems).toMatchObject([
       { at: { line: 3, column: 10 } },
     ]);
@@ -211,7 +211,7 @@ describe('handlers:', () => {
   });
 });
 
-test('every value has a place, also an item of a list and a tag', () => {
+test('every value has a position, including list items and tags', () => {
   const decoded = yaml('bind: a\nstart_join:\n  - x\n  - y\nTags:\n  role: web\n');
 
   const { placeOf } = decoded;

@@ -46,7 +46,7 @@ test('name, address and tags come from the instance', async () => {
   });
 });
 
-test('settings of files and flags have priority, and the origin of each value is shown', async () => {
+test('files and flags take precedence, and the origin of each value is shown', async () => {
   const flags = { ...configured('yaml', `${yaml}tags: { role: db }`), node: 'one' };
 
   const shown = await showConfig(flags, { format: 'yaml', showsSecrets: false, notice: () => {} });
@@ -57,7 +57,7 @@ test('settings of files and flags have priority, and the origin of each value is
   expect(shown).toMatch(/^ {2}role: db # .*\.yaml:7:9$/m);
 });
 
-test('an unknown path is reported with its place', async () => {
+test('an unknown path is reported with its position', async () => {
   const flags = configured('yaml', 'ec2:\n  tags: { rack: placement/rack }');
 
   await expect(resolve(flags)).rejects.toThrow(

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { z } from 'zod';
 import { configJsonSchema } from '../../../src/main/config/json-schema.js';
 
-describe('an editor that checks a file by the schema', () => {
+describe('an editor that validates a file against the schema', () => {
   const schema = z.fromJSONSchema(configJsonSchema() as Parameters<typeof z.fromJSONSchema>[0]);
 
   test.each([
@@ -35,7 +35,7 @@ describe('an editor that checks a file by the schema', () => {
     [{ tags: { a: ['x'] } }],
     [{ handlers: [{ on: 'user' }] }],
     [{ mdns: { iface: 'lo' } }],
-  ])('marks %j as wrong', (file) => {
+  ])('marks %j as invalid', (file) => {
     expect(schema.safeParse(file).success).toBe(false);
   });
 });

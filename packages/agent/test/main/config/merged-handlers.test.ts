@@ -11,7 +11,8 @@ import {
 } from '../../../src/main/config/resolve-config.js';
 import { showConfig } from '../../../src/main/config/show-config.js';
 
-// `config check` loads plugins in threads, which take a while to start from source on a busy machine.
+// `config check` loads plugins in threads, which take a while to start from source on a busy
+// machine.
 vi.setConfig({ testTimeout: 120_000 });
 
 const plugin = `import { z } from '${import.meta.resolve('zod')}';
@@ -28,7 +29,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dir, { recursive: true }));
 
-/** Writes a file with one entry for the plugin. The given lines begin at line 3, column 3. */
+/** Writes a file with one entry for the plugin. The given lines start at line 3, column 3. */
 async function entry(name: string, ...lines: string[]): Promise<string> {
   const text = ['handlers:', '- use: ./ship.mjs', ...lines.map((line) => `  ${line}`)].join('\n');
   await writeFile(join(dir, name), text);
@@ -37,7 +38,7 @@ async function entry(name: string, ...lines: string[]): Promise<string> {
 
 const handlers = async () => (await readSettings({ configPaths: [dir] })).handlers;
 
-test('entries of one plugin become one, with the apps and files of all', async () => {
+test('entries of one plugin are merged, with the apps and files of all of them', async () => {
   await entry(
     'a.yaml',
     'thread: true',
@@ -71,7 +72,7 @@ test('entries with different names stay separate', async () => {
   expect(await handlers()).toMatchObject([{ with: { region: 'eu' } }, { with: { region: 'us' } }]);
 });
 
-test('a relative path names another plugin in another directory', async () => {
+test('the same relative path in another directory is a different plugin', async () => {
   await mkdir(join(dir, 'sub'));
   const configPaths = [await entry('a.yaml'), await entry('sub/b.yaml')];
 
@@ -123,7 +124,7 @@ test.each([
   },
 );
 
-test('a mistake in merged options is reported for the file and line that has it', async () => {
+test('an error in merged options is reported with its original file and line', async () => {
   await entry(
     'a.yaml',
     'with: { region: eu, apps: { shop: { dir: /shop } }, files: [{ path: /a }] }',

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { checkConfigFiles } from '../../../src/main/config/check-files.js';
 
-/** Files with one mistake each, and the place and text of its message. */
+/** Files with one error each, and the position and text of its message. */
 const mistakes: Readonly<Record<string, string>> = {
   'bare-duration.yaml':
     '1:17: \'retry_interval\' must be a duration such as "30s", got the number 30',

@@ -58,6 +58,6 @@ test.each<[Settings, string]>([
     "'handlers[0].where': invalid pattern role=[: error parsing regexp: missing closing ]: `[` in a.yaml:1:2",
   ],
   [{ protocol: 9 }, "Protocol version '9' too high."],
-])('%j refuses the whole', async (file, message) => {
+])('%j rejects the whole reload', async (file, message) => {
   await expect(reload(file)).rejects.toThrow(message);
 });

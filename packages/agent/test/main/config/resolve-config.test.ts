@@ -55,7 +55,7 @@ test('warnings are printed before the first error', async () => {
   expect(notices).toEqual(["Deprecation warning: 'Role' has been replaced with 'Tags'"]);
 });
 
-test('a start names all wrong values, each with its place', async () => {
+test('startup reports all invalid values, each with its position', async () => {
   const path = join(dir, 'wrong.yaml');
   await writeFile(
     path,
@@ -174,7 +174,7 @@ const samples: Readonly<Record<string, unknown>> = {
   tags: { a: 'b' },
   handlers: [{ script: 'x', on: 'user' }],
   tokens: [{ name: 'ci', sha256: 'a'.repeat(64), permissions: ['read'] }],
-  // These accept some texts only.
+  // These accept only certain strings.
   encrypt_key: 'YWJj',
   interface: loopback,
   'mdns.interface': loopback,

@@ -42,7 +42,7 @@ describe('every value is shown with its origin', () => {
     expect(lines).toContain('tags: {} # default');
   });
 
-  test('each tag, and each item of a list', async () => {
+  test('each tag and each list item', async () => {
     const one = await write('1.json', '{"tags":{"a":"1","b":"2"},"start_join":["x"]}');
     const two = await write('2.yaml', 'tags: {b: 1.10}\nstart_join:\n- y\n- z\n');
     const flags = { configPaths: [one, two], tag: ['c=3'], join: ['w'], role: 'web' };
@@ -98,7 +98,7 @@ describe('secrets', () => {
     expect(shown).toContain('rpc_auth: (hidden, see -show-secrets) # -rpc-auth');
   });
 
-  test('in the options of a plugin are hidden, too', async () => {
+  test('in plugin options are also hidden', async () => {
     const options = `{ '~standard': { validate: (value) => ({ value }) } }`;
     await write('chat.mjs', `export default { name: 'chat', onUser() {}, options: ${options} };`);
     const file = await write('a.yaml', 'handlers: [{ use: ./chat.mjs, with: { token: hush } }]');
@@ -124,7 +124,7 @@ describe('secrets', () => {
   });
 });
 
-test('the output is a file with the same meaning', async () => {
+test('the output is an equivalent configuration file', async () => {
   const flags: AgentFlags = {
     node: '007',
     tag: ['version=1.10', 'on=yes', 'empty='],
@@ -154,7 +154,7 @@ test('the output is a file with the same meaning', async () => {
   });
 });
 
-test('a configuration that fails only at the start is shown with a notice', async () => {
+test('a configuration that fails only at startup is shown with a notice', async () => {
   await show({ tag: ['a=b'], 'tags-file': 'x' });
 
   expect(notices).toEqual([

@@ -61,7 +61,7 @@ describe('the console', () => {
     expect(text().match(/\[[A-Z]+\]/g)).toEqual(['[WARN]', '[ERR]']);
   });
 
-  test('writes the records of a turn of the event loop at once, before a later message', () => {
+  test('batches the records of one event loop tick, and writes them before a later message', () => {
     const written: string[] = [];
     const console = new Console({ write: (text) => written.push(text) });
     console.releaseLog();
@@ -75,7 +75,7 @@ describe('the console', () => {
     ]);
   });
 
-  test('shows held warnings and then the reason when the start fails', () => {
+  test('shows buffered warnings and then the reason when startup fails', () => {
     const { console, text } = recorder();
     console.log(logRecord('INFO', 'agent: Serf agent starting', noon));
     console.log(

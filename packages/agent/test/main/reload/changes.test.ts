@@ -64,7 +64,7 @@ describe('settings that need a restart are named', () => {
     expect(changesBetween(inUse({}), inUse(after))).toEqual({ applied: [], needRestart });
   });
 
-  test('addresses are compared by their texts', () => {
+  test('addresses are compared as written', () => {
     const before = inUse({}, { bind: 'web-1', interface: '' });
 
     expect(changesBetween(before, inUse({}, { bind: 'web-1' })).needRestart).toEqual([]);

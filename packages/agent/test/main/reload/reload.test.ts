@@ -31,7 +31,7 @@ async function start(text: string, flags: Partial<AgentFlags> = {}): Promise<voi
   await agent.until('Log data will now stream in');
 }
 
-/** Sends SIGHUP and resolves to the output about it, without the log. */
+/** Sends SIGHUP and resolves to the resulting output, without the log. */
 async function reload(text: string): Promise<string> {
   await writeFile(file, text);
   return hangUp();
@@ -78,7 +78,7 @@ test('a new leave_on_terminate applies to the next SIGTERM', async () => {
   expect(agent.stdout).toContain('Gracefully shutting down agent...');
 });
 
-test('tags of the file change, and tags set at run time stay', async () => {
+test('tags from the file are updated, and tags set at runtime are kept', async () => {
   await start('tags: {role: web, zone: 1}', { tag: ['flag=x'] });
   await using client = await Client.connect({ address: rpc });
   await client.updateTags({ set: { run: 'time' } });
@@ -91,7 +91,7 @@ test('tags of the file change, and tags set at run time stay', async () => {
   expect(await tags()).toEqual({ role: 'db', new: '1.10', flag: 'x', run: 'time' });
 });
 
-test('new handlers run from the next event on', async () => {
+test('new handlers run starting with the next event', async () => {
   const old = join(dir, 'old');
   const both = join(dir, 'both');
   await start(`event_handlers: ["user=echo $SERF_USER_EVENT >>${old}"]`);
@@ -165,7 +165,7 @@ test('an invalid log level does not prevent other changes', async () => {
   );
 });
 
-test('settings that need a restart are named at every reload', async () => {
+test('settings that need a restart are listed on every reload', async () => {
   await start('profile: local');
   const said = `${reloading}    Restart required to apply: rpc_auth, start_join\n`;
 
@@ -228,7 +228,7 @@ test('a client that reloads learns what was applied, and what needs a restart', 
   expect(await tags()).toEqual({ role: 'db' });
 });
 
-test('a client that reloads an invalid file gets the mistake, and nothing changes', async () => {
+test('a client that reloads an invalid file gets the error, and nothing changes', async () => {
   await start('tags: { role: web }');
 
   expect(await reloadByClient('tags: { role: db }\nprofil: wan')).toMatchObject({
@@ -238,7 +238,7 @@ test('a client that reloads an invalid file gets the mistake, and nothing change
   expect(await tags()).toEqual({ role: 'web' });
 });
 
-test('a client that loses permissions by its own reload gets the answer, and is then disconnected', async () => {
+test('a client that loses permissions through its own reload gets the response, and is then disconnected', async () => {
   await start('');
   await using client = await Client.connect({ address: rpc });
   await writeFile(file, 'rpc_anonymous: read');

@@ -21,7 +21,7 @@ function setUp() {
   return { loop, delivered };
 }
 
-test('the first event of a name is delivered at once, and those that follow it as one', () => {
+test('the first event of a name is delivered immediately, and subsequent ones are coalesced', () => {
   const { loop, delivered } = setUp();
 
   loop.take({ type: 'member-join', members: [member('a')] });
@@ -36,7 +36,7 @@ test('the first event of a name is delivered at once, and those that follow it a
   expect(delivered).toEqual(['deploy', 'member-join', 'deploy']);
 });
 
-test('queries, and events sent without coalescing, are delivered at once', () => {
+test('queries and non-coalescing events are delivered immediately', () => {
   const { loop, delivered } = setUp();
 
   loop.take({ type: 'member-join', members: [member('a')] });
@@ -59,7 +59,7 @@ test('a flood of events is delivered early, and none is lost', () => {
   expect(delivered).toHaveLength(20_000);
 });
 
-test('nothing is delivered after the stop', () => {
+test('nothing is delivered after stopping', () => {
   const { loop, delivered } = setUp();
 
   loop.take(user('held', true));

@@ -111,14 +111,14 @@ describe('a flush returns', () => {
     expect(coalescer.flush()).toEqual([{ type: 'member-update', members: [moved] }]);
   });
 
-  test('every reap: a reaped member is forgotten', () => {
+  test('every reap, because a reaped member is forgotten', () => {
     const coalescer = new MemberCoalescer(periods);
     flush(coalescer, 'reap:a');
 
     expect(flush(coalescer, 'reap:a')).toEqual(['reap:a']);
   });
 
-  test('each member once at most', () => {
+  test('each member at most once', () => {
     const kinds = fc.constantFrom('join', 'leave', 'failed', 'update', 'reap');
     const changes = fc.array(
       fc.tuple(kinds, fc.constantFrom('a', 'b', 'c')).map((pair) => pair.join(':')),

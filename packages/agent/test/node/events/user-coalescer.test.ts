@@ -32,7 +32,7 @@ test.each([
   expect(flush(coalescer, 20)).toEqual([]);
 });
 
-test('the first event of a name is due at once, and those behind it when it is quiet, or after three seconds', () => {
+test('the first event of a name is due immediately, and later ones after a quiet period or three seconds', () => {
   const coalescer = new UserCoalescer(periods);
   expect(coalescer.add(event('a@1:'), 0)).toBe(20);
   expect(flush(coalescer, 20)).toEqual(['a@1:']);

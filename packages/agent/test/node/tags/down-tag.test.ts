@@ -11,7 +11,7 @@ test.each([
   expect(downServices(tags)).toEqual(services);
 });
 
-test('a member cannot name an endless number of services', () => {
+test('the number of services that a member can list is bounded', () => {
   const down = Array.from({ length: 100_000 }, (_, index) => index).join(',');
 
   expect(downServices({ down })).toHaveLength(100);

@@ -116,7 +116,7 @@ test('a failed change does not block the next one', async () => {
   expect(tags.current).toEqual({ a: '1' });
 });
 
-test('a reload applies changes of the configuration and keeps tags set at run time', async () => {
+test('a reload applies configuration changes and keeps tags set at runtime', async () => {
   const before = { role: 'web', dc: 'east', v: '1' };
   const tags = await open({ tags: before });
   await tags.update({ set: { dc: 'west', run: 'time' }, delete: ['role'] }, announce);
@@ -153,7 +153,7 @@ test('a tag has the values of all plugins, and is sent only when it changes', as
   await expect(readFile(file)).rejects.toThrow('ENOENT');
 });
 
-test('the tag of an operator hides those of plugins, until it is deleted', async () => {
+test("an operator's tag overrides those of plugins until it is deleted", async () => {
   const tags = await open({ tags: { busy: 'by hand' } });
 
   await tags.setForPlugin({}, 'busy', 'true', announce);
@@ -163,7 +163,7 @@ test('the tag of an operator hides those of plugins, until it is deleted', async
   expect(announced).toEqual([{ set: { busy: 'true' }, delete: [] }]);
 });
 
-test('a tag of a plugin that is too long is refused, and does not block others', async () => {
+test('a plugin tag that is too long is refused, and does not block others', async () => {
   const tags = await open({});
   const plugin = {};
   await expect(tags.setForPlugin(plugin, 'down', 'x'.repeat(600), announce)).rejects.toThrow(
@@ -175,7 +175,7 @@ test('a tag of a plugin that is too long is refused, and does not block others',
   expect(announced).toEqual([{ set: { down: 'web' }, delete: [] }]);
 });
 
-test('all plugins together change the tag down at most once in ten seconds', async () => {
+test('all plugins together change the down tag at most once every ten seconds', async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const tags = await open({});

@@ -13,7 +13,7 @@ beforeEach(async () => {
 afterEach(() => rm(dir, { recursive: true }));
 
 describe('the format', () => {
-  test('is the format of Serf', async () => {
+  test("matches Serf's", async () => {
     const ofSerf = await readFile(new URL('../../vectors/tags-file', import.meta.url), 'utf8');
 
     await writeFile(path, ofSerf);

@@ -61,7 +61,7 @@ test('a stopped follower gets no more records', () => {
   expect(live).toEqual(['heard']);
 });
 
-test('a long record is cut, so that data of other members cannot fill the memory', () => {
+test('a long record is truncated, so that data from other members cannot exhaust memory', () => {
   const long = 'x'.repeat(1_000_000);
 
   const { text, line } = logRecord('INFO', `agent: Force leaving node: ${long}`, new Date(0));

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { makePipes } from '../../../src/system/processes/pipes.js';
 
-test('Node.js still resolves modules behind symbolic links after pipes were made', async () => {
+test('Node.js still resolves modules behind symlinks after pipes have been created', async () => {
   const dir = realpathSync(mkdtempSync(join(tmpdir(), 'tserf-pipes-')));
   mkdirSync(join(dir, 'real'));
   symlinkSync('real', join(dir, 'link'));

@@ -20,7 +20,7 @@ async function startGroup() {
   return { leader: child.pid as number, exited };
 }
 
-test('a slow list of processes does not delay SIGKILL', async () => {
+test('a slow process scan does not delay SIGKILL', async () => {
   readdir.mockReturnValue(new Promise(() => {}));
   const { leader, exited } = await startGroup();
 
@@ -29,8 +29,8 @@ test('a slow list of processes does not delay SIGKILL', async () => {
   expect(await exited).toEqual([null, 'SIGKILL']);
 });
 
-// An agent that still reads files when it exits assumes that the disk hangs, and kills itself.
-test('no scan of the processes outlives its time limit', async () => {
+// An agent that is still reading files at exit assumes that the disk is hung, and kills itself.
+test('no process scan outlives its time limit', async () => {
   readdir.mockResolvedValue(Array.from({ length: 10_000 }, (_, index) => String(index + 1)));
   readFile.mockImplementation(() => sleep(5, '1 (init) S 0 1 1'));
   const { leader } = await startGroup();

@@ -40,7 +40,7 @@ test('the error of a failed command contains its status and what it printed', as
   expect(error.output).toBe('bad line 3\ntest failed\n');
 });
 
-test('a command that takes too long is ended with everything that it started', async () => {
+test('a command that times out has its process group killed', async () => {
   const error = await runCommand('sleep 600 & echo $!; wait', {
     ...options,
     timeoutMs: 2_000,
@@ -51,7 +51,7 @@ test('a command that takes too long is ended with everything that it started', a
   await eventually(() => !isRunning(sleeper));
 });
 
-test('a server that a command starts goes on only if it is wanted', async () => {
+test('a server that a command starts keeps running only with leavesGroup', async () => {
   const start = 'sleep 600 > /dev/null 2>&1 & echo $!';
 
   const ended = Number(await runCommand(start, options));
@@ -62,7 +62,7 @@ test('a server that a command starts goes on only if it is wanted', async () => 
   process.kill(left);
 });
 
-test('an aborted signal ends the command', async () => {
+test('aborting the signal kills the command', async () => {
   const stopped = AbortSignal.abort();
 
   await expect(runCommand('sleep 600', { ...options, signal: stopped })).rejects.toThrow(

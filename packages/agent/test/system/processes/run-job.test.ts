@@ -16,7 +16,7 @@ test('a function runs in another thread, and its error arrives with its code', a
   });
 });
 
-test('a job that never ends is ended at its timeout or by its plugin, and the next one gets its thread', async () => {
+test('a runaway job is terminated at its timeout or by its plugin, and the next one gets a thread', async () => {
   const plugin = new AbortController();
   const [late, endless] = [
     runJob(module, 'hang', undefined, { signal, timeoutMs: 2_000 }),
@@ -30,6 +30,6 @@ test('a job that never ends is ended at its timeout or by its plugin, and the ne
   expect(await endless).toBe('the plugin was stopped');
 });
 
-test('a job that needs too much memory ends without the agent', async () => {
+test('a job that uses too much memory is terminated without affecting the agent', async () => {
   await expect(runJob(module, 'hoard', undefined, { signal })).rejects.toThrow('memory');
 }, 120_000);

@@ -27,7 +27,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
   setMaxListeners(0, running.signal);
   afterAll(() => running.abort());
 
-  /** The defaults are those of a script in Serf's form. */
+  /** The defaults are those of a Serf-style script. */
   async function run(
     script: string,
     options: Partial<ProcessOptions> = {},
@@ -84,7 +84,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
     expect(await run('', { program })).toMatchObject({ output: 'a b|$HOME|*|' });
   });
 
-  test('of ten megabytes of output, the last bytes and the total are kept', async () => {
+  test('with ten megabytes of output, the tail and the total size are kept', async () => {
     const { output, writtenBytes } = await run('yes 0123456 | head -c 10000000; echo; echo end');
 
     expect(writtenBytes).toBe(10_000_005);
@@ -105,13 +105,13 @@ describe.each(platforms)('over %s', (kind, platform) => {
     });
   });
 
-  test('a short input that the process ignores is no error', async () => {
+  test('a short input that the process ignores is not an error', async () => {
     const runs = Array.from({ length: 20 }, () => run('exit', { input: Buffer.from('short') }));
 
     for (const { inputError } of await Promise.all(runs)) expect(inputError).toBeUndefined();
   });
 
-  test('a megabyte of input arrives complete', async () => {
+  test('a megabyte of input arrives intact', async () => {
     const { output } = await run('wc -c', { input: new Uint8Array(1_000_000) });
 
     expect(output.trim()).toBe('1000000');
@@ -135,7 +135,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
     expect(output).toBe('early\nlate\n');
   });
 
-  test('without a group of its own, an aborted process goes on by itself', async () => {
+  test('without its own group, an aborted process keeps running', async () => {
     const file = join(dir, `aborted-${kind}`);
     const aborter = new AbortController();
     const result = run(`echo begun >${file}; sleep 0.5; echo over >>${file}`, {}, aborter.signal);
@@ -147,7 +147,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
     await eventually(() => readFileSync(file, 'utf8') === 'begun\nover\n');
   });
 
-  test('what a process leaves behind in its own group is ended, not waited for', async () => {
+  test('background processes left in the group are killed, not awaited', async () => {
     const file = join(dir, `grandchild-${kind}`);
     const script = `(echo $$ >/dev/null; exec sleep 60) & echo $! >${file}; echo fg`;
 
@@ -160,7 +160,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
   });
 
   test.each([true, false])(
-    'an abort ends the whole group, also processes that ignore SIGTERM (waitsForOutput: %s)',
+    'an abort kills the whole group, including processes that ignore SIGTERM (waitsForOutput: %s)',
     async (waitsForOutput) => {
       const file = join(dir, `group-${kind}-${waitsForOutput}`);
       const script = `trap '' TERM; sleep 60 & echo waiting; echo $! >${file}; sleep 60; sleep 60`;
@@ -188,7 +188,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
     expect(existsSync(file)).toBe(false);
   });
 
-  test('many processes at once do not mix up their channels', async () => {
+  test('concurrent processes do not mix up their streams', async () => {
     const runs = Array.from({ length: 20 }, (_, index) =>
       run('cat', { input: Buffer.from(`number ${index}`) }),
     );
@@ -199,7 +199,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
   });
 
   if (kind === 'pipes') {
-    test('the standard channels are pipes that can be opened by name', async () => {
+    test('the standard streams are pipes that can be opened by name', async () => {
       const script =
         'cat /dev/stdin; echo err >/dev/stderr; echo out >/dev/stdout; test -p /dev/stdin && echo pipe';
 

@@ -7,7 +7,7 @@ test('control characters are replaced by their octal codes', () => {
   expect(oneLine('agent: output: a\tb\r\nc\u007f ü')).toBe('agent: output: a#011b#015#012c#177 ü');
 });
 
-test('a text that is too long is cut between characters', () => {
+test('overlong text is truncated at a character boundary', () => {
   const cut = oneLine('ü'.repeat(5_000));
 
   expect(cut).toBe(`${'ü'.repeat(4_000)}…`);

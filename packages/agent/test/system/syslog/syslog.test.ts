@@ -11,7 +11,7 @@ import { eventually } from '../../running.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
-/** There, records go to the system log, not to a socket. */
+/** On macOS, records go to the system log instead of a socket. */
 const isMac = process.platform === 'darwin';
 
 let dir = '';
@@ -24,7 +24,10 @@ afterEach(async () => {
   await rm(dir, { recursive: true });
 });
 
-/** A syslog daemon with a Unix datagram socket, as most have. It runs in Perl, because Node.js lacks these sockets. */
+/**
+ * A syslog daemon with a Unix datagram socket, as most have. It runs in Perl, because Node.js lacks
+ * these sockets.
+ */
 class DatagramDaemon {
   received = '';
   readonly #process: ChildProcess;
@@ -136,7 +139,7 @@ describe.skipIf(isMac)('a syslog daemon that expects a stream', () => {
     expect(daemon.received).toMatch(/^<29>\w+ .* serf\[\d+\]: agent: one\n<29>.*: agent: two\n$/);
   });
 
-  test('is connected again after a restart, and gets the number of lost records', async () => {
+  test('is reconnected after a restart, and gets the number of lost records', async () => {
     const path = join(dir, 'log');
     const daemon = new StreamDaemon(path);
     const said: string[] = [];
@@ -173,7 +176,7 @@ describe.skipIf(isMac)('a syslog daemon that expects a stream', () => {
   });
 });
 
-test.skipIf(isMac)("without a daemon, the start fails with Serf's text and a remedy", async () => {
+test.skipIf(isMac)("without a daemon, startup fails with Serf's message and a remedy", async () => {
   const error = await Syslog.open({
     facility: 'LOCAL0',
     paths: [join(dir, 'a'), join(dir, 'b')],
@@ -186,7 +189,7 @@ test.skipIf(isMac)("without a daemon, the start fails with Serf's text and a rem
   );
 });
 
-describe('with a logger that has only the options of POSIX, as on macOS and Alpine', () => {
+describe('with a logger that has only the POSIX options, as on macOS and Alpine', () => {
   /** Installs a `logger` that runs `script` unless it gets a long option. */
   async function installLogger(script: string): Promise<void> {
     const refusal = 'case $1 in --*) echo "logger: illegal option" >&2; exit 1;; esac';
