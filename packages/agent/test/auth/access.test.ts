@@ -210,7 +210,7 @@ describe('a token', () => {
     await vi.waitFor(() => expect(requests).toHaveBeenCalledTimes(64), { timeout: 30_000 });
     await Promise.all(others.map((other) => other.close()));
 
-    await expect(client.call(order, {})).rejects.toThrow('More than 64 requests');
+    await expect(client.call(order, {})).rejects.toThrow('More than 64 concurrent');
     finish();
     await client.call(order, {});
   });

@@ -196,7 +196,7 @@ describe('a plugin', () => {
     await logged("WARN agent: Problem with plugin 'probe': no haproxy");
     expect(problem()).toBe('no haproxy');
     handlers.take(new UserEvent({ name: 'try' }));
-    await logged("INFO agent: Problem with plugin 'probe' is over: no haproxy");
+    await logged("INFO agent: Problem with plugin 'probe' resolved: no haproxy");
 
     expect(log.filter((line) => !line.startsWith('DEBUG'))).toHaveLength(2);
     expect(problem()).toBeUndefined();

@@ -295,7 +295,7 @@ describe('stream', () => {
     await using client = await Client.connect(rpc);
     await Promise.all(Array.from({ length: 256 }, () => client.events()));
 
-    await expect(client.events()).rejects.toThrow('More than 256 streams');
+    await expect(client.events()).rejects.toThrow('More than 256 concurrent streams');
   });
 });
 
