@@ -133,7 +133,9 @@ test('a push waits for a deploy of the same service', () =>
     const pushing = fleet.run('web-1', ...push);
     const impatient = await fleet.run(balancer, ...push, '-no-wait');
     expect(impatient.code).toBe(1);
-    expect(impatient.result).toContain('"deploy shop 1.4" by ada@example.com goes first');
+    expect(impatient.result).toContain(
+      '"deploy shop 1.4" by ada@example.com is ahead in the queue',
+    );
     expect(await fleet.answers('web-1')).toEqual(['1.4 hello']);
     web2.release();
 

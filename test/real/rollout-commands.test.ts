@@ -156,7 +156,7 @@ test('files with the same base name have their own health checks', async () => {
     const { code, result } = await fleet.run(balancer, 'push', 'status');
     expect(code).toBe(1);
     expect(result).toMatchObject([
-      { resource: paths[0], nodes: [{ problem: expect.stringContaining('check fails') }] },
+      { resource: paths[0], nodes: [{ problem: expect.stringContaining('check is failing') }] },
       { resource: paths[1], nodes: [{ problem: null }] },
       { resource: paths[2], nodes: [{ problem: expect.stringContaining('service is down') }] },
       { resource: paths[3], nodes: [{ problem: null }] },

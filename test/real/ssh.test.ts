@@ -250,7 +250,7 @@ test('the GitHub Actions job deploys with a restricted key, but only with its to
   const { code, stdout, stderr } = await runStep(token.stdout.trim());
 
   expect(refused.code).toBe(1);
-  expect(refused.stderr).toContain('add your user to the group tserf');
+  expect(refused.stderr).toContain('add your user to the tserf group');
   expect(code, stdout + stderr).toBe(0);
   expect(readFileSync(join(dir, 'shop/current/index.html'), 'utf8')).toBe('from CI');
 });

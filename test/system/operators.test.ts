@@ -186,7 +186,7 @@ test('what one receiver knows neither starts nor reads the command on another', 
   };
 
   expect(await askA('b', { signedCommand: order })).toContain(
-    'has not sent the command to this node',
+    'did not send the command to this node',
   );
   await eventually(
     async () => expect(await askA('a', { signedCommand: order })).toContain('secret'),
@@ -195,7 +195,7 @@ test('what one receiver knows neither starts nor reads the command on another', 
     },
   );
   expect(await askA('b', { signedCommand: order })).toContain(
-    'has not sent the command to this node',
+    'did not send the command to this node',
   );
   expect(await askA('b', {})).toContain('does not know the command');
 });

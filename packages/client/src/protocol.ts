@@ -1,6 +1,8 @@
 /**
- * The entry point `@tserf/client/protocol`: what the client and the agent's RPC server share of Serf's RPC protocol
- * (protocol/rpc). It can change in any version.
+ * The parts of Serf's RPC protocol (protocol/rpc) that the client and the agent's RPC server share.
+ * This entry point is not stable and may change in any release.
+ *
+ * @module
  */
 import { DecodeError, Encoder } from '@msgpack/msgpack';
 import { protoKey } from './wire/object-reader.js';
@@ -48,7 +50,7 @@ export const commandsWithReply: ReadonlySet<string> = new Set([
   'reload',
 ]);
 
-/** The error messages of an agent, in Serf's words (protocol/rpc §15). */
+/** The agent's error messages, worded exactly as in Serf (protocol/rpc §15). */
 export const refusals = {
   unsupportedCommand: 'Unsupported command',
   unsupportedVersion: 'Unsupported IPC version',
@@ -61,33 +63,36 @@ export const refusals = {
   reservedQueryName: "Queries cannot contain the '_serf_' prefix",
   authRequired: 'Authentication required',
   invalidToken: 'Invalid authentication token',
-  /** The beginning of a message that Serf does not have. */
+  /** A message prefix. Serf has no such error. */
   permissionDenied: 'Permission denied',
   unknownLogLevel: (level: string) => `Unknown log level: ${level}`,
 } as const;
 
 /**
- * The query that every tserf agent answers with its handlers. Event handlers do not see it, and members of Serf only acknowledge
- * it.
+ * The query to which every tserf agent responds with its list of handlers. Event handlers do not
+ * see it, and Serf members only acknowledge it.
  */
 export const handlersQuery = '_serf_tserf_handlers';
 
 /**
- * The query that asks a tserf agent how its handlers do with the next event of a name, which is the payload. The answer is a
- * JSON list, sent when all of them have finished.
+ * The query that asks a tserf agent for its handlers' results for the next event with a given name
+ * (the payload). The response is a JSON array, sent once all handlers have finished.
  */
 export const eventResultsQuery = '_serf_tserf_event-results';
 
-/** What a handler has done with an event. */
+/** The result of running one handler for an event. */
 export interface EventResult {
   readonly handler: string;
-  /** `unhandled`: the handler skipped the event or had no room for it, or another member handles it. */
+  /**
+   * `unhandled` means that the handler skipped the event, its queue was full, or another member
+   * handles the event.
+   */
   readonly outcome: 'succeeded' | 'failed' | 'unhandled';
-  /** Why it has failed. */
+  /** The reason for the failure. */
   readonly error?: string | undefined;
 }
 
-/** Parses a member's answer to `eventResultsQuery`. Undefined if it is not a list of results. */
+/** Parses a member's response to `eventResultsQuery`. Returns undefined if it is malformed. */
 export function parseEventResults(json: string): readonly EventResult[] | undefined {
   try {
     const results: unknown = JSON.parse(json);
@@ -120,19 +125,22 @@ export function isMemberEventType(type: string): type is MemberEventType {
   return (memberEventTypes as readonly string[]).includes(type);
 }
 
-/** An unsigned 64-bit integer. Only numbers above 32 bits are bigints, so equal values are `===`. */
+/**
+ * An unsigned 64-bit integer. Only values that exceed 32 bits are bigints, so equal values compare
+ * equal with `===`.
+ */
 export type Unsigned64 = number | bigint;
 
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 const encoder = new Encoder();
-/** Writes a bigint as an integer, but a larger number as a float. */
+/** Encodes bigints as integers. Numbers that exceed 32 bits would be encoded as floats. */
 const headerEncoder = new Encoder({ useBigInt64: true });
 
 export function encode(body: unknown): Uint8Array {
   return encoder.encode(body);
 }
 
-/** Like `encode`, but faster: the next call overwrites the bytes. */
+/** A faster `encode` that returns a shared buffer, which the next call overwrites. */
 export function encodeShared(body: unknown): Uint8Array {
   return encoder.encodeSharedRef(body);
 }
@@ -153,8 +161,8 @@ export function encodeMessage(
 export type Fields = Readonly<Record<string, unknown>>;
 
 /*
- * These functions read a field that the other side sent. As in Go, a missing field and nil are the zero value. They throw a
- * DecodeError for a value of another kind.
+ * These functions read a field received from the peer. As in Go, a missing or nil field yields the
+ * zero value. They throw a DecodeError if the value has another type.
  */
 
 export function fields(value: unknown): Fields {
@@ -165,7 +173,7 @@ export function fields(value: unknown): Fields {
   throw unexpected('a map', value);
 }
 
-/** Bytes that are not UTF-8 become U+FFFD. */
+/** Reads a string. Invalid UTF-8 is replaced with U+FFFD. */
 export function text(value: unknown): string {
   if (isNil(value)) return '';
   if (typeof value === 'string') return value;
@@ -173,7 +181,10 @@ export function text(value: unknown): string {
   throw unexpected('text', value);
 }
 
-/** A copy, which does not keep other received bytes in memory. No bytes are not the same as an empty payload. */
+/**
+ * Returns a copy, so that the receive buffer is not retained. A missing payload (`undefined`) is
+ * distinct from an empty one.
+ */
 export function bytes(value: unknown): Uint8Array | undefined {
   if (isNil(value)) return undefined;
   if (value instanceof Uint8Array) return new Uint8Array(value);
@@ -191,7 +202,7 @@ export function number(value: unknown): number {
   throw unexpected('a number', value);
 }
 
-/** An integer from 0 to `max`. */
+/** Reads an integer from 0 to `max`. */
 export function count(value: unknown, max: number = Number.MAX_SAFE_INTEGER): number {
   const found = number(value);
   if (Number.isInteger(found) && found >= 0 && found <= max) return found;
@@ -216,7 +227,7 @@ export function map<T>(value: unknown, read: (element: unknown) => T): Record<st
   );
 }
 
-/** A value that may be absent. */
+/** Reads an optional value. */
 export function optional<T>(value: unknown, read: (value: unknown) => T): T | undefined {
   return isNil(value) ? undefined : read(value);
 }
@@ -226,7 +237,8 @@ function isNil(value: unknown): value is null | undefined {
 }
 
 function unexpected(expected: string, value: unknown): DecodeError {
-  // The sender chooses the value, also a key `constructor`, and the message goes into a log.
+  // The sender controls the value, which may even have a `constructor` key, and this message is
+  // logged.
   const isObject = typeof value === 'object' && value !== null;
   const found = isObject
     ? Object.getPrototypeOf(value).constructor.name

@@ -146,7 +146,7 @@ describe('parseFlags refuses, with the messages of Go', () => {
       'invalid value "99999999999999999999" for flag -relay-factor: value out of range',
     ],
     [['-timeout=x', '-bogus'], 'invalid value "x" for flag -timeout: parse error (example: 10s)'],
-    [['-to=a=1', '-to=a=2'], '-to has two patterns for a (write one for both: a=1|2)'],
+    [['-to=a=1', '-to=a=2'], '-to has two patterns for a (combine them: a=1|2)'],
     [['-bogus', '-timeout=x'], 'flag provided but not defined: -bogus'],
   ])('%j: %s', (args, message) => {
     expect(failure(...args)).toBe(message);
@@ -206,7 +206,7 @@ test('where another program is started, all flags behind its name belong to it',
 
 test('a pattern without a key is answered with the form that selects a node', () => {
   expect(failure('-to', 'web-1')).toBe(
-    'invalid value "web-1" for flag -to: write KEY=PATTERN, such as role=web or name=web-1',
+    'invalid value "web-1" for flag -to: expected KEY=PATTERN, such as role=web or name=web-1',
   );
 });
 

@@ -1,4 +1,8 @@
-/** The entry point `@tserf/rollout/commands`: the command line of a rollout kind. */
+/**
+ * Builds the CLI commands for a rollout kind. Start with {@link defineRolloutCommand}.
+ *
+ * @module
+ */
 
 export { NoReleaseError } from './client/operator.js';
 export { defineRolloutCommand } from './commands/define-command.js';

@@ -1,4 +1,9 @@
-/** The entry point `@tserf/rollout`: the plugin of a rollout kind. */
+/**
+ * Builds the agent plugin for a rollout kind. Declare the kind with {@link defineRolloutKind}, then
+ * implement it with {@link defineRolloutPlugin}.
+ *
+ * @module
+ */
 
 export type { FileChange } from './manifest/changes.js';
 export type { ExternalLink } from './manifest/links.js';

@@ -1,4 +1,9 @@
-/** The entry point `@tserf/rollout/protocol`: kinds, the schema of everything that crosses a process boundary, and the client's side of a rollout. It loads no engine. */
+/**
+ * Rollout kinds, the schemas of everything that crosses a process boundary, and the client side of
+ * a rollout (see {@link Operator}). Importing it does not load the engine.
+ *
+ * @module
+ */
 
 export {
   BusyError,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type ExpiryFacts, stillCounts } from '../src/desired-state/expiry.js';
+import { type ExpiryFacts, isStillValid } from '../src/desired-state/expiry.js';
 
 const hour = 3_600_000;
 
@@ -35,7 +35,7 @@ test.for<[string, Partial<ExpiryFacts>]>([
     { use: 'evidence', isTarget: false, isRollback: true },
   ],
 ])('a signature counts if %s', ([, facts]) => {
-  expect(stillCounts({ ...usual, ...facts })).toBe(true);
+  expect(isStillValid({ ...usual, ...facts })).toBe(true);
 });
 
 test.for<[string, Partial<ExpiryFacts>]>([
@@ -50,5 +50,5 @@ test.for<[string, Partial<ExpiryFacts>]>([
   ['it is for other nodes, and long overdue', { isTarget: false }],
   ['it is evidence for a kept version elsewhere', { use: 'evidence', isTarget: false }],
 ])('an expired signature does not count if %s', ([, facts]) => {
-  expect(stillCounts({ ...usual, ...facts })).toBe(false);
+  expect(isStillValid({ ...usual, ...facts })).toBe(false);
 });

@@ -132,7 +132,7 @@ test('a signed spec with content cannot become the desired state without a rollo
   const unsigned = { spec: { command: JSON.stringify({ ...fields, content: {} }) } };
 
   await expect(handler.call(forget, { envelopes: [signed({ content: {} })] })).rejects.toThrow(
-    'needs a rollout',
+    'requires a rollout',
   );
   await expect(handler.call(start, { envelope: signed({}), privateKey })).rejects.toThrow(
     'no content',
@@ -171,7 +171,7 @@ test('a kind cannot take over a reserved role or a built-in request', () => {
     "invalid action 'admin'",
   );
   expect(() => defineRolloutPlugin({ kind, protocol, setup })).toThrow(
-    "'status' is one of the requests",
+    "'status' is reserved for the built-in requests",
   );
 });
 
@@ -242,7 +242,7 @@ test('a paused rollout can be canceled and promoted on any agent, and holds up o
   await waitFor(isPaused);
   expect(await run('b', 'top 2 -no-wait')).toMatchObject({
     code: 1,
-    stdout: expect.stringContaining('"notes top 1" by ada goes first'),
+    stdout: expect.stringContaining('"notes top 1" by ada is ahead in the queue'),
   });
   expect(await run('b', 'cancel top')).toMatchObject({ code: 0 });
   expect(await canceled).toMatchObject({

@@ -1,4 +1,16 @@
-/** The entry point `@tserf/signing`: the format of signed commands, for code that creates or verifies them. */
+/**
+ * The format of signed commands, for code that creates or verifies them.
+ *
+ * @example
+ * ```ts
+ * import { parseTrust, readTrustFiles, verifyCommand } from '@tserf/signing';
+ *
+ * const trust = parseTrust(await readTrustFiles({ operators: '/etc/tserf/operators' }));
+ * const { signer, command, refusal } = verifyCommand(signedText, trust);
+ * console.log(refusal ?? `${signer} signed ${command?.action}`);
+ * ```
+ * @module
+ */
 
 export {
   commandLifetimeMs,

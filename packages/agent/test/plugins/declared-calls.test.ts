@@ -307,7 +307,7 @@ describe.each(['main', 'thread'])('a plugin on node %s', (node) => {
 
     expect(await only(client.ask(queries.backup, '', { ...there, signedCommand }))).toMatchObject({
       code: 'INVALID_INPUT',
-      message: "invalid input: it names no resource for the action 'backup'",
+      message: "invalid input: missing resource for the action 'backup'",
     });
   });
 

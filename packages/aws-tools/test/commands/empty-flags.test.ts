@@ -19,6 +19,6 @@ test.each([
 test.each(['ls', 'ips', 'launch'])('tserf aws %s refuses a tag without a name', async (command) => {
   const { code, stderr } = await invokeCommand(aws, [command, '-tag==web']);
 
-  expect(stderr).toMatch(/^invalid value "=web" for flag -tag: write NAME=VALUE$/m);
+  expect(stderr).toMatch(/^invalid value "=web" for flag -tag: expected NAME=VALUE$/m);
   expect(code).toBe(2);
 });

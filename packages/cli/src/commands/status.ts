@@ -52,8 +52,8 @@ export const command = defineAgentCommand({
     onStopSignal(io, () => stopping.abort());
     await watch(context, stopping.signal, {
       read,
-      render: ({ look, clock }, { columns, rows }, paint) => [
-        ...statusLines(look.status, columns, paint).slice(0, rows - 1),
+      render: ({ sample, clock }, { columns, rows }, paint) => [
+        ...statusLines(sample.status, columns, paint).slice(0, rows - 1),
         paint.dim(clock),
       ],
       text,

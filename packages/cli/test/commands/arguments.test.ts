@@ -22,7 +22,7 @@ test.each([
   ['deploy shop', 'missing argument: version or source'],
   ['members -rpc-adr=x', 'flag provided but not defined: -rpc-adr. Did you mean "-rpc-addr"?'],
   ['members -format=xml', 'invalid value "xml" for flag -format: choose text, json'],
-  ['members -tag web', 'invalid value "web" for flag -tag: write NAME=VALUE'],
+  ['members -tag web', 'invalid value "web" for flag -tag: expected NAME=VALUE'],
   ['keys', 'Give -install, -use, -remove or -list.'],
 ])(
   'tserf %s is refused without a request, with the reason above a usage line',

@@ -86,7 +86,7 @@ describe('on a terminal, a failed connection has a remedy', () => {
       'client closed',
       /^\S+ is not the RPC address /,
     ],
-    ['is silent', () => {}, 'the agent does not answer (no reply for 0.1 s)', /^$/],
+    ['is silent', () => {}, 'the agent is not responding (no reply for 0.1 s)', /^$/],
   ])('the other side %s', async (_, serve, reason, remedy) => {
     const server = createServer((socket) => serve(socket.on('error', () => {})));
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -103,7 +103,7 @@ describe('on a terminal, a failed connection has a remedy', () => {
   test('a missing token', async () => {
     const { connect } = fakeAgent({ refuse: { membersFiltered: 'Authentication required' } });
 
-    expect((await run(['members'], { connect, size })).stderr).toMatch(/^Give a token .*-rpc-auth/);
+    expect((await run(['members'], { connect, size })).stderr).toMatch(/^Provide a token .*-rpc-auth/);
   });
 });
 

@@ -37,7 +37,7 @@ test('an option in place of the payload is refused, and nothing is sent', async 
 
   expect({ code, call }).toEqual({ code: 1, call: undefined });
   expect(stderr).toMatch(
-    /^-rpc-auth is an option, not a payload \(write options before the name, /,
+    /^-rpc-auth is an option, not a payload \(put options before the name, /,
   );
 });
 

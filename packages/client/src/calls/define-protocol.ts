@@ -1,4 +1,7 @@
-/** The part of a Standard Schema (https://standardschema.dev) that protocols use. Zod, Valibot and ArkType schemas all fit. */
+/**
+ * The subset of Standard Schema (https://standardschema.dev) that protocols use. Zod, Valibot and
+ * ArkType schemas all implement it.
+ */
 export interface Schema<Input = unknown, Output = Input> {
   readonly '~standard': {
     readonly validate: (value: unknown) => Validation<Output> | Promise<Validation<Output>>;
@@ -15,10 +18,10 @@ interface SchemaIssue {
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
-/** What a schema returns: the value that the receiving side works with. */
+/** A schema's output type, which the receiver works with. */
 export type Parsed<S> = S extends Schema ? NonNullable<S['~standard']['types']>['output'] : never;
 
-/** What a schema accepts: the value that the sending side provides. It travels as JSON. */
+/** A schema's input type, which the sender provides. The value is sent as JSON. */
 export type Unparsed<S> = S extends Schema
   ? DeepReadonly<NonNullable<S['~standard']['types']>['input']>
   : never;
@@ -26,31 +29,39 @@ export type Unparsed<S> = S extends Schema
 type DeepReadonly<T> = T extends object ? { readonly [K in keyof T]: DeepReadonly<T[K]> } : T;
 
 /**
- * What an RPC or HTTP client needs in order to send a request or query. Members of the cluster can send any query; only `signed` restricts
- * them.
+ * The permission that an RPC or HTTP client needs to send a request or query. Cluster members can
+ * send any query; only `signed` restricts them.
  *
- * - `read`: the permission `read`. The call must change nothing and return no secret. Its input is limited to 4 KiB.
- * - `plugin`: the permission `plugin:NAME`.
- * - `member`: meant for other agents. A client needs the permission `all`.
+ * - `read`: requires `read`. The call must have no side effects and return no secrets. Its input is
+ *   limited to 4 KiB.
+ * - `plugin`: requires `plugin:NAME`.
+ * - `member`: intended for other agents. A client needs the `all` permission.
  */
 export type Permission = 'read' | 'plugin' | 'member';
 
 export const permissions: readonly Permission[] = ['read', 'plugin', 'member'];
 
-/** One request or query, as its plugin declares it. */
+/** The declaration of one request or query. */
 export interface CallSpec<Input extends Schema = Schema> {
   readonly permission: Permission;
   readonly input: Input;
-  /** Without it, a request resolves to `undefined`, and a query is one-way: send it with `tell`, and nobody replies. */
+  /**
+   * The schema of the reply. If omitted, a request resolves to `undefined`, and a query is one-way:
+   * it is sent with `tell` and gets no replies.
+   */
   readonly output?: Schema;
   /**
-   * Requires a command signed by an operator with the role `ACTION.RESOURCE@tserf`. Before the plugin is called, the agent checks the
-   * signature, role, trust domain, targets, expiry, replay and the hash of the input. It writes the outcome to the audit log.
+   * Requires a command signed by an operator with the role `ACTION.RESOURCE@tserf`. Before the
+   * plugin is called, the agent checks the signature, role, trust domain, targets, expiry, replay
+   * and the hash of the input. It writes the outcome to the audit log.
    */
   readonly signed?: {
     /** Lowercase letters and dashes, such as `backup`. */
     readonly action: string;
-    /** What the call applies to. An empty result makes the input invalid. Without it, the role is `ACTION@tserf`. */
+    /**
+     * Returns the resource that the call applies to. An empty string makes the input invalid. If
+     * omitted, the required role is `ACTION@tserf`.
+     */
     resource?(input: Parsed<Input>): string;
   };
 }
@@ -64,29 +75,29 @@ export interface CallAddress<Kind extends CallKind = CallKind> {
   readonly name: string;
 }
 
-/** A request of a protocol, for `client.call`. */
+/** A request from a protocol, as passed to `client.call`. */
 export type DeclaredRequest = CallSpec & CallAddress<'request'>;
 
-/** A query of a protocol, for `ask` or `tell`. */
+/** A query from a protocol, as passed to `ask` or `tell`. */
 export type DeclaredQuery = CallSpec & CallAddress<'query'>;
 
-/** A query that members reply to, for `ask`. */
+/** A query that members reply to. Send it with `ask`. */
 export type TwoWayQuery = DeclaredQuery & { readonly output: Schema };
 
-/** A query without replies, for `tell`. */
+/** A query without replies. Send it with `tell`. */
 export type OneWayQuery = DeclaredQuery & { readonly output?: undefined };
 
-/** What the sender of a request or query provides. */
+/** The input type of a request or query, as the sender provides it. */
 export type InputOf<Call extends CallSpec> = Unparsed<Call['input']>;
 
-/** What the sender of a request or query gets back, after validation. */
+/** The output type of a request or query, after validation. */
 export type OutputOf<Call extends CallSpec> = Call extends { readonly output: infer S }
   ? Parsed<S>
   : undefined;
 
 type CallSpecs = Readonly<Record<string, CallSpec>>;
 
-/** The requests and queries of a plugin. `defineProtocol` creates it. */
+/** A plugin's requests and queries, as returned by {@link defineProtocol}. */
 export interface Protocol<Requests = CallSpecs, Queries = CallSpecs> {
   readonly plugin: string;
   readonly traits: readonly string[];
@@ -94,17 +105,21 @@ export interface Protocol<Requests = CallSpecs, Queries = CallSpecs> {
   readonly queries: { readonly [N in keyof Queries]: Queries[N] & CallAddress<'query'> };
 }
 
-/** Infers the input schema of each call on its own, which gives `signed.resource` its parameter type. */
+/** Infers each call's input schema separately, which gives `signed.resource` its parameter type. */
 type WithInputs<Inputs> = { readonly [N in keyof Inputs]: CallSpec<Inputs[N] & Schema> };
 
 /**
- * Declares what a plugin can be asked. The plugin and its commands import the same protocol, so both sides share one schema.
+ * Declares the requests and queries that a plugin handles. The plugin and its commands import the same protocol, so both sides share one schema.
  *
  * A *request* goes from an RPC client to the plugin of the agent that the client is connected to. A *query* goes from a client or a
  * plugin to the plugins of members.
  *
  * @throws {TypeError} For an invalid name, permission or schema.
  * @example
+ * ```ts
+ * import { defineProtocol } from '@tserf/client';
+ * import { z } from 'zod';
+ *
  * export const protocol = defineProtocol({
  *   plugin: 'backup',
  *   requests: { list: { permission: 'read', input: z.object({}), output: z.array(z.string()) } },
@@ -117,6 +132,7 @@ type WithInputs<Inputs> = { readonly [N in keyof Inputs]: CallSpec<Inputs[N] & S
  *     },
  *   },
  * });
+ * ```
  */
 export function defineProtocol<
   RequestInputs = Record<never, never>,
@@ -124,9 +140,15 @@ export function defineProtocol<
   RequestOutputs = Record<never, never>,
   QueryOutputs = Record<never, never>,
 >(declaration: {
-  /** The `name` of the plugin: up to 64 letters, digits, dots, dashes and underscores, like the names of its calls. */
+  /**
+   * The plugin's `name`. Like call names, it consists of up to 64 letters, digits, dots, dashes and
+   * underscores.
+   */
   readonly plugin: string;
-  /** Families of plugins that this one belongs to, such as `rollout`. Agents list them in their handler records. */
+  /**
+   * Families of plugins that this one belongs to, such as `rollout`. Agents list them in their
+   * handler records.
+   */
   readonly traits?: readonly string[];
   readonly requests?: WithInputs<RequestInputs> & WithOutputs<RequestOutputs>;
   readonly queries?: WithInputs<QueryInputs> & WithOutputs<QueryOutputs>;
@@ -162,7 +184,7 @@ function addressed<Kind extends CallKind>(kind: Kind, plugin: string, specs: Cal
   return Object.fromEntries(entries);
 }
 
-/** What the name of a plugin, trait, request or query may look like. */
+/** Valid names of plugins, traits, requests and queries. */
 export const callName = /^[\w.-]{1,64}$/;
 
 function checkName(name: unknown): void {
@@ -171,7 +193,10 @@ function checkName(name: unknown): void {
   throw new TypeError(`invalid name '${String(name)}' in a protocol (expected ${expected})`);
 }
 
-/** Checks for JavaScript what the compiler checks for TypeScript. A misspelled `signed` must not leave a call unprotected. */
+/**
+ * Repeats the compiler's checks at run time, for JavaScript plugins. A misspelled `signed` must not
+ * leave a call unprotected.
+ */
 function specProblem(spec: CallSpec): string | undefined {
   const { permission, input, output, signed } = spec;
   const known = ['permission', 'input', 'output', 'signed', 'kind', 'plugin', 'name'];

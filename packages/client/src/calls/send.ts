@@ -16,48 +16,68 @@ import {
   wireName,
 } from './wire.js';
 
+/** Options for `Client.call`. */
 export interface RequestOptions extends Attachments {
-  /** The name of the handler, if the agent's configuration names it differently or runs the plugin several times. */
+  /**
+   * The handler's name. Needed only if the agent's configuration renames the plugin or runs several
+   * instances of it.
+   */
   readonly handler?: string | undefined;
-  /** Stops waiting. The plugin may still carry out the request. */
+  /** Aborts the wait. The plugin may still process the request. */
   readonly signal?: AbortSignal | undefined;
-  /** Receives the bytes that the plugin attached to its reply, if there are any. */
+  /** Called with the bytes that the plugin attached to its reply, if any. */
   readonly onBytes?: (bytes: Uint8Array) => void;
 }
 
+/** Options for {@link Asker.ask} and {@link Asker.tell}. */
 export interface AskOptions extends Attachments {
   /**
-   * The members to ask, possibly including the sender. Each is contacted directly over TCP, and the query (input, bytes and these names)
-   * may have almost 60 kB. An empty list asks nobody. Without `nodes`, the query reaches all members by gossip and must fit into 1 KiB.
+   * The members to query, which may include the sender. Each is contacted directly over TCP, and
+   * the query (input, bytes and these names) is limited to just under 60 kB. An empty list sends
+   * nothing. If omitted, the query is gossiped to all members and must fit in 1 KiB.
    */
   readonly nodes?: readonly string[] | undefined;
-  /** How long to wait for replies. The default depends on the size of the cluster and is at least 3.2 s. */
+  /**
+   * How long to wait for replies. The default depends on the size of the cluster and is at least
+   * 3.2 s.
+   */
   readonly timeoutMs?: number | undefined;
-  /** Stops waiting; the loop throws the signal's reason. */
+  /** Aborts the wait. The loop then throws the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
 
 /** A member's reply to a declared query. */
 export type Reply<Output> = { readonly from: string } & (Success<Output> | Failure);
 
-/** Sends declared queries. The RPC client, the context of a plugin and the agent all have these methods. */
+/**
+ * Sends declared queries. The RPC client, the context of a plugin and the agent all have these
+ * methods.
+ */
 export interface Asker {
   /**
-   * Sends a query when the loop starts, and yields each member's validated reply (up to 1 MiB) as it arrives. The loop ends as soon as all
-   * live members that were asked have replied, or at the timeout. A tserf agent without the plugin replies at once, with the code
-   * `NO_PLUGIN`. Members that are unreachable or run Serf yield nothing.
+   * Sends a query when iteration starts, and yields each member's validated reply (up to 1 MiB) as
+   * it arrives. Iteration finishes when all queried live members have replied, or at the timeout. A
+   * tserf agent without the plugin replies immediately with the code `NO_PLUGIN`. Members that are
+   * unreachable or run Serf yield nothing.
    *
-   * @throws If the query cannot be sent, for example because it is too large or the client lacks the permission.
+   * @throws If the query cannot be sent, for example because it is too large or the client lacks
+   *   the permission.
    * @example
-   * for await (const reply of client.ask(protocol.queries.size, { volume: 'db' }, { nodes: ['db-1'] }))
+   * ```ts
+   * const replies = client.ask(protocol.queries.size, { volume: 'db' }, { nodes: ['db-1'] });
+   * for await (const reply of replies)
    *   console.log(reply.from, reply.status === 'ok' ? reply.output : reply.message);
+   * ```
    */
   ask<Query extends TwoWayQuery>(
     query: Query,
     input: InputOf<Query>,
     options?: AskOptions,
   ): AsyncGenerator<Reply<OutputOf<Query>>, void, undefined>;
-  /** Sends a one-way query, which is declared without `output`. Resolves when it is on its way; delivery is not confirmed. */
+  /**
+   * Sends a one-way query (one declared without `output`). Resolves once it has been sent; delivery
+   * is not confirmed.
+   */
   tell<Query extends OneWayQuery>(
     query: Query,
     input: InputOf<Query>,
@@ -81,7 +101,7 @@ interface SentQuery {
   close(): unknown;
 }
 
-/** How long a one-way query may take to reach a member directly. */
+/** Timeout for delivering a one-way query directly to a member. */
 const oneWayTimeoutMs = 3_000;
 
 export function askerOver(send: SendQuery): Asker {
@@ -121,7 +141,7 @@ export function askerOver(send: SendQuery): Asker {
 }
 
 /**
- * The validated output in the reply to a request.
+ * Decodes the reply to a request and returns its validated output.
  *
  * @throws {CallError} If the reply is an error or is invalid.
  */

@@ -1,12 +1,13 @@
 /*
- * How declared requests and queries travel.
+ * Wire format of declared requests and queries.
  *
  *   name of a query   _serf_tserf_plugin/PERMISSION/PLUGIN/NAME
  *   its payload       {"signedCommand":…,"isOneWay":…} \n INPUT AS JSON \n BYTES
  *   any reply         {"output":…} \n BYTES     or     {"code":…,"message":…} \n
  *
- * The permission is part of the name because the agent that checks a client's token may not have the plugin. The receiving agent answers
- * only if the permission matches the plugin's declaration. A request carries the same parts as fields of `handler-request`.
+ * The permission is part of the name because the agent that checks a client's token may not have
+ * the plugin. The receiving agent responds only if the permission matches the plugin's declaration.
+ * A request carries the same parts as fields of `handler-request`.
  */
 import { CallError, type CallErrorCode, callErrorCodes } from '../wire/rpc-error.js';
 import {
@@ -19,19 +20,19 @@ import {
   type Schema,
 } from './define-protocol.js';
 
-/** Begins the name of every declared query. */
+/** The prefix of every declared query's name. */
 export const declaredQueryPrefix = '_serf_tserf_plugin/';
 
 /** Maximum size of the input of a call with the permission `read`, attached bytes included. */
 export const readInputLimitBytes = 4_096;
 
-/** Maximum length of the message of an error reply. */
+/** Maximum length of an error reply's message. */
 const messageLimit = 4_000;
 
 const newline = 0x0a;
 const noBytes = new Uint8Array();
 
-/** Where a declared query goes, and what a client needs in order to send it. */
+/** A declared query's address, plus the permission that a client needs to send it. */
 export interface QueryAddress extends CallAddress<'query'> {
   readonly permission: Permission;
 }
@@ -40,7 +41,7 @@ export function wireName({ permission, plugin, name }: QueryAddress): string {
   return `${declaredQueryPrefix}${permission}/${plugin}/${name}`;
 }
 
-/** Undefined for any name that `wireName` cannot have produced. */
+/** The inverse of `wireName`. Returns undefined for any name that it could not have produced. */
 export function parseWireName(text: string): QueryAddress | undefined {
   if (!text.startsWith(declaredQueryPrefix)) return undefined;
   const [first, plugin = '', name = '', extra] = text
@@ -52,15 +53,15 @@ export function parseWireName(text: string): QueryAddress | undefined {
   return { kind: 'query', permission, plugin, name };
 }
 
-/** What accompanies the input of a request or query. */
+/** Data sent along with the input of a request or query. */
 export interface Attachments {
-  /** Binary data, which the plugin gets as `call.bytes`: up to 16 MiB for a request. */
+  /** Binary data, which the plugin receives as `call.bytes`. Up to 16 MiB for a request. */
   readonly bytes?: Uint8Array | undefined;
-  /** For a call that is declared as `signed`. `@tserf/command` creates it. */
+  /** Required for a call that is declared as `signed`. Created by `@tserf/command`. */
   readonly signedCommand?: string | undefined;
 }
 
-/** The content of a request or query. Nothing in a received one has been validated. */
+/** The body of a request or query. A received body has not been validated yet. */
 export interface CallBody {
   /** The input as JSON; empty for `undefined`. */
   readonly json: Uint8Array;
@@ -83,7 +84,7 @@ export function encodeQuery(body: CallBody, isOneWay: boolean): Uint8Array {
   return Buffer.concat([...parts, body.bytes]);
 }
 
-/** Undefined if the payload is malformed. */
+/** Returns undefined if the payload is malformed. */
 export function decodeQuery(
   payload: Uint8Array = noBytes,
 ): (CallBody & { readonly isOneWay: boolean }) | undefined {
@@ -96,12 +97,15 @@ export function decodeQuery(
   return { json: second.line, bytes: second.rest, signedCommand, isOneWay: isOneWay === true };
 }
 
-/** What a signature is valid for. A request goes to one `handler`, by default the one that is named after the plugin. */
+/**
+ * The scope of a signature. A request goes to a single `handler`, which defaults to the plugin's
+ * name.
+ */
 type SignedAddress = CallAddress & { readonly handler?: string | undefined };
 
 export function bodyDigest(address: SignedAddress, body: CallBody): string {
   const { kind, plugin, name, handler = plugin } = address;
-  // Loaded on first use: most clients never sign, and the module slows down their start.
+  // Loaded lazily because most clients never sign, and the module slows down startup.
   const { createHash } = process.getBuiltinModule('node:crypto');
   return createHash('sha256')
     .update(`${JSON.stringify([kind, plugin, handler, name, body.json.length])}\n`)
@@ -111,8 +115,10 @@ export function bodyDigest(address: SignedAddress, body: CallBody): string {
 }
 
 /**
- * The field `inputSha256` of the signed command for a request or query. It binds the signature to this call of this plugin and handler,
- * its input and its attached bytes.
+ * Computes the `inputSha256` field of the signed command for a request or query. The digest binds
+ * the signature to the plugin, the handler, the call, its input and its attached bytes.
+ *
+ * @returns A SHA-256 hash in base64url.
  */
 export function inputDigest(call: SignedAddress, input: unknown, bytes?: Uint8Array): string {
   return bodyDigest(call, callBody(input, { bytes }));
@@ -139,16 +145,18 @@ export async function parseInput<S extends Schema>(
 }
 
 /**
- * The resource in the signed command for a call, given its validated input. Empty if the declaration has no `resource`.
+ * Returns the resource for a call's signed command, given its validated input, or an empty string
+ * if the declaration has no `resource`.
  *
- * @throws {CallError} With the code `INVALID_INPUT` if `resource` returns none. Otherwise the input could select the role `ACTION@tserf`,
- * which an exclusion such as `!ACTION.*@tserf` does not match.
+ * @throws {CallError} With the code `INVALID_INPUT` if `resource` returns nothing. Otherwise the
+ *   input could select the role `ACTION@tserf`, which an exclusion such as `!ACTION.*@tserf` does
+ *   not match.
  */
 export function signedResource(signed: NonNullable<CallSpec['signed']>, input: unknown): string {
   if (signed.resource === undefined) return '';
   const resource = signed.resource(input);
   if (typeof resource === 'string' && resource !== '') return resource;
-  const problem = `it names no resource for the action '${signed.action}'`;
+  const problem = `missing resource for the action '${signed.action}'`;
   throw new CallError('INVALID_INPUT', `invalid input: ${problem}`);
 }
 
@@ -156,7 +164,7 @@ export function signedResource(signed: NonNullable<CallSpec['signed']>, input: u
 export interface Success<Output> {
   readonly status: 'ok';
   readonly output: Output;
-  /** What the plugin attached with `call.attach`; empty if nothing. */
+  /** The bytes that the plugin attached with `call.attach`. Empty if there are none. */
   readonly bytes: Uint8Array;
 }
 
@@ -175,7 +183,7 @@ export function encodeFailure({ code, message }: Omit<Failure, 'status'>): Uint8
   return Buffer.from(`${JSON.stringify({ code, message: message.slice(0, messageLimit) })}\n`);
 }
 
-/** Reads and validates a reply, which may contain anything. Never rejects. */
+/** Decodes and validates an untrusted reply. Never rejects. */
 export async function decodeReply(
   { output: schema }: CallSpec,
   payload: Uint8Array = noBytes,
@@ -195,11 +203,11 @@ export async function decodeReply(
 }
 
 function invalidReply(problem: string): Failure {
-  const message = `invalid reply: ${problem} (is another version of the plugin running there?)`;
+  const message = `invalid reply: ${problem} (is the node running a different version of the plugin?)`;
   return { status: 'error', code: 'INVALID_REPLY', message };
 }
 
-/** Maximum number of issues in the description of an invalid value, and its maximum length. */
+/** Limits on the number of issues in a validation error, and on its length. */
 const problemLimits = { issues: 5, length: 500 };
 
 async function validate(

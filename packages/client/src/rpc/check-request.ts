@@ -1,43 +1,43 @@
 interface Kind {
   readonly expected: string;
-  fits(value: unknown): boolean;
+  isValid(value: unknown): boolean;
 }
 
 const isText = (value: unknown) => typeof value === 'string';
 
-const string: Kind = { expected: 'a string', fits: isText };
+const string: Kind = { expected: 'a string', isValid: isText };
 
 const strings: Kind = {
   expected: 'an array of strings',
-  fits: (value) => Array.isArray(value) && value.every(isText),
+  isValid: (value) => Array.isArray(value) && value.every(isText),
 };
 
 const stringsByName: Kind = {
   expected: 'an object of strings',
-  fits: (value) =>
+  isValid: (value) =>
     typeof value === 'object' &&
     value !== null &&
-    // An array or a Map would count as an object with other entries, or none.
+    // Reject arrays and Maps, which would otherwise pass as objects with different entries.
     !(Symbol.iterator in value) &&
     Object.values(value).every(isText),
 };
 
-const integer: Kind = { expected: 'a number', fits: Number.isSafeInteger };
+const integer: Kind = { expected: 'a number', isValid: Number.isSafeInteger };
 
 const byte: Kind = {
-  expected: 'a whole number from 0 to 255',
-  fits: (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 255,
+  expected: 'an integer from 0 to 255',
+  isValid: (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 255,
 };
 
-const optional = ({ expected, fits }: Kind): Kind => ({
+const optional = ({ expected, isValid }: Kind): Kind => ({
   expected,
-  fits: (value) => value === undefined || fits(value),
+  isValid: (value) => value === undefined || isValid(value),
 });
 
-/** The fields of requests that come from the application, with the names of its arguments. */
+/** Maps each request field that the application supplies to its argument name and type. */
 const requestFields: Readonly<Record<string, readonly [argument: string, kind: Kind]>> = {
   AuthKey: ['authKey', string],
-  Bytes: ['bytes', { expected: 'a Uint8Array', fits: (value) => value instanceof Uint8Array }],
+  Bytes: ['bytes', { expected: 'a Uint8Array', isValid: (value) => value instanceof Uint8Array }],
   DeleteTags: ['delete', optional(strings)],
   Existing: ['addresses', strings],
   FilterNodes: ['filterNodes', optional(strings)],
@@ -56,14 +56,14 @@ const requestFields: Readonly<Record<string, readonly [argument: string, kind: K
 };
 
 /**
- * Checks the types of a request's fields. An agent closes the connection when it cannot read a request, so one wrong
- * argument would fail all later requests, too.
+ * Checks the types of a request's fields. An agent closes the connection when it cannot decode a
+ * request, so one invalid argument would also fail all later requests.
  *
- * @throws {TypeError} that names the argument
+ * @throws {TypeError} With the name of the invalid argument.
  */
 export function checkRequest(request: unknown): void {
   for (const [field, value] of Object.entries(request ?? {})) {
     const [argument, kind] = requestFields[field] ?? [];
-    if (kind?.fits(value) === false) throw new TypeError(`${argument} must be ${kind.expected}`);
+    if (kind?.isValid(value) === false) throw new TypeError(`${argument} must be ${kind.expected}`);
   }
 }

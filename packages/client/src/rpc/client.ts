@@ -4,7 +4,7 @@ import { type Asker, askerOver, type RequestOptions, requestOutput } from '../ca
 import { callBody } from '../calls/wire.js';
 import { bytes, fields, list, map, number, refusals, text } from '../protocol.js';
 import { RpcError } from '../wire/rpc-error.js';
-import { type CallOptions, Connection, foreignBody, type Link } from './connection.js';
+import { type CallOptions, Connection, type Link, protocolError } from './connection.js';
 import { KeyError } from './key-error.js';
 import { ReconnectingLink } from './reconnecting.js';
 import { RecordStream } from './record-stream.js';
@@ -27,66 +27,102 @@ import {
   type Stats,
 } from './records.js';
 
+/** Options for {@link Client.connect}. */
 export interface ConnectOptions extends CallOptions {
   /**
-   * `host:port` of the agent's RPC, or the path of its socket, beginning with `/` or `./`. Default: `/run/tserf/rpc.sock` if this user
-   * may open it, else `127.0.0.1:7373`. The private socket of an agent that this user has started (on Windows, its token) is found by `host:port`.
+   * The agent's RPC address: `host:port`, or a socket path that starts with `/` or `./`. Defaults
+   * to `/run/tserf/rpc.sock` if the current user may open it, otherwise to `127.0.0.1:7373`. If the
+   * current user started the agent, its private socket (on Windows, its token) is discovered from
+   * `host:port`.
    */
   readonly address?: string | undefined;
   /**
-   * Replaces `address` and excludes `reconnect`: a stream that leads to one from {@link Client.openStream}, for example through SSH. Closing
-   * the client destroys it.
+   * A stream to use instead of `address`, connected (for example through SSH) to one returned by
+   * {@link Client.openStream}. Cannot be combined with `reconnect`. Closing the client destroys the
+   * stream.
    */
   readonly stream?: Duplex | undefined;
-  /** A token that the agent knows; empty for none. */
+  /** The RPC token. Empty or omitted for none. */
   readonly authKey?: string;
-  /** Timeout of the connection, handshake and authentication included. Default: 10 s, as in Serf. */
+  /**
+   * Timeout for connecting, including the handshake and authentication. Default: 10 s, as in Serf.
+   */
   readonly connectTimeoutMs?: number;
-  /** Timeout of each reply. Default: none, because a leave takes up to eleven seconds and a join longer. */
+  /**
+   * Timeout for each reply. Default: none, because a leave takes up to 11 s and a join can take
+   * longer.
+   */
   readonly replyTimeoutMs?: number;
   /**
-   * Reconnect when the connection is lost, until the client is closed. Pending requests still fail. Streams and the
-   * monitor continue, and their `gaps` count the lost connections. Off by default.
+   * Reconnects whenever the connection is lost, until the client is closed. Pending requests still
+   * fail. Event and log streams resume, and count each reconnect in `gaps`. Default: `false`.
    */
   readonly reconnect?: boolean;
 }
 
 /**
- * Which members to list. The patterns are RE2 and the agent adds `^` and `$` (protocol/rpc §8.5). Empty matches all.
+ * Selects the members to list. Patterns use RE2 syntax, and the agent anchors them with `^` and `$`
+ * (protocol/rpc §8.5). An empty pattern matches everything.
  */
 export interface MemberFilter {
-  /** All must match. A missing tag counts as empty. */
+  /** Patterns by tag name. All must match. A missing tag is treated as an empty string. */
   readonly tags?: Readonly<Record<string, string>>;
   readonly status?: string;
   readonly name?: string;
 }
 
+/** Options for {@link Client.query}. */
 export interface QueryOptions extends CallOptions {
-  /** Names of the nodes to ask. Default: all nodes. */
+  /** Names of the nodes to query. Default: all nodes. */
   readonly filterNodes?: readonly string[];
-  /** RE2 patterns by tag. Only nodes whose tags match all of them are asked; a pattern may match a part. */
+  /**
+   * RE2 patterns by tag name. Only nodes whose tags match all of them are queried. The patterns are
+   * not anchored.
+   */
   readonly filterTags?: Readonly<Record<string, string>>;
-  /** Whether nodes acknowledge the query. */
+  /** Asks nodes to acknowledge the query. */
   readonly requestAck?: boolean;
-  /** Through how many other nodes each response is also sent, 0 to 255. For networks that lose packets. */
+  /**
+   * Number of other nodes (0 to 255) through which each response is also relayed. Useful on lossy
+   * networks.
+   */
   readonly relayFactor?: number;
-  /** How long to wait for responses. With 0, the default, the agent chooses by the size of its cluster. */
+  /**
+   * How long to wait for responses. The default, 0, lets the agent choose a timeout based on the
+   * cluster's size.
+   */
   readonly timeoutMs?: number;
-  /** End the query as soon as all nodes have responded. Serf agents ignore this. */
+  /** Finishes the query as soon as all nodes have responded. Serf agents ignore this option. */
   readonly early?: boolean;
 }
 
 const defaultConnectTimeoutMs = 10_000;
 
-/** Enough for an ack and a response of each node in a cluster of 30,000. */
+/** Enough for an ack and a response from each node in a cluster of 30,000. */
 const queryUpdateLimit = 65_536;
 
-/** Larger numbers are not exact. It is 104 days. */
-const longestTimeoutNanoseconds = Number.MAX_SAFE_INTEGER;
+/** About 104 days. Larger values lose precision. */
+const maxTimeoutNanoseconds = Number.MAX_SAFE_INTEGER;
 
 /**
- * A connection to an agent of tserf or Serf. Methods reject with an RpcError: REFUSED with the agent's message when the
- * agent refuses the request, CLOSED when the connection is lost. All of them take a `signal`, which ends the wait.
+ * An RPC connection to a tserf or Serf agent.
+ *
+ * Methods reject with an {@link RpcError}. Its code is `REFUSED` (with the agent's message) if the
+ * agent refuses the request, or `CLOSED` if the connection is lost. Each request accepts a `signal`
+ * that aborts the wait.
+ *
+ * @example
+ * ```ts
+ * import { Client } from '@tserf/client';
+ *
+ * const client = await Client.connect({ address: '127.0.0.1:7373' });
+ * try {
+ *   for (const { name, status } of await client.members()) console.log(name, status);
+ *   await client.event('deploy', 'v2');
+ * } finally {
+ *   await client.close();
+ * }
+ * ```
  */
 export class Client implements Asker, AsyncDisposable {
   readonly #link: Link;
@@ -98,7 +134,10 @@ export class Client implements Asker, AsyncDisposable {
     });
     return { updates, close: () => updates.stop() };
   });
-  /** Sends a declared query to the plugins of members, and yields their replies. See {@link Asker.ask}. */
+  /**
+   * Sends a declared query to the plugins of members, and yields their replies. See
+   * {@link Asker.ask}.
+   */
   readonly ask: Asker['ask'] = this.#asker.ask;
   /** Sends a declared one-way query. See {@link Asker.tell}. */
   readonly tell: Asker['tell'] = this.#asker.tell;
@@ -108,11 +147,16 @@ export class Client implements Asker, AsyncDisposable {
     this.#replyTimeoutMs = replyTimeoutMs;
   }
 
-  /** Connects and authenticates. */
+  /**
+   * Connects to an agent and authenticates.
+   *
+   * @throws {RpcError} With the code `CONNECT_FAILED`, `TIMEOUT`, `CLOSED` or `PROTOCOL`, or with
+   *   `REFUSED` if the token is invalid.
+   */
   static async connect(options: ConnectOptions = {}): Promise<Client> {
     const { address, authKey = '', connectTimeoutMs = defaultConnectTimeoutMs } = options;
     const { replyTimeoutMs, signal, reconnect, stream } = options;
-    if (reconnect && stream) throw new TypeError('a client cannot reconnect over a given stream');
+    if (reconnect && stream) throw new TypeError('reconnect cannot be combined with stream');
     const open = ({ signal }: CallOptions) =>
       Connection.open({ address, stream, authKey, connectTimeoutMs, replyTimeoutMs, signal });
     const connection = await open({ signal });
@@ -121,8 +165,9 @@ export class Client implements Asker, AsyncDisposable {
   }
 
   /**
-   * Finds and verifies the agent as `connect` does, and resolves to the raw stream after the handshake. A relay forwards it to a client
-   * elsewhere, which passes its end to `connect` as `stream`.
+   * Locates and verifies the agent like `connect`, but resolves to the raw stream after the
+   * handshake. A relay can forward it to a remote client, which passes its end to `connect` as
+   * `stream`.
    */
   static async openStream(
     options: Pick<ConnectOptions, 'address' | 'connectTimeoutMs' | 'signal'> = {},
@@ -132,11 +177,12 @@ export class Client implements Asker, AsyncDisposable {
     return (await Connection.open(settings)).release();
   }
 
-  /** All members that the agent knows, in any order. */
+  /** Lists all members known to the agent, in no particular order. */
   members(options?: CallOptions): Promise<readonly MemberRecord[]> {
     return this.#call('members', undefined, options, readMembers);
   }
 
+  /** Lists the members that match all of the filter's patterns. */
   membersFiltered(filter: MemberFilter, options?: CallOptions): Promise<readonly MemberRecord[]> {
     const { tags = {}, status = '', name = '' } = filter;
     const request = { Name: name, Status: status, Tags: tags };
@@ -144,8 +190,11 @@ export class Client implements Asker, AsyncDisposable {
   }
 
   /**
-   * Makes the agent join the cluster at these addresses, and resolves to the number of addresses that it reached. Rejects
-   * only when it reached none. With `replay`, the agent also gets earlier user events.
+   * Tells the agent to join the cluster at these addresses. With `replay`, the agent also receives
+   * past user events.
+   *
+   * @returns The number of addresses that it reached.
+   * @throws {RpcError} With the code `REFUSED` if it reached none.
    */
   join(
     addresses: readonly string[],
@@ -155,12 +204,12 @@ export class Client implements Asker, AsyncDisposable {
     return this.#call('join', request, options, (reply) => number(fields(reply)['Num']));
   }
 
-  /** Makes the agent leave its cluster and exit. */
+  /** Tells the agent to leave its cluster and exit. */
   async leave(options?: CallOptions): Promise<void> {
     await this.#call('leave', undefined, options, nothing);
   }
 
-  /** Marks a failed member as left. With `prune`, it is removed from the list. */
+  /** Marks a failed member as left. With `prune`, also removes it from the member list. */
   async forceLeave(
     node: string,
     options: CallOptions & { readonly prune?: boolean } = {},
@@ -169,7 +218,10 @@ export class Client implements Asker, AsyncDisposable {
     await this.#call('force-leave', request, options, nothing);
   }
 
-  /** Sends a user event to the whole cluster. With `coalesce`, handlers may get only the last of several such events. */
+  /**
+   * Broadcasts a user event to the cluster. With `coalesce`, handlers may receive only the last of
+   * several events with this name.
+   */
   async event(
     name: string,
     payload?: Payload,
@@ -181,8 +233,8 @@ export class Client implements Asker, AsyncDisposable {
   }
 
   /**
-   * Sends a query to the cluster. Read the acks and responses from the result with `for await`, which ends with the
-   * query.
+   * Sends a query to the cluster. Iterate over the result with `for await` to read acks and
+   * responses until the query finishes.
    */
   query(
     name: string,
@@ -198,7 +250,7 @@ export class Client implements Asker, AsyncDisposable {
       Payload: toBytes(payload),
       RelayFactor: options.relayFactor ?? 0,
       RequestAck: options.requestAck === true,
-      Timeout: Math.min(nanoseconds, longestTimeoutNanoseconds),
+      Timeout: Math.min(nanoseconds, maxTimeoutNanoseconds),
     };
     return RecordStream.open(this.#link, ['query', request], {
       read: readQueryUpdate,
@@ -208,7 +260,7 @@ export class Client implements Asker, AsyncDisposable {
     });
   }
 
-  /** Changes the agent's own tags: first deletes, then sets. Other tags stay. */
+  /** Updates the agent's tags. Deletions are applied first. Other tags are left unchanged. */
   async updateTags(
     changes: {
       readonly set?: Readonly<Record<string, string>>;
@@ -220,38 +272,63 @@ export class Client implements Asker, AsyncDisposable {
     await this.#call('tags', request, options, nothing);
   }
 
-  /** Adds a key (base64) on all nodes. Rejects with a KeyError unless all nodes succeed. */
+  /**
+   * Installs a base64-encoded gossip key on all nodes.
+   *
+   * @throws {KeyError} If any node fails.
+   */
   installKey(key: string, options?: CallOptions): Promise<KeyReport> {
-    return this.#askForKeys('install-key', { Key: key }, options);
+    return this.#keyringRequest('install-key', { Key: key }, options);
   }
 
-  /** Makes an installed key the primary key on all nodes. Rejects with a KeyError unless all nodes succeed. */
+  /**
+   * Makes an installed key the primary key on all nodes.
+   *
+   * @throws {KeyError} If any node fails.
+   */
   useKey(key: string, options?: CallOptions): Promise<KeyReport> {
-    return this.#askForKeys('use-key', { Key: key }, options);
+    return this.#keyringRequest('use-key', { Key: key }, options);
   }
 
-  /** Removes a key, which must not be the primary key, from all nodes. Rejects with a KeyError unless all nodes succeed. */
+  /**
+   * Removes a key from all nodes. The primary key cannot be removed.
+   *
+   * @throws {KeyError} If any node fails.
+   */
   removeKey(key: string, options?: CallOptions): Promise<KeyReport> {
-    return this.#askForKeys('remove-key', { Key: key }, options);
+    return this.#keyringRequest('remove-key', { Key: key }, options);
   }
 
-  /** Lists the keys of all nodes. Rejects with a KeyError unless all nodes respond. */
+  /**
+   * Lists the keys installed on all nodes.
+   *
+   * @throws {KeyError} If any node does not respond.
+   */
   listKeys(options?: CallOptions): Promise<KeyReport> {
-    return this.#askForKeys('list-keys', undefined, options);
+    return this.#keyringRequest('list-keys', undefined, options);
   }
 
-  /** The network coordinate of a node. `undefined` when the agent does not know the node or its coordinate. */
+  /**
+   * Returns a node's network coordinate, or `undefined` if the agent does not know the node or its
+   * coordinate.
+   */
   coordinate(node: string, options?: CallOptions): Promise<CoordinateRecord | undefined> {
     return this.#call('get-coordinate', { Node: node }, options, readCoordinate);
   }
 
-  /** The agent's log from `logLevel` (TRACE, DEBUG, INFO, WARN or ERR) up: the last 512 lines, then new ones. */
+  /**
+   * Streams the agent's log at `logLevel` (TRACE, DEBUG, INFO, WARN or ERR) and above, starting
+   * with the last 512 lines.
+   */
   monitor(logLevel = 'INFO', { signal }: CallOptions = {}): Promise<RecordStream<string>> {
     const read = (record: unknown) => text(fields(record)['Log']);
     return RecordStream.open(this.#link, ['monitor', { LogLevel: logLevel }], { read, signal });
   }
 
-  /** The events of the cluster. `filter` names types, such as `member-join,user:deploy,query`, without blanks. */
+  /**
+   * Streams cluster events. `filter` is a comma-separated list of event types without spaces, such
+   * as `member-join,user:deploy,query`. Default: all events.
+   */
   events(
     options: CallOptions & { readonly filter?: string } = {},
   ): Promise<RecordStream<EventRecord>> {
@@ -265,7 +342,7 @@ export class Client implements Asker, AsyncDisposable {
     });
   }
 
-  /** The agent's name, tags and statistics. */
+  /** Returns the agent's name, tags and statistics. */
   stats(options?: CallOptions): Promise<Stats> {
     return this.#call('stats', undefined, options, (reply) =>
       map(reply, (section) => map(section, text)),
@@ -277,9 +354,11 @@ export class Client implements Asker, AsyncDisposable {
    *
    * @param input Up to 1 MiB as JSON, or 4 KiB for a request with the permission `read`.
    * @returns The plugin's output, validated with the request's schema.
-   * @throws {CallError} If the plugin is missing, or refuses or fails. A missing permission is an `RpcError` with the code `REFUSED`.
+   * @throws {CallError} If the plugin is missing, refuses the request or fails. A missing permission is an `RpcError` with the code `REFUSED`.
    * @example
+   * ```ts
    * const backups = await client.call(protocol.requests.list, {});
+   * ```
    */
   async call<Request extends DeclaredRequest>(
     request: Request,
@@ -301,7 +380,9 @@ export class Client implements Asker, AsyncDisposable {
     return requestOutput(request, payload, options);
   }
 
-  /** The event handlers of the agent. An agent of Serf refuses this and closes the connection. */
+  /**
+   * Lists the agent's event handlers. A Serf agent refuses this request and closes the connection.
+   */
   handlers(options?: CallOptions): Promise<readonly HandlerRecord[]> {
     return this.#call('handlers', undefined, options, (reply) =>
       readHandlers(fields(reply)['Handlers']),
@@ -309,16 +390,18 @@ export class Client implements Asker, AsyncDisposable {
   }
 
   /**
-   * Makes the agent read its configuration files again, as SIGHUP does. Resolves when that has finished, also if the files are invalid:
-   * check `errors`. An agent of Serf refuses this and closes the connection.
+   * Reloads the agent's configuration files, like SIGHUP. Resolves when the reload has finished,
+   * even if the files are invalid, so check `errors`. A Serf agent refuses this request and closes
+   * the connection.
    */
   reload(options?: CallOptions): Promise<ReloadReport> {
     return this.#call('reload', undefined, options, readReloadReport);
   }
 
   /**
-   * Makes a token for RPC and HTTP with the rights `permissions`, by default those of this client, and never more. It ends after `ttlMs`
-   * (default: one hour, at most a day), or with the agent. Only agents of tserf have this.
+   * Creates a temporary token for RPC and HTTP. Its `permissions` default to this client's and
+   * cannot exceed them. It expires after `ttlMs` (default: one hour, maximum: one day) or when the
+   * agent stops. Serf agents do not support this request.
    */
   temporaryToken(
     options: CallOptions & {
@@ -336,7 +419,7 @@ export class Client implements Asker, AsyncDisposable {
     });
   }
 
-  /** Closes the connection. Pending requests fail, and streams end. Closing twice is harmless. */
+  /** Closes the connection. Pending requests are rejected and streams end. Idempotent. */
   close(): Promise<void> {
     return this.#link.close();
   }
@@ -356,7 +439,7 @@ export class Client implements Asker, AsyncDisposable {
     return readReply(reply, read);
   }
 
-  async #askForKeys(command: string, body: unknown, options?: CallOptions): Promise<KeyReport> {
+  async #keyringRequest(command: string, body: unknown, options?: CallOptions): Promise<KeyReport> {
     const { error, reply } = await this.#link.call(command, body, options);
     const report = readReply(reply, readKeyReport);
     if (error !== '') throw new KeyError(error, report);
@@ -368,13 +451,13 @@ function readReply<T>(reply: unknown, read: (reply: unknown) => T): T {
   try {
     return read(reply);
   } catch (error) {
-    throw foreignBody(error);
+    throw protocolError(error);
   }
 }
 
 const nothing = () => undefined;
 
-/** No payload is not the same as an empty payload. */
+/** A missing payload is distinct from an empty one. */
 function toBytes(payload: Payload | undefined): Uint8Array | undefined {
   if (payload === undefined || payload instanceof Uint8Array) return payload;
   return Buffer.from(typeof payload === 'string' ? payload : JSON.stringify(payload));

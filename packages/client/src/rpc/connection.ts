@@ -19,58 +19,69 @@ import { checkRequest } from './check-request.js';
 import { dial, dialLocal } from './dial.js';
 import { checkPortOwner } from './port-owner.js';
 
-/** A member list is one object, with 7 MB for 10,000 members with the longest tags. */
+/** A member list is a single object. It takes 7 MB for 10,000 members with maximum-size tags. */
 const objectLimitBytes = 64 * 1024 * 1024;
 
-/** Serf's timeout for writing a request. Here it restarts whenever the agent has read something. */
+/** Serf's timeout for writing a request. Here it is reset whenever a write makes progress. */
 const writeTimeoutMs = 10_000;
 
-/** A large request is written in slices, so that a slow link is not mistaken for a stalled agent. */
+/**
+ * A large request is written in slices, so that a slow link is not mistaken for a stalled agent.
+ */
 const sliceBytes = 64 * 1024;
 
-/** Node runs a timer with a longer delay at once. */
-const longestTimerMs = 2 ** 31 - 1;
+/** Node.js fires a timer immediately if its delay exceeds this. */
+const maxTimerMs = 2 ** 31 - 1;
 
+/** Options that every request accepts. */
 export interface CallOptions {
-  /** Ends the wait, with the signal's reason as the error. The agent may still carry out the request. */
+  /**
+   * Aborts the wait and rejects with the signal's reason. The agent may still process the request.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface OpenOptions extends CallOptions {
   readonly address: string | undefined;
-  /** Replaces `address`: a stream on which the handshake has been done. */
+  /** Used instead of `address`. The handshake must already be complete. */
   readonly stream?: Duplex | undefined;
   readonly authKey: string;
   readonly connectTimeoutMs: number;
   readonly replyTimeoutMs: number | undefined;
 }
 
-/** An agent's answer. `error` is empty on success. `reply` is undefined when the agent sent no body. */
+/**
+ * An agent's response. `error` is empty on success. `reply` is undefined if the agent sent no body.
+ */
 export interface Answer {
   readonly error: string;
   readonly reply?: unknown;
 }
 
-/** Takes the records that an agent pushes. */
+/** Receives the records that an agent streams. */
 export interface RecordSink {
-  /** Takes one record. Returns `true` after the last one. */
+  /** Handles one record. Returns `true` if it was the last one. */
   record(record: unknown): boolean;
-  /** The connection was lost and made again, so records may be missing here. */
+  /** Called after a reconnect. Records may have been missed at this point. */
   gap?(): void;
-  /** No more records will follow. `error` is the reason, unless the end was requested. */
+  /**
+   * Called when no more records will follow. `error` is undefined if the stream was stopped on
+   * purpose.
+   */
   end(error: Error | undefined): void;
 }
 
-/** Ends a subscription, and tells the agent so if the protocol allows it. Calling twice is harmless. */
+/** Cancels a subscription and, if the protocol allows it, notifies the agent. Idempotent. */
 export type Unsubscribe = () => Promise<void>;
 
-/** Sends requests to an agent, over one connection or over several in turn. */
+/** Sends requests to an agent, over a single connection or across reconnects. */
 export interface Link {
-  /** Sends a request and resolves to the answer, even if it is an error. */
+  /** Sends a request and resolves to the response, even if it is an error. */
   call(command: string, body?: unknown, options?: CallOptions): Promise<Answer>;
   /**
-   * Requests pushed records. Resolves, when the agent has accepted, to a function that unsubscribes; rejects with an
-   * RpcError REFUSED otherwise. Records may arrive before it resolves.
+   * Subscribes to a stream of records. Once the agent has accepted, resolves to a function that
+   * unsubscribes. Otherwise rejects with a `REFUSED` RpcError. Records may arrive before the
+   * promise resolves.
    */
   subscribe(
     command: string,
@@ -78,48 +89,54 @@ export interface Link {
     sink: RecordSink,
     options?: CallOptions,
   ): Promise<Unsubscribe>;
-  /** Closes the connection: requests fail, and subscriptions end. Closing twice is harmless. */
+  /** Closes the connection, which rejects pending requests and ends subscriptions. Idempotent. */
   close(): Promise<void>;
 }
 
-/** A request without an answer, or a subscription. */
-interface Waiting {
+/** A pending request or an active subscription. */
+interface Pending {
   readonly command: string;
-  /** Called with the first answer. */
+  /** Called with the first response. */
   answer(answer: Answer): void;
-  /** Called when no answer or no more records will come. Without an error, the client was closed. */
+  /**
+   * Called when no response or further records will arrive. `error` is undefined if the client was
+   * closed.
+   */
   fail(error: Error | undefined): void;
-  /** For a subscription. */
+  /** Set for subscriptions. */
   readonly sink?: RecordSink;
   isAnswered?: boolean;
 }
 
-/** A header whose body has not arrived. */
-interface Expected {
+/** A header whose body has not arrived yet. */
+interface ExpectedBody {
   readonly seq: number;
   readonly error: string;
-  /** Undefined when the body is to be skipped. */
-  readonly waiting: Waiting | undefined;
+  /** Undefined if the body should be discarded. */
+  readonly waiting: Pending | undefined;
 }
 
-/** These errors have no body for any command. */
+/** These errors never have a body, regardless of the command. */
 const bodilessRefusals: ReadonlySet<string> = new Set([
   refusals.authRequired,
   refusals.handshakeRequired,
   refusals.unsupportedCommand,
 ]);
 
-/** One connection. Passes each incoming object to the request or subscription that it belongs to (protocol/rpc §16). */
+/**
+ * A single connection. Dispatches each incoming object to its request or subscription (protocol/rpc
+ * §16).
+ */
 export class Connection implements Link {
   readonly #socket: Duplex;
   readonly #replyTimeoutMs: number | undefined;
-  #tellEnded = () => {};
-  /** Resolves when the connection has ended for any reason. */
+  #resolveEnded = () => {};
+  /** Resolves when the connection has closed, for any reason. */
   readonly ended = new Promise<void>((resolve) => {
-    this.#tellEnded = resolve;
+    this.#resolveEnded = resolve;
   });
-  readonly #waiting = new Map<number, Waiting>();
-  #expected: Expected | undefined;
+  readonly #waiting = new Map<number, Pending>();
+  #expected: ExpectedBody | undefined;
   #lastSeq = 0;
   readonly #reader = new ObjectReader(objectLimitBytes);
 
@@ -132,7 +149,7 @@ export class Connection implements Link {
     socket.on('data', (chunk) => this.#receive(chunk));
     socket.on('end', () => this.#fail(clientClosed()));
     socket.on('close', () => this.#fail(clientClosed()));
-    // `close` follows and ends all requests.
+    // A `close` event follows and fails all requests.
     socket.on('error', () => {});
   }
 
@@ -140,7 +157,8 @@ export class Connection implements Link {
   static async open(options: OpenOptions): Promise<Connection> {
     const { address, authKey, signal, connectTimeoutMs, replyTimeoutMs, stream } = options;
     signal?.throwIfAborted();
-    // The system of a suspended agent still accepts connections, so the timeout includes the handshake.
+    // The kernel still accepts connections for a suspended agent, so the timeout covers the
+    // handshake.
     const attempt = new AbortController();
     const late = timeout(`no reply within ${connectTimeoutMs} ms`);
     const stop = limit({ signal, timeoutMs: connectTimeoutMs }, (reason = late) =>
@@ -151,7 +169,7 @@ export class Connection implements Link {
       const before = connection;
       connection = new Connection(socket, replyTimeoutMs);
       await before?.close();
-      refuse(await connection.call('handshake', { Version: protocolVersion }, attempt));
+      throwIfRefused(await connection.call('handshake', { Version: protocolVersion }, attempt));
       return connection;
     };
     try {
@@ -161,14 +179,17 @@ export class Connection implements Link {
         const local = await dialLocal(address, attempt.signal);
         const socket = local ?? (await dial(address ?? defaultAddress, attempt.signal));
         connection = await greet(socket);
-        // An agent that starts opens its port first, and its socket before it answers there.
+        // A starting agent opens its TCP port first, but creates its socket before it responds on
+        // that port, so look for the socket again.
         const opened = local ? undefined : await dialLocal(address, attempt.signal);
         if (opened !== undefined) connection = await greet(opened);
         else if (!local && address === undefined) await checkPortOwner(socket, serviceSocketDir);
         ownerToken = readOwnerToken(socket.remoteAddress ?? '', socket.remotePort ?? 0);
       }
-      if (authKey !== '') refuse(await connection.call('auth', { AuthKey: authKey }, attempt));
-      // A token that a crashed agent has left is refused, and the client then continues without one.
+      if (authKey !== '')
+        throwIfRefused(await connection.call('auth', { AuthKey: authKey }, attempt));
+      // A stale token from a crashed agent is refused, in which case the client continues
+      // unauthenticated.
       else if (ownerToken) await connection.call('auth', { AuthKey: ownerToken }, attempt);
       return connection;
     } catch (error) {
@@ -179,7 +200,10 @@ export class Connection implements Link {
     }
   }
 
-  /** Gives up the stream, paused, for another client to continue on. No request may be pending. */
+  /**
+   * Pauses the stream and detaches from it, so that another client can take over. No request may be
+   * pending.
+   */
   release(): Duplex {
     return this.#socket.pause().removeAllListeners('data').removeAllListeners('end');
   }
@@ -210,7 +234,8 @@ export class Connection implements Link {
             else reject(new RpcError('REFUSED', error));
           },
           fail(error) {
-            // One of these has no effect, depending on whether the agent has accepted.
+            // Only one of these calls takes effect, depending on whether the agent had accepted the
+            // subscription.
             reject(error ?? clientClosed());
             sink.end(error);
           },
@@ -226,12 +251,12 @@ export class Connection implements Link {
     if (!this.#socket.closed) await once(this.#socket, 'close');
   }
 
-  #send(body: unknown, waiting: Waiting, { signal }: CallOptions = {}): number {
+  #send(body: unknown, waiting: Pending, { signal }: CallOptions = {}): number {
     checkRequest(body);
     const seq = ++this.#lastSeq;
     const { command } = waiting;
     const stop = limit({ signal, timeoutMs: this.#replyTimeoutMs }, (reason) => {
-      // A later reply is skipped.
+      // A late reply is discarded.
       this.#waiting.delete(seq);
       waiting.fail(reason ?? timeout(`no reply to ${command} within ${this.#replyTimeoutMs} ms`));
     });
@@ -254,23 +279,23 @@ export class Connection implements Link {
     if (this.#stopWriteTimer === undefined) this.#watchWrites();
   }
 
-  /** Restarts the write timeout, or stops it if nothing is waiting. */
+  /** Restarts the write timeout, or cancels it if no writes are pending. */
   #watchWrites(): void {
     this.#stopWriteTimer?.();
     this.#stopWriteTimer = undefined;
     if (this.#socket.destroyed || this.#socket.writableLength === 0) return;
     this.#stopWriteTimer = limit({ timeoutMs: writeTimeoutMs }, () => {
-      const silence = `the agent has read nothing for ${writeTimeoutMs / 1000} s`;
+      const silence = `the agent has not read any data for ${writeTimeoutMs / 1000} s`;
       this.#fail(timeout(`cannot send the request: ${silence}`));
     });
   }
 
   async #unsubscribe(command: string, seq: number): Promise<void> {
-    // Records that are still on their way are skipped.
-    const isOver = !this.#waiting.delete(seq);
-    // The protocol cannot stop a query (protocol/rpc §8.9).
-    if (isOver || this.#socket.destroyed || command === 'query') return;
-    // Without a connection, the stream has ended, too.
+    // Records still in flight are discarded.
+    const hasEnded = !this.#waiting.delete(seq);
+    // The protocol has no way to cancel a query (protocol/rpc §8.9).
+    if (hasEnded || this.#socket.destroyed || command === 'query') return;
+    // If the connection is lost, the stream has ended anyway.
     await this.call('stop', { Stop: seq }).catch(() => undefined);
   }
 
@@ -284,14 +309,17 @@ export class Connection implements Link {
       // Serf closes the connection when it cannot read a header, and reports this message.
       const isHeader = this.#expected === undefined;
       this.#fail(
-        isHeader ? new RpcError('PROTOCOL', 'client closed', { cause: error }) : foreignBody(error),
+        isHeader
+          ? new RpcError('PROTOCOL', 'client closed', { cause: error })
+          : protocolError(error),
       );
     }
   }
 
   #take(object: unknown): void {
     const isHeader = isResponseHeader(object);
-    // Reset only after the body was read, because an error in between is an error in the body.
+    // Reset only after the body has been read, so that an error until then is attributed to the
+    // body.
     if (this.#expected !== undefined) {
       if (!isHeader) this.#takeBody(this.#expected, object);
       else this.#bodyIsMissing(this.#expected);
@@ -312,7 +340,7 @@ export class Connection implements Link {
     else this.#answer(seq, waiting, { error });
   }
 
-  #takeBody({ seq, error, waiting }: Expected, body: unknown): void {
+  #takeBody({ seq, error, waiting }: ExpectedBody, body: unknown): void {
     if (waiting?.sink === undefined) {
       if (waiting !== undefined) this.#answer(seq, waiting, { error, reply: body });
     } else if (waiting.sink.record(body)) {
@@ -321,52 +349,58 @@ export class Connection implements Link {
   }
 
   /** Some errors have no body, such as a second `Authentication required`. */
-  #bodyIsMissing({ seq, error, waiting }: Expected): void {
+  #bodyIsMissing({ seq, error, waiting }: ExpectedBody): void {
     if (waiting === undefined || waiting.sink !== undefined) return;
     if (error === '') throw new DecodeError('a reply has no body');
     this.#answer(seq, waiting, { error });
   }
 
-  #answer(seq: number, waiting: Waiting, answer: Answer): void {
+  #answer(seq: number, waiting: Pending, answer: Answer): void {
     waiting.isAnswered = true;
     if (waiting.sink === undefined || answer.error !== '') this.#waiting.delete(seq);
     waiting.answer(answer);
   }
 
-  /** Ends the connection and everything that waits for it. Without an error, the client was closed. */
+  /**
+   * Closes the connection and fails all pending requests and subscriptions. `error` is undefined if
+   * the client was closed.
+   */
   #fail(error: RpcError | undefined): void {
     this.#socket.destroy();
     this.#stopWriteTimer?.();
-    this.#tellEnded();
-    const cutShort = this.#expected?.waiting;
+    this.#resolveEnded();
+    const truncated = this.#expected?.waiting;
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     for (const each of waiting) {
-      const isCutShort = each === cutShort && error?.code === 'CLOSED';
-      each.fail(isCutShort ? new RpcError('CLOSED', 'EOF') : error);
+      const isTruncated = each === truncated && error?.code === 'CLOSED';
+      each.fail(isTruncated ? new RpcError('CLOSED', 'EOF') : error);
     }
   }
 }
 
-/** An object from the agent is a header exactly if it has these two keys and no others (protocol/rpc §4). */
+/**
+ * An object from the agent is a header if and only if it has exactly these two keys (protocol/rpc
+ * §4).
+ */
 function isResponseHeader(object: unknown): object is Fields {
   const keys = typeof object === 'object' && object !== null ? Object.keys(object) : [];
   return keys.length === 2 && keys.includes('Error') && keys.includes('Seq');
 }
 
-export function foreignBody(cause: unknown): RpcError {
+export function protocolError(cause: unknown): RpcError {
   return new RpcError('PROTOCOL', `not the RPC protocol: ${(cause as Error).message}`, { cause });
 }
 
-function refuse({ error }: Answer): void {
+function throwIfRefused({ error }: Answer): void {
   if (error !== '') throw new RpcError('REFUSED', error);
 }
 
 const timeout = (message: string) => new RpcError('TIMEOUT', message);
 
 /**
- * Calls `giveUp` when the signal is aborted, with its reason, or when the time is over. Returns a function that ends the
- * watch.
+ * Calls `giveUp` when the signal is aborted (with its reason) or the timeout expires. Returns a
+ * function that cancels both.
  */
 export function limit(
   { signal, timeoutMs }: CallOptions & { readonly timeoutMs?: number | undefined },
@@ -377,7 +411,7 @@ export function limit(
   const timer =
     timeoutMs === undefined
       ? undefined
-      : setTimeout(() => giveUp(), Math.min(timeoutMs, longestTimerMs));
+      : setTimeout(() => giveUp(), Math.min(timeoutMs, maxTimerMs));
   return () => {
     signal?.removeEventListener('abort', abort);
     clearTimeout(timer);

@@ -5,7 +5,10 @@ import { isSocketPath, socketsFor } from '../wire/sockets.js';
 
 const defaultPort = 7373;
 
-/** Connects to the Unix socket of the agent at this address, if it has one that this user may open. */
+/**
+ * Connects to the Unix socket of the agent at this address, if it has one that the current user may
+ * open.
+ */
 export async function dialLocal(address: string | undefined, signal: AbortSignal) {
   for (const path of socketsFor(address)) {
     const socket = await dial(path, signal).catch(() => undefined);
@@ -14,14 +17,14 @@ export async function dialLocal(address: string | undefined, signal: AbortSignal
   return undefined;
 }
 
-/** Opens a connection to `host:port`, or to the path of a socket. */
+/** Opens a connection to `host:port` or to a socket path. */
 export async function dial(address: string, signal: AbortSignal): Promise<Socket> {
   const socket = isSocketPath(address) ? connect(address) : connectTcp(parse(address));
   try {
     await once(socket, 'connect', { signal });
     return socket;
   } catch (error) {
-    // A second error of this socket must not end the process.
+    // A second error on this socket must not crash the process.
     socket.on('error', () => {}).destroy();
     const cause = signal.aborted ? signal.reason : error;
     if (signal.aborted && !(cause instanceof RpcError)) throw cause;
@@ -35,11 +38,11 @@ export async function dial(address: string, signal: AbortSignal): Promise<Socket
 
 function connectTcp({ hostname, port }: URL): Socket {
   return connect({
-    // The name also stands for ::1, where any user can listen while the agent runs.
+    // `localhost` also resolves to ::1, where any user could listen while the agent is running.
     host: hostname === 'localhost' ? '127.0.0.1' : hostname.replace(/^\[(.*)\]$/, '$1'),
     port: Number(port || defaultPort),
     noDelay: true,
-    // A stream may be silent for days, so TCP must detect that the agent is gone.
+    // A stream may be idle for days, so rely on TCP keepalive to detect a dead agent.
     keepAlive: true,
     keepAliveInitialDelay: 15_000,
   });

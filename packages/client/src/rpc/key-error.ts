@@ -1,10 +1,10 @@
 import { RpcError } from '../wire/rpc-error.js';
 import type { KeyReport } from './records.js';
 
-/** Some nodes did not change or list their keys. */
+/** Thrown when a keyring operation fails on one or more nodes. */
 export class KeyError extends RpcError {
   override readonly name = 'KeyError';
-  /** The messages of the nodes, and how many succeeded. */
+  /** Each node's message, and the numbers of responses and errors. */
   readonly report: KeyReport;
 
   constructor(message: string, report: KeyReport) {

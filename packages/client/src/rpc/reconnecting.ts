@@ -8,9 +8,9 @@ import {
   type Unsubscribe,
 } from './connection.js';
 
-/** The pause before another attempt. It doubles up to the longest pause. */
-const firstPauseMs = 100;
-const longestPauseMs = 5_000;
+/** Exponential backoff between connection attempts. */
+const initialBackoffMs = 100;
+const maxBackoffMs = 5_000;
 
 interface Subscription {
   subscribeTo(connection: Connection, options?: CallOptions): Promise<void>;
@@ -19,20 +19,20 @@ interface Subscription {
 }
 
 /**
- * Reconnects after a lost connection, without a limit, and subscribes again. Pending requests fail, because the agent may
- * or may not have carried them out. New requests wait for the next connection.
+ * Reconnects indefinitely after a lost connection, and resubscribes. Pending requests fail, because
+ * the agent may or may not have processed them. New requests wait for the next connection.
  */
 export class ReconnectingLink implements Link {
   readonly #open: (options: CallOptions) => Promise<Connection>;
   readonly #waitMs: number;
   readonly #subscriptions = new Set<Subscription>();
   #connection: Connection | undefined;
-  /** Requests that wait for a connection. */
+  /** Requests waiting for a connection. */
   readonly #waiting = new Set<(connection: Connection) => void>();
   #lastError: RpcError = clientClosed();
   readonly #closing = new AbortController();
 
-  /** `open` makes an authenticated connection. `waitMs` is how long a request waits for a connection. */
+  /** `open` creates an authenticated connection. `waitMs` is how long a request waits for one. */
   constructor(
     first: Connection,
     open: (options: CallOptions) => Promise<Connection>,
@@ -54,7 +54,7 @@ export class ReconnectingLink implements Link {
     options?: CallOptions,
   ): Promise<Unsubscribe> {
     const connection = await this.#ready(options);
-    // The responses to a query are lost with its connection.
+    // A query's responses are lost with its connection, so it is not resubscribed.
     if (command === 'query') return connection.subscribe(command, body, sink, options);
 
     const subscription: Subscription = {
@@ -97,10 +97,10 @@ export class ReconnectingLink implements Link {
 
   async #reopen(): Promise<void> {
     const { signal } = this.#closing;
-    for (let pauseMs = firstPauseMs; !signal.aborted; pauseMs *= 2) {
+    for (let backoffMs = initialBackoffMs; !signal.aborted; backoffMs *= 2) {
       try {
         const connection = await this.#open({ signal });
-        // Subscribe before other requests, to miss as little as possible.
+        // Resubscribe before sending other requests, to miss as few records as possible.
         await this.#resubscribe(connection);
         if (signal.aborted) return connection.close();
         return this.#use(connection);
@@ -109,7 +109,7 @@ export class ReconnectingLink implements Link {
         this.#lastError = error;
       }
       await new Promise<void>((resolve) => {
-        const timeoutMs = Math.min(pauseMs, longestPauseMs);
+        const timeoutMs = Math.min(backoffMs, maxBackoffMs);
         limit({ signal, timeoutMs }, () => resolve());
       });
     }
@@ -125,7 +125,7 @@ export class ReconnectingLink implements Link {
           void connection.close();
           throw error;
         }
-        // The agent accepted this before, so it is a different agent now.
+        // This subscription was accepted before, so the agent must have been replaced.
         this.#subscriptions.delete(subscription);
         subscription.sink.end(error);
       }

@@ -1,21 +1,24 @@
 import { type CallOptions, type Link, limit, type Unsubscribe } from './connection.js';
 
-/** The queue for a slow reader. When it is full, new records are dropped and counted. */
+/** Size of the queue for a slow reader. When it is full, new records are dropped and counted. */
 const defaultLimit = 8_192;
 
 interface StreamOptions<T> extends CallOptions {
   /** Returns `undefined` for a record to skip, and `null` for the one that ends the stream. */
   read(record: unknown): T | undefined | null;
-  /** How many records may wait for the reader. */
+  /** Maximum number of queued records. */
   readonly limit?: number;
-  /** Checks this often that the agent still answers. */
+  /** Interval at which to check that the agent still responds. */
   readonly checkEveryMs?: number | undefined;
 }
 
 /**
- * The records that an agent pushes. Read them with one `for await`. Leaving the loop stops the stream. The loop ends when
- * the stream is stopped or the client is closed. It throws an RpcError when the connection is lost, and the reason of the
- * signal when that is aborted.
+ * A stream of records from an agent. Read it with a single `for await` loop; breaking out of the
+ * loop stops the stream.
+ *
+ * The loop ends when the stream is stopped or the client is closed. It throws an {@link RpcError}
+ * if the connection is lost, or the signal's reason if the signal is aborted. Up to 8,192 records
+ * (65,536 for a query) are queued for a slow reader, and the rest are dropped.
  */
 export class RecordStream<T> implements AsyncIterable<T>, AsyncDisposable {
   readonly #limit: number;
@@ -58,7 +61,7 @@ export class RecordStream<T> implements AsyncIterable<T>, AsyncDisposable {
     return this.#dropped;
   }
 
-  /** How often the connection was lost and made again. Records may be missing each time. */
+  /** The number of reconnects. Records may have been missed during each one. */
   get gaps(): number {
     return this.#gaps;
   }
@@ -81,7 +84,7 @@ export class RecordStream<T> implements AsyncIterable<T>, AsyncDisposable {
     }
   }
 
-  /** Ends the stream, here and in the agent. Stopping twice is harmless. */
+  /** Stops the stream, both locally and on the agent. Idempotent. */
   stop(): Promise<void> {
     return this.#stop(undefined);
   }
@@ -101,7 +104,8 @@ export class RecordStream<T> implements AsyncIterable<T>, AsyncDisposable {
     this.#stopWatch = limit({ signal, timeoutMs: checkEveryMs }, async (reason) => {
       if (reason !== undefined) return this.#stop(reason);
       try {
-        // All agents answer this at once, and no subscription has the number 0 (protocol/rpc §8.9).
+        // A no-op that every agent responds to immediately, because no subscription has sequence
+        // number 0 (protocol/rpc §8.9).
         await link.call('stop', { Stop: 0 }, { signal });
         this.#watch(link, signal, checkEveryMs);
       } catch (error) {

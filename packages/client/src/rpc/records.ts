@@ -12,7 +12,7 @@ import {
   text,
 } from '../protocol.js';
 
-/** A member as an agent lists it (protocol/rpc §8.4). `Cluster` shows members in the same shape. */
+/** A member as listed by an agent (protocol/rpc §8.4). `Cluster` uses the same shape. */
 export interface MemberRecord {
   readonly name: string;
   /** An IP address, such as `10.0.0.5`. Empty when unknown. */
@@ -56,7 +56,7 @@ function readMember(record: unknown): MemberRecord {
   };
 }
 
-/** An IPv4 address may come in 16 bytes. Bytes of any other length are shown in hex, as in Serf. */
+/** An IPv4 address may be encoded in 16 bytes. Invalid lengths are shown in hex, as in Serf. */
 function addressText(address: Uint8Array = new Uint8Array()): string {
   if (address.length === 4) return address.join('.');
   const hex = Buffer.from(address).toString('hex');
@@ -68,13 +68,17 @@ function addressText(address: Uint8Array = new Uint8Array()): string {
 /** Bytes, text, or a value that is sent as JSON. */
 export type Payload = Uint8Array | string | number | boolean | object;
 
-/** What a member sent with an event, a query or a response. */
+/** The payload of a received event, query or response. */
 export interface Received {
   /** Serf distinguishes no payload (`undefined`) from an empty one. */
   readonly payload: Uint8Array | undefined;
-  /** The payload as text; empty without a payload. */
+  /** The payload decoded as UTF-8. Empty if there is no payload. */
   readonly text: string;
-  /** The payload parsed as JSON. Throws a SyntaxError when it is not JSON. */
+  /**
+   * Parses the payload as JSON.
+   *
+   * @throws {SyntaxError} If it is not valid JSON.
+   */
   json(): unknown;
 }
 
@@ -89,15 +93,18 @@ function readPayload(value: unknown): Received {
   };
 }
 
-/** An event of the cluster, in the shape that `Cluster` uses (protocol/rpc §9.1). */
+/** A cluster event, in the same shape as in `Cluster` (protocol/rpc §9.1). */
 export type EventRecord = MemberEventRecord | UserEventRecord | QueryEventRecord;
 
-/** One or more members changed. `status` is their status at that moment. */
+/**
+ * A change to one or more members. Each `status` is the member's status at the time of the event.
+ */
 export interface MemberEventRecord {
   readonly type: MemberEventType;
   readonly members: readonly MemberRecord[];
 }
 
+/** A user event received from the cluster. */
 export interface UserEventRecord extends Received {
   readonly type: 'user';
   /** The event's Lamport time. */
@@ -106,13 +113,14 @@ export interface UserEventRecord extends Received {
   readonly coalesce: boolean;
 }
 
+/** A query received from the cluster. */
 export interface QueryEventRecord extends Received {
   readonly type: 'query';
-  /** The number of the query on this connection. */
+  /** Identifies the query on this connection. */
   readonly id: number;
   readonly ltime: number;
   readonly name: string;
-  /** Answers the query. Each node can answer once, until the query ends. */
+  /** Responds to the query. Each node can respond once, before the query's deadline. */
   respond(payload?: Payload): Promise<void>;
 }
 
@@ -135,30 +143,34 @@ export function readEvent(
   return { type, ...sent, id, respond: (payload) => respond(id, payload) };
 }
 
-/** A node acknowledged a query or responded to it. */
+/** A node's ack or response to a query. */
 export type QueryUpdate =
   | { readonly type: 'ack'; readonly from: string }
   | ({ readonly type: 'response'; readonly from: string } & Received);
 
 /**
- * Returns `null` at the end of the query, and `undefined` for a record to skip: one of an unknown type, or one without a
- * sender.
+ * Returns `null` at the end of the query, and `undefined` for a record to skip: one of an unknown
+ * type, or one without a sender.
  */
 export function readQueryUpdate(record: unknown): QueryUpdate | undefined | null {
   const update = fields(record);
   const type = text(update['Type']);
   if (type === 'done') return null;
   const from = text(update['From']);
-  // At the end of a query, Serf sometimes sends hundreds of records without a sender (protocol/rpc §9.2).
+  // At the end of a query, Serf sometimes sends hundreds of records without a sender (protocol/rpc
+  // §9.2).
   if (from === '') return undefined;
   if (type === 'ack') return { type, from };
   return type === 'response' ? { type, from, ...readPayload(update['Payload']) } : undefined;
 }
 
-/** An agent's statistics: texts by section and key (protocol/rpc §8.14). */
+/** An agent's statistics, as strings by section and key (protocol/rpc §8.14). */
 export type Stats = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
-/** A network coordinate (protocol/coordinates §1). All values are in seconds, except `error`, which has no unit. */
+/**
+ * A network coordinate (protocol/coordinates §1). All values are in seconds, except `error`, which
+ * has no unit.
+ */
 export interface CoordinateRecord {
   readonly vec: readonly number[];
   readonly error: number;
@@ -178,16 +190,19 @@ export function readCoordinate(reply: unknown): CoordinateRecord | undefined {
   return bool(Ok) ? coordinate : undefined;
 }
 
-/** The result of a change or a listing of keys on all nodes (protocol/rpc §8.13). */
+/** The result of a cluster-wide keyring operation (protocol/rpc §8.13). */
 export interface KeyReport {
   /** Messages by node. Most nodes have none. */
   readonly messages: Readonly<Record<string, string>>;
-  /** The number of nodes that have each key (base64). Only for a listing. */
+  /** The number of nodes that have each key (base64). Only set by `listKeys`. */
   readonly keys: Readonly<Record<string, number>> | undefined;
   readonly numNodes: number;
   readonly numErrors: number;
   readonly numResponses: number;
-  /** The number of nodes that have each key as their primary key. Only for a listing by a tserf agent. */
+  /**
+   * The number of nodes that use each key as their primary key. Only set by `listKeys` on a tserf
+   * agent.
+   */
   readonly primaryKeys: Readonly<Record<string, number>> | undefined;
 }
 
@@ -204,25 +219,30 @@ export function readKeyReport(reply: unknown): KeyReport {
   };
 }
 
-/** An event handler of an agent: a script or a plugin. Times are milliseconds since the epoch. */
+/**
+ * The status of one of an agent's event handlers (a script or a plugin). Times are milliseconds
+ * since the epoch.
+ */
 export interface HandlerRecord {
   readonly name: string;
   /** `script` or `plugin`. */
   readonly kind: string;
   /**
-   * `idle`, `running`, `hung`; `inactive` when the handler's `where` does not select the node; for plugins also `starting`,
-   * `setup failed`, `problem` and `thread ended`.
+   * `idle`, `running`, `hung`, or `inactive` if the handler's `where` does not select the node.
+   * Plugins can also be `starting`, `setup failed`, `problem` or `thread ended`.
    */
   readonly state: string;
   /** Why `where` does not select the node, such as `role=web does not match db`. */
   readonly mismatch?: string | undefined;
   /** Why the setup failed, or the problem that the plugin reports. */
   readonly problem: string | undefined;
-  /** For a handler with a schedule: its next time, and the member that would run it now. */
+  /**
+   * For a scheduled handler, the time of its next run and the member that would currently run it.
+   */
   readonly nextRun?: { readonly at: number; readonly member: string } | undefined;
-  /** Events in progress. */
+  /** The number of events in progress. */
   readonly running: number;
-  /** When the oldest event in progress began. */
+  /** When the oldest event in progress started. */
   readonly runningSince: number | undefined;
   readonly waiting: number;
   readonly succeeded: number;
@@ -237,9 +257,12 @@ export interface HandlerRecord {
   readonly lastErrorAt: number | undefined;
   /** The plugin's own counters. */
   readonly counters: Readonly<Record<string, number>>;
-  /** The plugin's own gauges: the first 100. The agent's metrics have all. */
+  /** The plugin's first 100 gauges. The agent's metrics include all of them. */
   readonly gauges: readonly GaugeRecord[];
-  /** The name that the plugin gives itself, which addresses its requests and queries. Undefined for a script. */
+  /**
+   * The plugin's own name, which is used to address its requests and queries. Undefined for a
+   * script.
+   */
   readonly plugin: string | undefined;
   /** The `traits` of the plugin's protocol, such as `rollout`. */
   readonly traits: readonly string[];
@@ -252,7 +275,7 @@ export interface GaugeRecord {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** Reads a reply to `handlers`, or the JSON with which an agent answers `handlersQuery`. */
+/** Decodes the reply to a `handlers` request, or an agent's JSON response to `handlersQuery`. */
 export function readHandlers(value: unknown): readonly HandlerRecord[] {
   return list(value, (record) => {
     const handler = fields(record);
@@ -299,7 +322,7 @@ export interface ReloadReport {
   /** The keys of changed settings that take effect only after a restart. */
   readonly needRestart: readonly string[];
   readonly warnings: readonly string[];
-  /** Why the agent has rejected the files, or single settings. */
+  /** Why the agent rejected the files or individual settings. */
   readonly errors: readonly string[];
 }
 

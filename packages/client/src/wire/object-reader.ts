@@ -1,16 +1,19 @@
 import { DecodeError, Decoder, type DecoderOptions } from '@msgpack/msgpack';
 
-/** Messages of the protocol nest at most five levels. */
+/** Protocol messages nest at most five levels deep. */
 const maxDepth = 32;
 
-/** With `onCopied`, nothing shares a buffer of this size, so that the reader and the receiver of an object can each free their own. */
+/**
+ * With `onCopied`, buffers of at least this size are never shared, so that the reader and an
+ * object's consumer can each free their own.
+ */
 const largeBytes = 16 * 1_024;
 
 const zeros = (count: number) => new Array<number>(count).fill(0);
 
-/** For the bytes c0 to df, with which a value can begin: how many bytes hold its length. */
+/** Size of the length field for each MessagePack type byte from 0xc0 to 0xdf. */
 const lengthBytes = [0, 0, 0, 0, 1, 2, 4, 1, 2, 4, ...zeros(15), 1, 2, 4, 2, 4, 2, 4];
-/** For the same bytes: how many more bytes the value has. */
+/** Number of additional fixed bytes for the same type bytes. */
 const fixedBytes = [
   ...zeros(7),
   1,
@@ -34,10 +37,13 @@ const fixedBytes = [
   ...zeros(7),
 ];
 
-/** The library refuses the key `__proto__`, but any member may have a tag with this name. */
+/** The library rejects the key `__proto__`, but any member may have a tag with this name. */
 export const protoKey = '__proto__\0';
 
-/** Text stays bytes: some clients send payloads as text, and text need not be UTF-8. */
+/**
+ * Strings are left as bytes, because some clients send payloads as strings that need not be valid
+ * UTF-8.
+ */
 const options: DecoderOptions = {
   rawStrings: true,
   useBigInt64: true,
@@ -51,27 +57,29 @@ const options: DecoderOptions = {
 };
 
 /**
- * Reads objects from a stream without any other framing (protocol/rpc §4). The library allocates a list by its claimed
- * length, so it only gets objects that have arrived completely. Throws a DecodeError for invalid bytes and for objects above
- * the limits; the stream cannot be read any further then.
+ * Reads MessagePack objects from an unframed stream (protocol/rpc §4). The library preallocates
+ * arrays by their declared length, so it is only given objects that have fully arrived. Throws a
+ * DecodeError for invalid bytes and for objects that exceed the limits, after which the stream is
+ * unusable.
  */
 export class ObjectReader {
-  /** The largest object. May be changed between two objects. */
+  /** Maximum size of an object. May be changed between objects. */
   maxBytes: number;
   readonly #decoder = new Decoder(options);
   #chunks: Buffer[] = [];
   #receivedBytes = 0;
-  /** The position of the next value, which may not have arrived. */
+  /** Offset of the next value, which may not have arrived yet. */
   #at = 0;
-  /** How many values each open list and map still needs, outermost first. */
+  /** Number of values remaining in each open array or map, outermost first. */
   readonly #open: number[] = [];
   readonly #onCopied: ((chunk: Buffer) => void) | undefined;
   readonly #maxValues: number;
   #values = 0;
 
   /**
-   * `onCopied` gets chunks that are no longer needed, and may free a buffer of 16 KiB or more that a chunk mostly fills. `maxValues` is for
-   * all lists and maps of an object together.
+   * `onCopied` is called with chunks that are no longer needed. It may free a buffer of 16 KiB or
+   * more if the chunk fills most of it. `maxValues` limits the total number of values in all arrays
+   * and maps of an object.
    */
   constructor(
     maxBytes: number,
@@ -88,14 +96,15 @@ export class ObjectReader {
     this.#receivedBytes += chunk.length;
   }
 
-  /** The next object and its size; `undefined` until it has arrived. */
+  /** Returns the next object and its size, or `undefined` if it has not fully arrived. */
   next(): { readonly object: unknown; readonly size: number } | undefined {
-    // A large payload arrives in many chunks, which are joined once.
+    // A large payload arrives in many chunks. Wait for all of them, so that they are concatenated
+    // only once.
     if (this.#receivedBytes < Math.max(1, this.#at)) return undefined;
     if (this.#chunks.length !== 1) this.#join();
     const received = this.#chunks[0] as Buffer;
     while (this.#at === 0 || this.#open.length > 0) {
-      if (!this.#passValue(received)) return undefined;
+      if (!this.#skipValue(received)) return undefined;
     }
     const size = this.#at;
     if (size > received.length) return undefined;
@@ -116,8 +125,11 @@ export class ObjectReader {
     for (const chunk of chunks) this.#onCopied?.(chunk);
   }
 
-  /** Moves behind the next value, or into a list or map. Returns false when its length has not arrived. */
-  #passValue(received: Buffer): boolean {
+  /**
+   * Skips the next value, or enters an array or map. Returns false if its length has not arrived
+   * yet.
+   */
+  #skipValue(received: Buffer): boolean {
     const at = this.#at;
     if (at >= received.length) return false;
     const head = received[at] as number;
@@ -153,7 +165,9 @@ export class ObjectReader {
     }
   }
 
-  /** A value has ended, and perhaps the lists and maps in which it was the last one. */
+  /**
+   * Completes a value, along with any enclosing arrays and maps of which it was the last element.
+   */
   #closeValue(): void {
     const open = this.#open;
     for (let last = open.length - 1; last >= 0; last--) {

@@ -16,6 +16,7 @@ export const callErrorCodes = [
 /** Why a declared request or query failed. docs/reference/errors.md explains each code. */
 export type CallErrorCode = (typeof callErrorCodes)[number];
 
+/** The reason that a request to an agent failed. */
 export type RpcErrorCode =
   | CallErrorCode
   /** No agent is listening at the address. `cause` is the Node.js error, if there is one. */
@@ -31,7 +32,7 @@ export type RpcErrorCode =
   /** The server does not speak Serf's RPC protocol. `cause` has the details; the message is Serf's `client closed`. */
   | 'PROTOCOL';
 
-/** A request to an agent failed. */
+/** Thrown when a request to an agent fails. `code` gives the reason. */
 export class RpcError extends Error {
   override readonly name: string = 'RpcError';
   readonly code: RpcErrorCode;
@@ -43,11 +44,14 @@ export class RpcError extends Error {
 }
 
 /**
- * A declared request or query did not succeed. A plugin can throw one to choose the code of its reply. Unless that is `FAILED`, the
- * agent neither logs nor counts it as a failure of the plugin.
+ * Thrown when a declared request or query fails. A plugin can throw it to choose the error code of
+ * its reply. Unless the code is `FAILED`, the agent neither logs the error nor counts it as a
+ * plugin failure.
  *
  * @example
- * throw new CallError('REFUSED', `there is no volume '${volume}'`);
+ * ```ts
+ * throw new CallError('REFUSED', `unknown volume '${volume}'`);
+ * ```
  */
 export class CallError extends RpcError {
   override readonly name = 'CallError';

@@ -1,17 +1,22 @@
 import { existsSync, lstatSync, readlinkSync } from 'node:fs';
 import { isIP } from 'node:net';
 
-/** Where the systemd unit of tserf has its socket. Only root can create this directory, and it stays when the service stops. */
+/**
+ * The socket directory of tserf's systemd unit. Only root can create it, and it persists when the
+ * service stops.
+ */
 export const serviceSocketDir = '/run/tserf';
 const serviceSocket = `${serviceSocketDir}/rpc.sock`;
 
 export const defaultAddress = '127.0.0.1:7373';
 
+/** Whether an RPC address is a socket path, which starts with `/`, `./` or `../`. */
 export const isSocketPath = (address: string): boolean => /^\.{0,2}\//.test(address);
 
 /**
- * The directories for the sockets of agents that this user has started by hand. Unlike $XDG_RUNTIME_DIR, the first is the same in cron
- * jobs, and outlasts a login. Another user can take its name, so there is a second one. None on Windows.
+ * The socket directories for agents that the current user started manually. Unlike
+ * $XDG_RUNTIME_DIR, the first is the same in cron jobs and survives a logout. The second is a
+ * fallback in case another user has taken that name. Empty on Windows.
  */
 export function privateDirs(): string[] {
   const user = process.geteuid?.();
@@ -20,7 +25,7 @@ export function privateDirs(): string[] {
   return [`/tmp/tserf-${user}`, ...(home ? [`${home}/.tserf-sockets`] : [])];
 }
 
-/** Whether no other user can have put something into this directory. A symbolic link does not count. */
+/** Whether only the current user can access this directory. Symbolic links are rejected. */
 export function isPrivateDir(dir: string): boolean {
   try {
     const found = lstatSync(dir);
@@ -35,7 +40,7 @@ export function privateSocketName(host: string, port: number): string {
   return `${networkNamespace()}-${host}-${port}.sock`;
 }
 
-/** In each network namespace, the same address is another agent. */
+/** The same address refers to a different agent in each network namespace. */
 function networkNamespace(): string {
   try {
     return readlinkSync('/proc/self/ns/net').replace(/\D/g, '');
@@ -45,8 +50,8 @@ function networkNamespace(): string {
 }
 
 /**
- * The sockets to try before TCP. The socket of the service only counts when no address is given: any address can be a tunnel to
- * another machine.
+ * The sockets to try before TCP. The service's socket is only used if no address is given, because
+ * any address could be a tunnel to another machine.
  */
 export function socketsFor(address: string | undefined): string[] {
   const [, given = '', port = '7373'] =

@@ -143,7 +143,7 @@ test('a wrong argument is a TypeError, and nothing is sent', async () => {
     'TypeError: tags must be an object of strings',
     'TypeError: name must be a string',
     'TypeError: name must be a string',
-    'TypeError: relayFactor must be a whole number from 0 to 255',
+    'TypeError: relayFactor must be an integer from 0 to 255',
     'TypeError: timeoutMs must be a number',
     'TypeError: node must be a string',
     'TypeError: filter must be a string',

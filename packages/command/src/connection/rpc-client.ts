@@ -11,12 +11,12 @@ import {
 } from '@tserf/core/internal';
 import { isSshAddress } from '../ssh/address.js';
 
-/** Records that an agent pushes. Read them with `for await`; `stop` ends them. */
+/** A stream of records from an agent. Read it with `for await`, and end it with `stop`. */
 export interface RecordSource<T> extends AsyncIterable<T> {
   stop(): Promise<void>;
 }
 
-/** The part of the client that commands use. Tests replace it. */
+/** The subset of `Client` that commands use. Tests substitute a fake. */
 export interface RpcClient
   extends Omit<Client, 'monitor' | 'events' | 'query' | typeof Symbol.asyncDispose> {
   monitor(logLevel: string): Promise<RecordSource<string>>;
@@ -24,24 +24,33 @@ export interface RpcClient
   query(...args: Parameters<Client['query']>): Promise<RecordSource<QueryUpdate>>;
 }
 
+/** Settings for connecting to an agent. */
 export interface RpcTarget {
-  /** `HOST:PORT` of the agent's RPC, the path of its socket, or `ssh://USER@HOST`. Undefined: the agent of this machine. */
+  /**
+   * The agent's RPC address: `HOST:PORT`, a socket path, or `ssh://USER@HOST`. Defaults to the
+   * local agent.
+   */
   readonly address: string | undefined;
-  /** Empty for an agent without a token. */
+  /** The RPC token. Empty for none. */
   readonly authKey: string;
-  /** Timeout of the connection, handshake and authentication included; 0 is none. */
+  /** Timeout for connecting, including the handshake and authentication. 0 disables it. */
   readonly timeoutMs: number;
-  /** Timeout of each reply; 0 is none. */
+  /** Timeout for each reply. 0 disables it. */
   readonly replyTimeoutMs: number;
-  /** Nobody can answer a prompt of ssh or wants to see its messages, as in shell completion. */
+  /** Suppresses ssh's prompts and messages, for example during shell completion. */
   readonly isUnattended?: boolean;
 }
 
+/** A function that connects to an agent, such as {@link connectToAgent}. */
 export type Connect = (target: RpcTarget) => Promise<RpcClient>;
 
+/** The default port of an agent's RPC listener. */
 export const defaultPort = 7373;
 
-/** Connects directly or through SSH. Only commands that talk to an agent load the client. */
+/**
+ * Connects to an agent, directly or through SSH. The client is loaded lazily, so commands that
+ * don't connect start faster.
+ */
 export const connectToAgent: Connect = async (target) => {
   const { address, authKey, timeoutMs, replyTimeoutMs } = target;
   const { Client } = await import('@tserf/client');
@@ -54,7 +63,7 @@ export const connectToAgent: Connect = async (target) => {
     return explainFailure(target, (checked) => Client.connect({ ...options, address: checked }));
   const { openRelay } = await import('../ssh/open-relay.js');
   const stream = await openRelay(address, 'rpc', {
-    // A login may wait for a person, so the default timeout does not apply to it.
+    // The login may prompt the user, so the default timeout does not apply.
     timeoutMs: target.isUnattended ? timeoutMs : replyTimeoutMs,
     isUnattended: target.isUnattended,
   });
@@ -63,13 +72,18 @@ export const connectToAgent: Connect = async (target) => {
   );
 };
 
-/** Opens a raw stream to an agent, for `tserf relay`. Fails like `connectToAgent`. */
+/**
+ * Opens a raw stream to an agent, for `tserf relay`. Throws the same errors as `connectToAgent`.
+ */
 export async function openAgentStream(target: RpcTarget): Promise<Duplex> {
   const { Client } = await import('@tserf/client');
   return explainFailure(target, (address) => Client.openStream({ address }));
 }
 
-/** Validates the address and calls `connect` with it. Errors get Serf's words, and a remedy for people. */
+/**
+ * Validates the address and calls `connect` with it. Rewrites errors to match Serf's, and attaches
+ * a remedy.
+ */
 async function explainFailure<T>(
   target: Pick<RpcTarget, 'address' | 'timeoutMs'>,
   connect: (address: string | undefined) => Promise<T>,
@@ -85,7 +99,7 @@ async function explainFailure<T>(
       const given = splitHostPort(address);
       host = given.host;
       port = parsePort(given.port);
-      // In Go, an empty host is this machine.
+      // In Go, an empty host means localhost.
       checked = joinHostPort(host || '127.0.0.1', port);
     }
     return await connect(target.address === undefined ? undefined : checked);
@@ -105,17 +119,17 @@ async function explainFailure<T>(
         if (isSocketPath(address))
           throw withRemedy(
             new RpcError('CONNECT_FAILED', `dial unix ${address}: ${systemErrorText(error.cause)}`),
-            "The agent must run, and you must be root, the agent's user, or in its group.",
+            "Check that the agent is running, and that you are root, the agent's user, or a member of its group.",
           );
         throw withRemedy(
           new RpcError('CONNECT_FAILED', `dial tcp${dialText(error.cause, { host, port })}`),
-          'Start an agent with "tserf agent", or give its address with -rpc-addr or $TSERF_RPC_ADDR.',
+          'Start an agent with "tserf agent", or specify its address with -rpc-addr or $TSERF_RPC_ADDR.',
         );
-      // The system of a suspended agent still accepts connections.
+      // The kernel still accepts connections for a suspended agent.
       case 'TIMEOUT':
         throw new RpcError(
           'TIMEOUT',
-          `the agent does not answer (no reply for ${timeoutMs / 1_000} s)`,
+          `the agent is not responding (no reply for ${timeoutMs / 1_000} s)`,
         );
       case 'REFUSED':
         throw withRemedy(error, tokenRemedy);
@@ -130,12 +144,12 @@ async function explainFailure<T>(
 
 export const tokenRemedy =
   process.platform === 'win32'
-    ? 'Give a token with -rpc-auth or TSERF_RPC_AUTH. The user that runs the agent needs none, unless rpc_auth is set.'
-    : 'Give a token with -rpc-auth or $TSERF_RPC_AUTH. On a server, root and the group tserf need none, if they leave out -rpc-addr.';
+    ? 'Provide a token with -rpc-auth or TSERF_RPC_AUTH. The user that runs the agent does not need one, unless rpc_auth is set.'
+    : 'Provide a token with -rpc-auth or $TSERF_RPC_AUTH. On a server, root and members of the tserf group do not need one if they omit -rpc-addr.';
 
-/** Why the connection failed, in Go's words (protocol/command-line §1.4). */
+/** Describes a connection failure the way Go does (protocol/command-line §1.4). */
 function dialText(thrown: unknown, target: { readonly host: string; readonly port: number }) {
-  // A name with several addresses fails with one error for each. Go reports the first.
+  // If a name resolves to several addresses, there is one error for each. Go reports the first.
   const error = thrown instanceof AggregateError ? thrown.errors[0] : thrown;
   const { code, syscall, address } = error as NodeJS.ErrnoException & { address?: string };
   if (syscall === 'getaddrinfo') {

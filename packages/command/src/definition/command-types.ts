@@ -3,28 +3,31 @@ import type { Io } from '../output/io.js';
 import type { JsonValue } from '../output/json.js';
 import type { FlagTable, FlagValues, GivenFlag, Syntax } from './flags.js';
 
-/** A row of a command table. The command's code is loaded when the command is called. */
+/** An entry in a command table. The command's code is loaded only when it is invoked. */
 export interface CommandEntry {
   readonly name: string;
-  /** One line for the list of commands. */
+  /** A one-line summary for the list of commands. */
   readonly summary: string;
   /** The heading under which `tserf --help` lists a top-level command. */
   readonly group?: string | undefined;
   load(): Promise<Command>;
 }
 
-/** What a command gets from the program that runs it. */
+/** The environment that the CLI, or a test, provides to a command. */
 export interface CommandEnvironment {
   readonly io: Io;
-  /** Replaces the connection to the agent, in tests. */
+  /** Overrides how the command connects to the agent, for tests. */
   readonly connect?: Connect | undefined;
-  /** The directory of the `tserf` package that runs the command, if one does. */
+  /** The directory of the `tserf` package that is running the command, if any. */
   readonly cliDir?: string | undefined;
   /** Exit code for an invalid command line. Default: 1. */
   readonly usageCode?: number | undefined;
 }
 
-/** A command, or a group of commands such as `tserf config`. `defineCommand` and `defineCommandGroup` create them. */
+/**
+ * A command, or a group of commands such as `tserf config`. Create one with {@link defineCommand}
+ * or {@link defineCommandGroup}.
+ */
 export interface Command {
   readonly flags: FlagTable;
   /** The source of its help. A group that only has subcommands has none. */
@@ -32,58 +35,76 @@ export interface Command {
   /** The description of a group. */
   readonly overview?: CommandText['description'];
   readonly argument?: ArgumentKind | undefined;
-  /** The commands of a group. */
+  /** The subcommands, if this is a group. */
   readonly commands?: readonly CommandEntry[];
-  /** `args` is everything after the command's name; a group finds the command to explain there. */
+  /**
+   * Returns the help text. `args` is everything after the command's name; a group uses it to select
+   * a subcommand.
+   */
   help(args?: readonly string[]): Promise<string>;
-  /** Runs on `args`, everything after the command's name, or prints the help if they ask for it. Returns the exit code. */
+  /**
+   * Runs the command, or prints its help if requested. `args` is everything after the command's
+   * name. Resolves to the exit code.
+   */
   run(args: readonly string[], environment: CommandEnvironment): Promise<number>;
 }
 
-/** What shells complete as an argument: the name of a member, a file, or one of several words. */
+/** How shells complete an argument: as a member name, as a file, or from a list of words. */
 export type ArgumentKind = 'node' | 'file' | readonly string[];
 
-/** The texts of a command's help. */
+/** A command's help text. */
 export interface CommandText {
   /**
-   * What follows `tserf `: `join [options] address ...`. The words after `[options]` also say how many arguments the command
-   * takes: `name`, `[name]` if it may be missing, and `...` if there may be more.
+   * The usage line without the leading `tserf `, such as `join [options] address ...`. The words
+   * after `[options]` also determine how many arguments are accepted: `name` is required, `[name]`
+   * is optional, and `...` allows more.
    */
   readonly usage: string;
-  /** A paragraph, or several; the help wraps them. */
+  /** One or more paragraphs, which are wrapped automatically. */
   readonly description: string | readonly string[];
-  /** Command lines, each with its meaning. */
+  /** Example command lines, each with an explanation. */
   readonly examples?: readonly (readonly [command: string, meaning: string])[];
 }
 
+/** The argument of {@link defineCommand}. */
 export interface CommandDefinition<T extends FlagTable> extends CommandText, Syntax {
   readonly flags: T;
   readonly argument?: ArgumentKind;
-  /** Says what is wrong with the flags and arguments, if anything. Called before `run`. */
+  /**
+   * Validates the flags and arguments before `run` is called. Returns an error message if they are
+   * invalid.
+   */
   check?(context: CommandContext<NoInfer<T>>): string | undefined;
-  /** Explains the first argument that is too many, for example with the command that was probably meant. */
+  /**
+   * Returns the error message for the first surplus argument, for example to suggest another
+   * command.
+   */
   explainExtra?(context: CommandContext<T>, argument: string): string;
   run(context: CommandContext<T>): Promise<Outcome>;
 }
 
-/** How a command finishes: with a result to print, or only with its exit code. */
+/** The value that a command's `run` resolves to: a result to print, or just an exit code. */
 export type Outcome = Result | number;
 
+/** A command's output, in both text and JSON form. */
 export interface Result {
-  /** Printed on stdout, unless the command has `-format=json`. */
+  /** Printed to stdout, except with `-format=json`. */
   readonly text?: string | undefined;
   /** Printed with `-format=json`. Use snake_case keys. */
   readonly json: JsonValue;
-  /** Printed on stderr after the result, unless it is empty. */
+  /** Printed to stderr after the result, if not empty. */
   readonly note?: string | undefined;
   /** Default: 0. */
   readonly exitCode?: number;
 }
 
-/** The definition of a command that shares the flags `Common` with others, and gets a `Session`, such as a client, to work with. */
+/**
+ * The definition of a command that shares the `Common` flags with other commands, and receives a
+ * `Session`, such as a client.
+ */
 export interface SharedFlagsDefinition<T extends FlagTable, Common extends FlagTable, Session>
   extends Omit<CommandDefinition<FlagTable>, 'flags' | 'check' | 'run'> {
-  /** Besides the common ones. */
+  /** Flags in addition to the common ones. */
   readonly flags?: T;
   check?(context: SharedFlagsContext<NoInfer<T>, Common>): string | undefined;
   run(context: SharedFlagsContext<T, Common>, session: Session): Promise<Outcome>;
@@ -92,26 +113,27 @@ export interface SharedFlagsDefinition<T extends FlagTable, Common extends FlagT
 export type SharedFlagsContext<T extends FlagTable, Common extends FlagTable> = CommandContext<T> &
   CommandContext<Common>;
 
-/** What a command works with when it runs. */
+/** The context passed to a command's `check` and `run`. */
 export interface CommandContext<T extends FlagTable> extends CommandEnvironment {
   readonly connect: Connect;
   readonly flags: FlagValues<T>;
-  /** The flags in the order of the command line. */
+  /** The flags that were given, in command-line order. */
   readonly given: readonly GivenFlag[];
-  /** The arguments that are not flags. */
+  /** The positional arguments. */
   readonly args: readonly string[];
-  /** As in the definition. */
+  /** The usage line from the definition. */
   readonly usage: string;
 }
 
+/** The argument of {@link defineCommandGroup}. */
 export interface CommandGroupDefinition {
-  /** The first word of all its commands. */
+  /** The group's name, such as `config` in `tserf config check`. */
   readonly name: string;
-  /** A paragraph, or several; the help wraps them. */
+  /** One or more paragraphs, which are wrapped automatically. */
   readonly description: string | readonly string[];
   readonly commands: readonly CommandEntry[];
-  /** As in `CommandEnvironment`. */
+  /** Exit code for an invalid command line. Defaults to the parent's. */
   readonly usageCode?: number;
-  /** The command for any other first word: in `tserf push FILE`, it is a file. */
+  /** The command to run if the first argument is not a subcommand, as in `tserf push FILE`. */
   readonly otherwise?: Command;
 }

@@ -17,19 +17,25 @@ import { printResult } from './format.js';
 import { didYouMean, formatGroupHelp, formatHelp, isHelpFlag } from './help.js';
 
 /**
- * Creates a command. It prints its own help, and checks flags and arguments before `run` is called.
+ * Defines a command. It generates its own help, and validates flags and arguments before calling
+ * `run`.
  *
- * A `CommandError` from `run` is printed, with exit code 1. Any other error is treated as a bug and propagates.
+ * If `run` throws a `CommandError`, the message is printed and the exit code is 1. Any other error
+ * is treated as a bug and propagates.
  *
  * @example
+ * ```ts
+ * import { defineCommand, formatFlag, text } from '@tserf/command';
+ *
  * export const command = defineCommand({
  *   usage: 'greet [options] name',
- *   description: 'Greets somebody.',
+ *   description: 'Greets someone.',
  *   flags: { with: text('WORD', 'The greeting.', 'Hello'), ...formatFlag },
  *   async run({ flags, args: [name = ''] }) {
  *     return { text: `${flags.with}, ${name}!`, json: { greeted: name } };
  *   },
  * });
+ * ```
  */
 export function defineCommand<const T extends FlagTable>(
   definition: CommandDefinition<T>,
@@ -63,7 +69,10 @@ export function defineCommand<const T extends FlagTable>(
   return { flags, text: definition, argument, help, run };
 }
 
-/** Whether `args` has a help flag that is meant for this command, and not for a program that the command runs. */
+/**
+ * Whether `args` contains a help flag meant for this command, rather than for an executable that it
+ * runs.
+ */
 function asksForHelp<T extends FlagTable>(
   definition: CommandDefinition<T>,
   args: readonly string[],
@@ -93,8 +102,9 @@ function printHelp({ io }: CommandEnvironment, help: string): number {
 }
 
 /**
- * The basis for helpers like `defineAgentCommand`: creates a command with the flags `common` besides its own. `run` opens the
- * session that the definition works with, and calls the definition's `run`.
+ * Defines a command that accepts the `common` flags in addition to its own. This is the building
+ * block for helpers like {@link defineAgentCommand}. `run` should open the session and pass it to
+ * the definition's `run`.
  */
 export function defineCommandWithSharedFlags<T extends FlagTable, Common extends FlagTable>(
   definition: Omit<SharedFlagsDefinition<T, Common, unknown>, 'run'>,
@@ -106,7 +116,8 @@ export function defineCommandWithSharedFlags<T extends FlagTable, Common extends
 }
 
 /**
- * Compares the arguments with those that the usage line names behind `[options]`: `name [payload]` or `address ...`.
+ * Checks the number of arguments against the part of the usage line after `[options]`, such as
+ * `name [payload]` or `address ...`.
  */
 function argumentProblem<T extends FlagTable>(
   { usage, explainExtra }: CommandDefinition<T>,
@@ -125,8 +136,8 @@ function argumentProblem<T extends FlagTable>(
 }
 
 /**
- * Explains a wrong command line on stderr, and returns the exit code. Commands with an exit code of their own for this
- * answer with JSON if the script wants that.
+ * Prints a usage error to stderr and returns the exit code. With `-format=json`, commands that have
+ * their own `usageCode` print JSON to stdout instead.
  */
 function printUsageError({ io, flags, usage, usageCode }: UsageContext, message: string): number {
   if (usageCode !== undefined && flags['format'] === 'json') {
@@ -143,10 +154,13 @@ type UsageContext = Pick<CommandContext<FlagTable>, 'io' | 'usage' | 'usageCode'
   readonly flags: Readonly<Record<string, unknown>>;
 };
 
-/** What a row of a command table loads: a command, or its module, which exports it as `command`. */
+/** A command, or a module that exports it as `command`. */
 type Loaded = Command | { readonly command: Command };
 
-/** Creates the commands of a group from rows: for each name, a summary and a function that loads the command. */
+/**
+ * Builds a group's list of subcommands from an object that maps each name to a summary and a loader
+ * function.
+ */
 export function commandTable(
   rows: Readonly<Record<string, readonly [summary: string, load: () => Promise<Loaded>]>>,
 ): readonly CommandEntry[] {
@@ -161,14 +175,17 @@ export function commandTable(
 }
 
 /**
- * Creates a command with subcommands, such as `tserf config check`. Only the one that is called is loaded.
+ * Defines a command with subcommands, such as `tserf config check`. Only the invoked subcommand is
+ * loaded.
  *
  * @example
+ * ```ts
  * export const command = defineCommandGroup({
  *   name: 'backup',
  *   description: 'Backs up volumes.',
  *   commands: commandTable({ list: ['Lists backups', () => import('./list.js')] }),
  * });
+ * ```
  */
 export function defineCommandGroup(group: CommandGroupDefinition): Command {
   const { name, commands, otherwise } = group;

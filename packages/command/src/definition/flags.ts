@@ -1,12 +1,13 @@
 import { DurationError, goQuote, parseGoDuration } from '@tserf/core/internal';
 
 /*
- * Flags with the syntax of Go's `flag` package, because scripts written for Serf use it: one dash or two, and `-x=v` or
- * `-x v` (protocol/command-line §1.2). Unlike in Go, flags may also follow arguments. Option parsers for Node read
- * `-node web` as a bundle of one-letter options, so this parser is our own.
+ * Flags follow the syntax of Go's `flag` package, because scripts written for Serf rely on it: one
+ * dash or two, and `-x=v` or `-x v` (protocol/command-line §1.2). Unlike in Go, flags may also
+ * follow arguments. We need our own parser because those for Node.js treat `-node web` as a bundle
+ * of single-letter options.
  */
 
-/** What the kinds of flags have as values. */
+/** The value type of each kind of flag. */
 interface Values {
   text: string;
   choice: string;
@@ -21,15 +22,19 @@ interface Values {
 
 type FlagKind = keyof Values;
 
+/** A flag declaration, as returned by {@link text}, {@link bool} and the like. */
 export interface Flag<K extends FlagKind, D> {
   readonly kind: K;
-  /** The value when the flag is not given. */
+  /** The default value. */
   readonly fallback: D;
-  /** The placeholder for the value in the help, such as `HOST:PORT`. Completion recognises FILE, DIR and NODE. */
+  /**
+   * The value's placeholder in the help, such as `HOST:PORT`. Shell completion recognizes FILE, DIR
+   * and NODE.
+   */
   readonly value: string;
-  /** One sentence for the help. */
+  /** A one-sentence description for the help. */
   readonly about: string;
-  /** All possible values. Only a `choice` refuses others. */
+  /** The possible values. Only `choice` flags reject others. */
   readonly choices?: readonly string[];
 }
 
@@ -38,7 +43,7 @@ type FlagDeclaration = { [K in FlagKind]: Flag<K, Values[K] | undefined> }[FlagK
 /** `KEY=VALUE`, split at the first `=`. The value may be empty. */
 type Pair = readonly [key: string, value: string];
 
-/** From a key to its only pattern. */
+/** Maps each key to a single pattern. */
 export type Patterns = Readonly<Record<string, string>>;
 
 /** A command's flags, by name without dashes. */
@@ -47,12 +52,14 @@ export type FlagTable = Readonly<Record<string, FlagDeclaration>>;
 type ValueOf<F> =
   F extends Flag<'choice', infer D> ? D : F extends Flag<infer K, infer D> ? Values[K] | D : never;
 
-/** The parsed flags. The type of each value follows from its declaration. */
+/** The parsed flag values, with types inferred from their declarations. */
 export type FlagValues<T extends FlagTable> = {
   readonly [N in keyof T]: ValueOf<T[N]>;
 };
 
-/** Makes the function that declares flags of a kind. Without a fallback, the value is `undefined` unless the flag was given. */
+/**
+ * Creates the factory for one kind of flag. Without a `fallback`, an omitted flag is `undefined`.
+ */
 const declare =
   <K extends FlagKind>(kind: K) =>
   <D extends Values[K] | undefined = undefined>(
@@ -62,14 +69,20 @@ const declare =
     choices: readonly string[] = [],
   ): Flag<K, D> => ({ kind, fallback, value, about, choices });
 
-/** A string: `text('FILE', 'Where to write.', 'out.tar')`. The arguments are the placeholder, the help and the default. */
+/**
+ * Declares a string flag, such as `text('FILE', 'Where to write.', 'out.tar')`. The arguments are
+ * the placeholder, the description and the default.
+ */
 export const text = declare('text');
-/** A whole number, which may be negative. Takes the same arguments as `text`. */
+/** Declares an integer flag, which may be negative. Takes the same arguments as {@link text}. */
 export const integer = declare('integer');
-/** A duration such as `1m30s`. Takes the same arguments as `text`; default and value are in milliseconds. */
+/**
+ * Declares a duration flag, written like `1m30s`. Takes the same arguments as {@link text}. The
+ * default and the parsed value are in milliseconds.
+ */
 export const duration = declare('duration');
 
-/** One of several words; by default the first. */
+/** Declares a flag that accepts one of several words. Defaults to the first. */
 export const choice = <const W extends string>(
   value: string,
   about: string,
@@ -77,7 +90,7 @@ export const choice = <const W extends string>(
   fallback: W = choices[0],
 ): Flag<'choice', W> => ({ kind: 'choice', fallback, value, about, choices });
 
-/** A switch: `-force`, or `-force=false`. */
+/** Declares a boolean flag, written as `-force` or `-force=false`. */
 export const bool = <D extends boolean | undefined = undefined>(
   about: string,
   fallback = undefined as D,
@@ -89,20 +102,20 @@ const repeated =
     kind,
     fallback,
     value,
-    about: `${about} May be given many times.`,
+    about: `${about} May be repeated.`,
   });
 
-/** A flag that may be given many times. All values are kept, in order; a comma does not split a value. */
+/** Declares a repeatable flag. All values are kept in order, and are not split at commas. */
 export const list = repeated('list', []);
-/** The same for tags and the like: `KEY=VALUE`. */
+/** Declares a repeatable `KEY=VALUE` flag, for example for tags. */
 export const pairs = repeated('pairs', []);
-/** The same as an object, with one pattern for each key. */
+/** Like `pairs`, but yields an object with one pattern per key. */
 export const patterns = repeated('patterns', {});
 
-/** A mistake in the flags. The message begins like that of Go's parser. */
+/** An invalid flag. The message starts like the one from Go's parser. */
 export class FlagError extends Error {
   override readonly name = 'FlagError';
-  /** The unknown flag with one dash, if that is the mistake. */
+  /** For an unknown flag, its name with one leading dash. */
   readonly unknown: string | undefined;
 
   constructor(message: string, unknown?: string) {
@@ -111,10 +124,10 @@ export class FlagError extends Error {
   }
 }
 
-/** An unknown flag behind the name of a program. */
+/** An unknown flag after the name of an executable. */
 export class ProgramFlagError extends FlagError {}
 
-/** One flag of the command line. */
+/** A flag as given on the command line. */
 export interface GivenFlag {
   readonly name: string;
   readonly value: string;
@@ -122,26 +135,30 @@ export interface GivenFlag {
 
 export interface ParsedFlags<T extends FlagTable> {
   readonly values: FlagValues<T>;
-  /** All flags in the order of the command line, which matters between some flags. */
+  /** All given flags in command-line order, which is significant for some of them. */
   readonly given: readonly GivenFlag[];
-  /** The arguments after the flags. */
+  /** The positional arguments. */
   readonly rest: readonly string[];
 }
 
-/** How the words behind the first argument are read, if they are more than arguments and flags. */
+/** Special rules for parsing whatever follows the first argument. */
 export interface Syntax {
-  /** The second argument is data, which may look like a flag, unless it is one of the table. */
+  /**
+   * The second argument is a payload. It may look like a flag, as long as it is not one of the
+   * command's own.
+   */
   readonly hasPayload?: boolean;
-  /** The second argument begins the command line of another program, as in `ssh HOST ls -l`. */
+  /** The second argument starts another executable's command line, as in `ssh HOST ls -l`. */
   readonly startsProgram?: boolean;
   /**
-   * The arguments are the command line of another program, as in `run -- df -h`. Without `--`, its flags are refused: guessing would
-   * execute `run shutdown -h` for somebody who wants help.
+   * The arguments are another executable's command line, as in `run -- df -h`. Its flags are
+   * rejected unless they follow `--`, because guessing could execute `run shutdown -h` for someone
+   * who only wanted help.
    */
   readonly isProgram?: boolean;
 }
 
-/** Reads `args` by `table`, up to a `--`. Throws `FlagError` at the first mistake. */
+/** Parses the flags in `args`, up to any `--`. Throws a `FlagError` at the first invalid one. */
 export function parseFlags<const T extends FlagTable>(
   table: T,
   args: readonly string[],
@@ -170,7 +187,7 @@ export function parseFlags<const T extends FlagTable>(
     const flag = Object.hasOwn(table, name) ? table[name] : undefined;
     if (flag === undefined && isProgram && words.length > 0)
       throw new ProgramFlagError(
-        `if ${argument} is for ${words[0]}, write the options of tserf first, then --, then the command`,
+        `if ${argument} is for ${words[0]}, put the tserf options first, then --, then the command`,
       );
     if (flag === undefined)
       throw new FlagError(`flag provided but not defined: -${name}`, `-${name}`);
@@ -184,13 +201,15 @@ export function parseFlags<const T extends FlagTable>(
   return { values: values as FlagValues<T>, given, rest: [...words, ...args.slice(at)] };
 }
 
-/** Serf would send such a payload. Whoever writes it means the flag, so it is refused. */
+/**
+ * Serf would send this as the payload, but the user almost certainly meant the flag, so reject it.
+ */
 function isLateFlag(table: FlagTable, payload: string): false {
   const name = /^--?([^=]+)/.exec(payload)?.[1] ?? '';
   if (!Object.hasOwn(table, name)) return false;
-  // Without the value, which may be a secret.
+  // Omit the value, which may be a secret.
   throw new FlagError(
-    `-${name} is an option, not a payload (write options before the name, or -- before such a payload)`,
+    `-${name} is an option, not a payload (put options before the name, or put -- before this payload)`,
   );
 }
 
@@ -208,7 +227,7 @@ const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
   ...['0', 'f', 'F', 'FALSE', 'false', 'False'].map((word) => [word, false] as const),
 ]);
 
-/** The value of a flag after `text` was given for it. Flags that may be given many times add to their value `before`. */
+/** Parses a flag's value. Repeatable flags append to their previous value, `before`. */
 function readValue(name: string, flag: FlagDeclaration, text: string, before: unknown) {
   const { kind, choices = [] } = flag;
   const invalid = (reason: string) =>
@@ -222,8 +241,8 @@ function readValue(name: string, flag: FlagDeclaration, text: string, before: un
     case 'patterns': {
       const equals = text.indexOf('=');
       if (equals < 0 && kind === 'patterns')
-        throw invalid('write KEY=PATTERN, such as role=web or name=web-1');
-      if (equals < 1) throw invalid('write NAME=VALUE');
+        throw invalid('expected KEY=PATTERN, such as role=web or name=web-1');
+      if (equals < 1) throw invalid('expected NAME=VALUE');
       const pair: Pair = [text.slice(0, equals), text.slice(equals + 1)];
       if (kind === 'patterns') return addPattern(name, before as Patterns, pair);
       return [...(before as Values['pairs']), pair];
@@ -255,5 +274,5 @@ function readValue(name: string, flag: FlagDeclaration, text: string, before: un
 function addPattern(flag: string, given: Patterns, [key, pattern]: Pair): Patterns {
   if (!Object.hasOwn(given, key)) return { ...given, [key]: pattern };
   const both = `${key}=${given[key]}|${pattern}`;
-  throw new FlagError(`-${flag} has two patterns for ${key} (write one for both: ${both})`);
+  throw new FlagError(`-${flag} has two patterns for ${key} (combine them: ${both})`);
 }

@@ -3,14 +3,18 @@ import { printLine } from '../output/output.js';
 import type { CommandContext } from './command-types.js';
 import { choice, type FlagTable } from './flags.js';
 
-/** `-format=text|json`, which selects the form in which a command's result is printed. */
+/** The `-format=text|json` flag, which selects a command's output format. */
 export const formatFlag = {
   format: choice('FORMAT', '"text" or "json".', ['text', 'json']),
 } satisfies FlagTable;
 
+/** The part of a command's context that is needed to print results. */
 export type FormatContext = Pick<CommandContext<typeof formatFlag>, 'flags' | 'io'>;
 
-/** Prints the result of a command as JSON or as text, and returns the exit code 0. Without a `message`, the text is empty. */
+/**
+ * Prints a command's result as JSON or text, and returns exit code 0. In text mode, prints nothing
+ * if `message` is undefined.
+ */
 export function printResult(
   { flags, io }: Pick<CommandContext<FlagTable>, 'flags' | 'io'>,
   message: string | undefined,
@@ -21,7 +25,9 @@ export function printResult(
   return 0;
 }
 
-/** Prints a line about the progress of a command, but nothing before a JSON document. */
+/**
+ * Prints a line to stdout in text mode only, so that progress messages don't corrupt JSON output.
+ */
 export function printText({ flags, io }: FormatContext, line: string): void {
   if (flags.format === 'text') printLine(io.stdout, line);
 }

@@ -7,7 +7,9 @@ import type { FlagTable } from './flags.js';
 const WIDTH = 80;
 const INDENT = '  ';
 
-/** A command's help: usage, description, options in columns, examples. No newline at the end. */
+/**
+ * Formats a command's help (usage, description, options and examples), without a trailing newline.
+ */
 export function formatHelp(text: CommandText, flags: FlagTable): string {
   const parts = [`Usage: tserf ${text.usage}`, ...formatParagraphs(text.description)];
   const options = formatFlags(flags);
@@ -16,7 +18,7 @@ export function formatHelp(text: CommandText, flags: FlagTable): string {
   return parts.join('\n\n');
 }
 
-/** `ownHelp` is the help of the command that the group itself is, if there is one. */
+/** `ownHelp` is the help of the group's fallback command, if it has one. */
 export function formatGroupHelp(
   { name, description, commands }: CommandGroupDefinition,
   ownHelp?: string,
@@ -34,7 +36,10 @@ export function isHelpFlag(argument: string): boolean {
   return argument === '-h' || argument === '-help' || argument === '--help';
 }
 
-/** A question to add to an error message when one of `words` is close to `typed`; otherwise nothing. */
+/**
+ * Returns a `. Did you mean "…"?` suffix for an error message if one of `words` is similar to
+ * `typed`, or else an empty string.
+ */
 export function didYouMean(typed: string | undefined, words: readonly string[]): string {
   if (typed === undefined) return '';
   const completed = words.find((word) => typed.length > 1 && word.startsWith(typed));
@@ -42,7 +47,7 @@ export function didYouMean(typed: string | undefined, words: readonly string[]):
   return nearest === undefined ? '' : `. Did you mean "${nearest}"?`;
 }
 
-/** One indented line for each command, sorted by name. Names are padded to `width`, by default that of the longest. */
+/** Formats one indented line per command, sorted by name. Names are padded to `width`, which defaults to the longest. */
 export function formatCommandRows(
   table: readonly CommandEntry[],
   width = Math.max(0, ...table.map(({ name }) => name.length)),

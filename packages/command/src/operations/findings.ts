@@ -10,31 +10,36 @@ import { choice, type FlagTable } from '../definition/flags.js';
 import { alignColumns } from '../output/columns.js';
 import { showValue } from '../output/output.js';
 
-/** Exit code of a command that has found something. It tells findings from errors. */
+/**
+ * Exit code of an audit that has findings, so that scripts can distinguish findings from errors.
+ */
 export const foundSomething = 7;
 
-/** The flag of all audits. */
+/** Declares the `-fail-on` flag that all audit commands share. */
 export const failOnFlag = (fallback: Severity) =>
   ({
     'fail-on': choice(
       'SEVERITY',
-      `Exit with ${foundSomething} if something is at least this bad: ${severities.join(', ')}.`,
+      `Exit with ${foundSomething} if a finding has at least this severity: ${severities.join(', ')}.`,
       severities,
       fallback,
     ),
   }) satisfies FlagTable;
 
-/** The exit code of an audit that has found this. */
+/**
+ * Returns {@link foundSomething} if any finding is at least as severe as `limit`, and 0 otherwise.
+ */
 export function exitCodeOf(findings: readonly Finding[], limit: Severity): number {
   return findings.some(({ severity }) => isAtLeast(severity, limit)) ? foundSomething : 0;
 }
 
+/** Formats findings as a table of severities and descriptions. */
 export function findingTable(findings: readonly Finding[]): string {
   const rows = findings.map(({ severity, text }) => [severity, showValue(text)]);
   return alignColumns(rows) || 'Nothing found.';
 }
 
-/** The result of a `doctor`. */
+/** Builds the result of a `doctor` command. The exit code is 1 if any check failed. */
 export function checksResult(checks: readonly Check[]): Result {
   const lines = checks.flatMap(({ isOk, text, remedy }) => [
     `${isOk ? 'ok     ' : 'problem'}  ${showValue(text)}`,

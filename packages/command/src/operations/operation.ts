@@ -11,7 +11,7 @@ import { type Io, onStopSignal } from '../output/io.js';
 import { formatJson, formatJsonLine } from '../output/json.js';
 import { printLine, showText, showValue } from '../output/output.js';
 
-/** The exit code for each code of `OperationError`. */
+/** Maps `OperationError` codes to exit codes. */
 const exitCodes: Readonly<Record<OperationErrorCode, number>> = {
   FAILED: 1,
   INVALID: 2,
@@ -23,9 +23,21 @@ const exitCodes: Readonly<Record<OperationErrorCode, number>> = {
 };
 
 /**
- * Runs a longer operation and returns its outcome. Prints its error, with what to do about it. The first SIGINT, SIGTERM
- * or SIGHUP aborts the signal, so that `work` ends and cleans up; the second one does not wait for that, and prints
- * `leftovers`, which says how to find what is left.
+ * Runs a long operation and returns its outcome. If it throws an `OperationError`, prints the error
+ * and its remedy, and returns the matching exit code.
+ *
+ * The first SIGINT, SIGTERM or SIGHUP aborts the signal, so that `work` can stop and clean up. A
+ * second one returns without waiting for the cleanup.
+ *
+ * @param leftovers Printed after a second interrupt. Should explain how to find any resources left
+ *   behind.
+ * @example
+ * ```ts
+ * return runOperation(context, 'delete backup.tmp manually', async (signal) => {
+ *   await createBackup({ signal });
+ *   return { text: 'Backup created', json: { ok: true } };
+ * });
+ * ```
  */
 export async function runOperation(
   context: FormatContext,
@@ -46,7 +58,7 @@ export async function runOperation(
   };
   const ignoreSignals = onStopSignal(io, onInterrupt);
   try {
-    refuseInvalidFlags(flags);
+    validateFlags(flags);
     return await Promise.race([work(interruption.signal), secondInterruption]);
   } catch (error) {
     if (!isOperationError(error)) throw error;
@@ -57,8 +69,8 @@ export async function runOperation(
   }
 }
 
-/** Checks what is the same for the flags of all operations. */
-function refuseInvalidFlags(flags: Readonly<Record<string, unknown>>): void {
+/** Validation that applies to the flags of all operations. */
+function validateFlags(flags: Readonly<Record<string, unknown>>): void {
   for (const [name, value] of Object.entries(flags)) {
     if (typeof value === 'number' && value < 0)
       throw new OperationError('INVALID', `-${name} must not be negative`);
@@ -80,46 +92,47 @@ function printError(format: string, io: Io, error: OperationError): void {
   printLine(io.stderr, `Error: ${showText(message)}`);
   if (remedy !== undefined) printLine(io.stderr, `What to do: ${showText(remedy)}`);
   if (rolledBack.length > 0)
-    printLine(io.stderr, `Removed again: ${showText(rolledBack.join(', '))}`);
+    printLine(io.stderr, `Rolled back: ${showText(rolledBack.join(', '))}`);
   if (left.length > 0) printLine(io.stderr, `Not removed: ${showText(left.join(', '))}`);
 }
 
-/** The flag of commands that take several steps. */
+/** The `-progress` flag, for commands with multiple steps. */
 export const progressFlag = {
   progress: choice(
     'FORM',
-    'How to report steps: plain (a line for each), json, none, or auto: on a terminal, one line that shows the present step; elsewhere plain.',
+    'How to report progress: plain (one line per step), json, none, or auto (a single updating line on a terminal, otherwise plain).',
     ['auto', 'plain', 'json', 'none'],
   ),
 } satisfies FlagTable;
 
-/** Reports steps on stderr. */
+/** Returns a function that reports steps on stderr. `form` is the value of `-progress`. */
 export function stepPrinter({ stderr }: Io, form = 'auto'): (step: Step) => void {
-  if (form === 'auto' && stderr.isTTY) return presentStepPrinter(stderr);
+  if (form === 'auto' && stderr.isTTY) return currentStepPrinter(stderr);
   return (step) => {
     if (form === 'none' || step.tookMs === undefined) return;
     printLine(stderr, form === 'json' ? formatJsonLine(stepJson(step)) : stepText(step));
   };
 }
 
+/** Converts a step to the object that `-progress=json` prints. */
 export function stepJson({ name, subject, tookMs, index, total }: Step) {
-  const place = index === undefined || total === undefined ? {} : { index, total };
-  return { name, subject, took_ms: tookMs ?? null, ...place };
+  const position = index === undefined || total === undefined ? {} : { index, total };
+  return { name, subject, took_ms: tookMs ?? null, ...position };
 }
 
-/** Shows only the last report, in one line of a terminal. */
-function presentStepPrinter(terminal: Io['stderr']): (step: Step) => void {
+/** Shows only the latest step, on a single terminal line. */
+function currentStepPrinter(terminal: Io['stderr']): (step: Step) => void {
   let before = '';
   return (step) => {
-    // A line that wraps could not be replaced. Some terminals have no size, and say 0.
+    // A wrapped line could not be overwritten. Some terminals report a width of 0.
     const line = stepText(step).slice(0, (terminal.columns || 80) - 1);
     printLine(terminal, `${before}${line}`);
-    // To the line above, and clears it.
+    // Move the cursor up and clear that line.
     before = '\x1b[A\x1b[2K';
   };
 }
 
 function stepText({ name, subject, tookMs, index, total }: Step): string {
-  const place = total === undefined ? '' : `${index}/${total}, `;
-  return `${name} ${showValue(subject)} ${tookMs === undefined ? '…' : `(${place}${tookMs} ms)`}`;
+  const position = total === undefined ? '' : `${index}/${total}, `;
+  return `${name} ${showValue(subject)} ${tookMs === undefined ? '…' : `(${position}${tookMs} ms)`}`;
 }

@@ -1,9 +1,9 @@
-/** Such as `14,933`. */
+/** Formats a number with thousands separators, such as `14,933`. */
 export function showCount(count: number): string {
   return count.toLocaleString('en-US');
 }
 
-/** In decimal units, such as `91 bytes`, `12 kB` or `1.4 MB`. */
+/** Formats a size in decimal units, such as `91 bytes`, `12 kB` or `1.4 MB`. */
 export function showBytes(bytes: number): string {
   if (bytes < 1_000) return `${bytes} bytes`;
   const units = ['kB', 'MB', 'GB', 'TB'];

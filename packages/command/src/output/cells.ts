@@ -1,7 +1,10 @@
-/** A piece of a line. It is colored after the line was cut to size. */
+/** A segment of a line, with an optional color that is applied after truncation. */
 export type Cell = readonly [text: string, paint?: ((text: string) => string) | undefined];
 
-/** Joins cells, cut to `columns` characters. Colors are added last, because they take no room. */
+/**
+ * Joins cells and truncates the line to `columns` characters. Colors are applied last, because
+ * escape sequences have no width.
+ */
 export function joinCells(cells: readonly Cell[], columns = Number.POSITIVE_INFINITY): string {
   let left = columns;
   let line = '';
@@ -14,10 +17,16 @@ export function joinCells(cells: readonly Cell[], columns = Number.POSITIVE_INFI
   return line;
 }
 
-/** A longer cell does not widen its column. It comes from a member, and padding all rows to it could take gigabytes. */
+/**
+ * Longer cells do not widen their column. Cell text can come from other members, and padding every
+ * row to match could take gigabytes.
+ */
 const widthLimit = 1_000;
 
-/** Pads the cells of a table, so that its columns have the same width in all rows. `isRight` tells which ones are aligned at the right. */
+/**
+ * Pads a table's cells so that each column has a uniform width. `isRight` selects the right-aligned
+ * columns.
+ */
 export function alignCells(
   rows: readonly (readonly Cell[])[],
   isRight: (column: number) => boolean = () => false,

@@ -1,7 +1,10 @@
 import { alignCells, type Cell, joinCells } from './cells.js';
 import { showValue } from './output.js';
 
-/** Pads all fields except the last of each row, and separates them by two spaces. No newline at the end. */
+/**
+ * Aligns rows into columns separated by two spaces. The last column is not padded, and there is no
+ * trailing newline.
+ */
 export function alignColumns(rows: readonly (readonly string[])[]): string {
   const cells = rows.map((row) => row.map((text): Cell => [text]));
   return alignCells(cells)
@@ -9,7 +12,7 @@ export function alignColumns(rows: readonly (readonly string[])[]): string {
     .join('\n');
 }
 
-/** What a table can show. */
+/** A value in a table cell. */
 export type Value = string | number | boolean | undefined;
 
 const words: ReadonlyMap<Value, string> = new Map<Value, string>([
@@ -19,7 +22,10 @@ const words: ReadonlyMap<Value, string> = new Map<Value, string>([
   [undefined, '-'],
 ]);
 
-/** A table with a title for each column. Without rows, it is only its titles. */
+/**
+ * Formats a table with a header row. Booleans are shown as `yes` and `no`, and empty values as `-`.
+ * Control characters are escaped.
+ */
 export function formatTable(
   titles: readonly string[],
   rows: readonly (readonly Value[])[],

@@ -1,18 +1,20 @@
 import { alignCells, type Cell, joinCells } from './cells.js';
 
-/** The last column is wrapped only if it gets at least this many characters. */
-const narrowestColumn = 24;
+/** Minimum width for wrapping the last column in place. */
+const minColumnWidth = 24;
 
-/** For a last column that has to go below its row. */
+/** Indentation of a last column that is moved below its row. */
 const indent = '    ';
 
 /**
- * Aligns a table for a terminal, without breaking words. If it is too wide, its last column is wrapped. If that one would get too narrow, the
- * `optional` columns are left out, in their order, and if that is not enough, the last column goes below its row.
+ * Fits a table to a terminal without breaking words. If the table is too wide, its last column is
+ * wrapped. If that column would become too narrow, the `optional` columns are dropped in order, and
+ * as a last resort it is moved below its row.
  *
- * @param rows Cells without control characters, the same number in each row.
- * @param options.columns The width of the terminal, such as `io.stdout.columns`. Without it, each row is one line.
- * @param options.optional The indexes of the columns that may be left out.
+ * @param rows Cells without control characters. Every row must have the same number of cells.
+ * @param options.columns The terminal's width, such as `io.stdout.columns`. If omitted, each row is
+ *   one line.
+ * @param options.optional The indexes of the columns that may be dropped.
  * @returns The lines of each row.
  */
 export function fitTable(
@@ -21,13 +23,13 @@ export function fitTable(
 ): string[][] {
   const { columns, optional = [] } = options;
   const lasts = rows.map((row) => row.at(-1) ?? '');
-  // An empty last cell keeps the padding of the others.
+  // Append an empty cell, so that the one before it is padded.
   const heads = alignCells(
     rows.map((row) => [...row.slice(0, -1), ''].map((text): Cell => [text])),
   ).map((row) => joinCells(row));
   const headWidth = heads.reduce((widest, head) => Math.max(widest, lengthOf(head)), 0);
   const room = (columns || Number.POSITIVE_INFINITY) - headWidth;
-  const isTooNarrow = room < narrowestColumn && lasts.some((last) => lengthOf(last) > room);
+  const isTooNarrow = room < minColumnWidth && lasts.some((last) => lengthOf(last) > room);
   const [dropped, ...others] = optional;
   if (isTooNarrow && dropped !== undefined)
     return fitTable(
@@ -47,7 +49,9 @@ export function fitTable(
   });
 }
 
-/** Breaks a text at spaces into lines of at most `width` characters. A longer word gets a line of its own. */
+/**
+ * Wraps text at spaces into lines of at most `width` characters. A longer word gets its own line.
+ */
 export function wrapWords(text: string, width: number): string[] {
   const lines: string[] = [];
   let line = '';

@@ -1,16 +1,17 @@
 import type { Readable } from 'node:stream';
 
-/** Where text is written: a stream of the process, or a recorder in tests. */
+/** An output destination: a process stream, or a recorder in tests. */
 export interface TextSink {
   write(text: string | Uint8Array): unknown;
-  /** How much has been written that the reader has not taken. */
+  /** The number of buffered bytes that the reader has not consumed yet. */
   readonly writableLength?: number | undefined;
   readonly isTTY?: boolean | undefined;
-  /** Width and height of the terminal in cells; absent when this is no terminal. */
+  /** The terminal's width and height in cells. Undefined if this is not a terminal. */
   readonly columns?: number | undefined;
   readonly rows?: number | undefined;
 }
 
+/** The signals that a command can listen for. */
 export type Signal =
   | 'SIGINT'
   | 'SIGTERM'
@@ -26,30 +27,34 @@ export interface Io {
   readonly stderr: TextSink;
   readonly env: Readonly<Record<string, string | undefined>>;
   /**
-   * Calls `listener` at every such signal until the returned function is called. SIGINT ends a command that does not
-   * listen for it, as it ends Serf's (protocol/command-line §6).
+   * Calls `listener` for each occurrence of the signal, until the returned function is called. As
+   * in Serf, SIGINT terminates a command that does not listen for it (protocol/command-line §6).
    */
   onSignal(signal: Signal, listener: () => void): () => void;
   /**
-   * From now on, output that cannot be written is dropped. An agent keeps running when its disk is full or the reader of
-   * its output has ended.
+   * Ignores write errors from now on, so that an agent keeps running if its disk is full or the
+   * process reading its output has exited.
    */
   outliveOutput(): void;
   /**
-   * Calls `listener` with every key, without echo, until the returned function is called. Meanwhile Ctrl-C is the key
-   * `\x03` instead of a signal. Absent when the input is no terminal.
+   * Calls `listener` for each key press, without echo, until the returned function is called. In
+   * the meantime, Ctrl-C arrives as the key `\x03` instead of a signal. Undefined if stdin is not a
+   * terminal.
    */
   readonly onKey?: ((listener: (key: string) => void) => () => void) | undefined;
   /** Standard input. */
   readonly input: Readable;
   /**
-   * The bytes of the last argument as it was typed. In `args`, U+FFFD replaces bytes that are not UTF-8. `undefined`
-   * where the system does not provide them.
+   * Returns the raw bytes of the last argument, or `undefined` if the OS does not provide them. In
+   * `args`, invalid UTF-8 is replaced with U+FFFD.
    */
   lastArgument(): Uint8Array | undefined;
 }
 
-/** Listens to the signals that ask a command to end. SIGHUP comes when the terminal or its connection is closed. */
+/**
+ * Calls `listener` on SIGINT, SIGTERM and SIGHUP (sent when the terminal or its connection closes).
+ * Returns a function that removes the listener.
+ */
 export function onStopSignal(io: Io, listener: () => void): () => void {
   const stops = (['SIGINT', 'SIGTERM', 'SIGHUP'] as const).map((each) =>
     io.onSignal(each, listener),

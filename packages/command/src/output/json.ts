@@ -1,8 +1,9 @@
 import { byCodePoint } from '@tserf/core/internal';
 
 /**
- * A value to print. An object stands for a Go struct and keeps the order of its fields. A `Map` is for keys from data, and
- * is printed sorted. (JavaScript would move keys such as `"10"` to the front of an object.)
+ * A value that can be printed as JSON. Objects correspond to Go structs and keep their field order.
+ * Use a `Map` when the keys are data; it is printed sorted by key. (JavaScript would move keys such
+ * as `"10"` to the front of an object.)
  */
 export type JsonValue =
   | null
@@ -15,14 +16,15 @@ export type JsonValue =
   | { readonly [field: string]: JsonValue };
 
 /**
- * Converts a value to tserf's JSON style: `launchedAt` becomes `launched_at`, `isPublic` `public`, and what is absent `null`. Keys of a `Map`
- * are data, and stay as they are.
+ * Converts a value to tserf's JSON conventions: `launchedAt` becomes `launched_at`, `isPublic`
+ * becomes `public`, and `undefined` becomes `null`. `Map` keys are treated as data and left
+ * unchanged.
  */
 export function toJson(value: unknown): JsonValue {
   return convert(value, fieldName);
 }
 
-/** Like `toJson`, but keeps all keys, for objects whose keys may be data. */
+/** Like `toJson`, but does not rename keys. Use it for objects whose keys may be data. */
 export function toJsonKeepingKeys(value: unknown): JsonValue {
   return convert(value, (key) => key);
 }
@@ -43,8 +45,9 @@ function fieldName(key: string): string {
 }
 
 /**
- * Go escapes these for HTML and old JavaScript, and U+FFFD where it replaces invalid UTF-8. It leaves U+0080 to U+009F, which terminals
- * execute.
+ * Go escapes these characters for HTML and older JavaScript, and escapes U+FFFD where it replaces
+ * invalid UTF-8. Unlike Go, we also escape U+0080 to U+009F, which terminals interpret as control
+ * codes.
  */
 const ESCAPED = /[<>&\x80-\x9f\u2028\u2029\ufffd]/g;
 
@@ -55,12 +58,15 @@ function jsonString(text: string): string {
   );
 }
 
-/** Formats JSON as Serf does: indented by two blanks, and with Go's escapes (protocol/command-line §5.2). */
+/**
+ * Formats JSON as Serf does, with two-space indentation and Go's escapes (protocol/command-line
+ * §5.2).
+ */
 export function formatJson(value: JsonValue): string {
   return format(value, '\n');
 }
 
-/** Formats the same on one line. */
+/** Like {@link formatJson}, but on a single line. */
 export function formatJsonLine(value: JsonValue): string {
   return format(value, '');
 }

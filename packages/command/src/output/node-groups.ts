@@ -1,12 +1,12 @@
 import { byCodePoint } from '@tserf/core/internal';
 
-/** Nodes that have something in common. */
+/** Nodes that share a value. */
 interface NodeGroup<Value> {
   readonly value: Value;
   readonly nodes: readonly string[];
 }
 
-/** Groups nodes whose values are equal as JSON, in the order of their names. */
+/** Groups nodes whose values serialize to the same JSON. Nodes are sorted by name. */
 export function groupNodes<Value>(
   values: Iterable<readonly [node: string, value: Value]>,
 ): readonly NodeGroup<Value>[] {
@@ -20,7 +20,7 @@ export function groupNodes<Value>(
   return [...groups.values()];
 }
 
-/** Such as `1 node` or `3 nodes`. */
+/** Formats a node count, such as `1 node` or `3 nodes`. */
 export function countNodes(count: number): string {
   return count === 1 ? '1 node' : `${count} nodes`;
 }

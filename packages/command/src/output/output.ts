@@ -1,7 +1,7 @@
 import { goEscape } from '@tserf/core/internal';
 import type { Io, TextSink } from './io.js';
 
-/** Writes one message with one newline (protocol/command-line §1.1). */
+/** Writes `text` followed by a newline (protocol/command-line §1.1). */
 export function printLine(sink: TextSink, text: string): void {
   sink.write(`${text}\n`);
 }
@@ -13,19 +13,25 @@ const CONTROLS_IN_LINES =
   /[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/g;
 
 /**
- * Escapes control characters in a name, tag or other single value. Any member can send them, and a terminal would execute
- * them (protocol/serf §17). Also escapes characters that change the text direction: they make a name look like another.
+ * Escapes control characters in a name, tag or other single value. Any member can send them, and a
+ * terminal would interpret them (protocol/serf §17). Also escapes bidirectional text controls,
+ * which can be used to spoof a name.
  */
 export function showValue(text: string): string {
   return text.replace(CONTROLS, goEscape);
 }
 
-/** Escapes the same characters except newlines and tabs, for text such as join errors and log lines. */
+/**
+ * Like {@link showValue}, but keeps newlines and tabs. Use it for text such as join errors and log
+ * lines.
+ */
 export function showText(text: string): string {
   return text.replace(CONTROLS_IN_LINES, goEscape);
 }
 
-/** An expected failure of a command. When `run` throws it, tserf prints the message and exits with 1. */
+/**
+ * An expected command failure. If `run` throws it, tserf prints the message and exits with code 1.
+ */
 export class CommandError extends Error {
   override readonly name = 'CommandError';
 }

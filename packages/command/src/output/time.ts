@@ -6,14 +6,20 @@ const units = [
   { unit: 'ms', ms: 1, fromMs: 0 },
 ] as const;
 
-/** A duration for people: `0.55 ms`, `8.1 s`, `90 s`, `12 min`, `30 h`, `3 d`. A negative one counts as 0. */
+/**
+ * Formats a human-readable duration, such as `0.55 ms`, `8.1 s`, `90 s`, `12 min`, `30 h` or `3 d`.
+ * Negative values are treated as 0.
+ */
 export function showDuration(ms: number): string {
   const { unit, ms: unitMs } = units.find(({ fromMs }) => ms >= fromMs) ?? units[4];
   const value = Math.max(0, ms) / unitMs;
   return `${value >= 10 ? Math.round(value) : Number(value.toPrecision(2))} ${unit}`;
 }
 
-/** A time in ISO format; undefined when there is none, or when another node sent an impossible one. */
+/**
+ * Formats milliseconds since the epoch as ISO 8601. Returns undefined if the time is missing or out
+ * of range, as one from another node may be.
+ */
 export function isoTime(atMs: number | undefined): string | undefined {
   const date = new Date(atMs ?? Number.NaN);
   return Number.isNaN(date.getTime()) ? undefined : date.toISOString();

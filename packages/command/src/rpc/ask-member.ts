@@ -1,7 +1,9 @@
 import type { InputOf, OutputOf, Reply, TwoWayQuery } from '@tserf/client';
 import type { RpcClient } from '../connection/rpc-client.js';
 
-/** Sends a declared query to one member. Resolves to its reply, or to undefined after three seconds. */
+/**
+ * Sends a declared query to one member. Resolves to its reply, or to undefined after three seconds.
+ */
 export type AskMember<Query extends TwoWayQuery> = (
   node: string,
   input: InputOf<Query>,
@@ -13,16 +15,19 @@ const parallelLimit = 200;
 
 const timeoutMs = 3_000;
 
-/** For commands that talk to many members individually. Queries beyond the agent's limit wait for their turn. */
+/**
+ * Returns a function that queries one member at a time, for commands that contact many members
+ * individually. At most 200 queries run concurrently, and the rest are queued.
+ */
 export function memberAsker<Query extends TwoWayQuery>(
   client: RpcClient,
   query: Query,
 ): AskMember<Query> {
-  const inTurn = limiter();
+  const limit = limiter();
   return (node, input, bytes) =>
-    inTurn(async () => {
+    limit(async () => {
       let reply: Reply<OutputOf<Query>> | undefined;
-      // The loop runs to its end, because the query counts toward the limit until then.
+      // Drain the iterator, because the query counts toward the limit until it has finished.
       for await (const each of client.ask(query, input, { nodes: [node], timeoutMs, bytes }))
         reply = each;
       return reply;

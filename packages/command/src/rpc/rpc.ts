@@ -19,7 +19,7 @@ import { isSshAddress } from '../ssh/address.js';
 const rpcFlags = {
   'rpc-addr': text(
     'HOST:PORT',
-    "Address of the agent's RPC, the path of its socket, or ssh://USER@HOST. Default: $TSERF_RPC_ADDR, else $SERF_RPC_ADDR, else /run/tserf/rpc.sock, else 127.0.0.1:7373.",
+    "The agent's RPC address, socket path, or ssh://USER@HOST. Default: $TSERF_RPC_ADDR, else $SERF_RPC_ADDR, else /run/tserf/rpc.sock, else 127.0.0.1:7373.",
   ),
   'rpc-auth': text(
     'TOKEN',
@@ -27,16 +27,21 @@ const rpcFlags = {
   ),
   'rpc-timeout': duration(
     'DURATION',
-    'How long to wait for each reply of the agent; 0 waits for ever. Default: $TSERF_RPC_TIMEOUT, else 10s to connect, and no limit for a reply.',
+    'How long to wait for each reply from the agent; 0 waits indefinitely. Default: $TSERF_RPC_TIMEOUT, else 10s to connect, and no limit for a reply.',
   ),
 } satisfies FlagTable;
 
-/** Serf's timeout for a connection. Replies have none: a leave or a join takes longer. */
+/**
+ * Serf's connection timeout. Replies have no timeout, because a leave or a join can take longer.
+ */
 const defaultTimeouts = { timeoutMs: 10_000, replyTimeoutMs: 0 } as const;
 
 /**
- * Where to connect. A flag wins over the environment, even an empty flag; an empty variable counts as unset.
- * `TSERF_…` wins over `SERF_…`, so that one shell can use both programs with an agent each.
+ * Resolves the connection settings from the flags and the environment. A flag takes precedence even
+ * if it is empty, whereas an empty variable counts as unset. `TSERF_…` takes precedence over
+ * `SERF_…`, so that one shell can use tserf and Serf with separate agents.
+ *
+ * @throws {CommandError} If the timeout is invalid or the token file cannot be read.
  */
 export function rpcTarget(flags: FlagValues<typeof rpcFlags>, env: Io['env']): RpcTarget {
   const timeoutMs = givenTimeoutMs(flags['rpc-timeout'], env['TSERF_RPC_TIMEOUT']);
@@ -48,12 +53,15 @@ export function rpcTarget(flags: FlagValues<typeof rpcFlags>, env: Io['env']): R
   };
 }
 
-/** The address of `rpcTarget`, given the value of `-rpc-addr`. */
+/** Resolves just the address, like `rpcTarget`. `flag` is the value of `-rpc-addr`. */
 export function rpcAddress(flag: string | undefined, env: Io['env']): string | undefined {
   return flag ?? (env['TSERF_RPC_ADDR'] || env['SERF_RPC_ADDR'] || undefined);
 }
 
-/** Containers get secrets as files: everybody who can inspect them sees their variables. */
+/**
+ * Containers receive secrets as files, because anyone who can inspect a container can see its
+ * environment.
+ */
 function tokenIn(env: Io['env']): string {
   const token = env['TSERF_RPC_AUTH'] || env['SERF_RPC_AUTH'];
   const file = env['TSERF_RPC_AUTH_FILE'];
@@ -79,7 +87,7 @@ function givenTimeoutMs(flag: number | undefined, variable = ''): number | undef
 }
 
 const sshPermissionRemedy =
-  'On the server, add your user to the group tserf (sudo usermod --append --groups tserf USER), or give a token with this permission in $TSERF_RPC_AUTH.';
+  'On the server, add your user to the tserf group (sudo usermod --append --groups tserf USER), or provide a token with this permission in $TSERF_RPC_AUTH.';
 
 const RPC_ERRORS: ReadonlySet<string> = new Set([
   'CallError',
@@ -90,7 +98,7 @@ const RPC_ERRORS: ReadonlySet<string> = new Set([
   'RpcError',
 ]);
 
-/** The message of an expected error. Any other error is a bug and is thrown again. */
+/** Returns the message of an expected error. Any other error is a bug and is rethrown. */
 export function failureText(error: unknown): string {
   // Compared by name, because this file does not load the client's classes.
   if (error instanceof Error && RPC_ERRORS.has(error.name)) return error.message;
@@ -98,8 +106,10 @@ export function failureText(error: unknown): string {
 }
 
 /**
- * Connects, runs `use`, and closes the connection. Prints the error when the connection fails, and, after the prefix
- * `failure`, when `use` fails.
+ * Connects to the agent, calls `use`, and closes the connection. If connecting or `use` fails with
+ * an expected error, prints the error and returns exit code 1.
+ *
+ * @param failure The prefix for errors from `use`, such as `Error backing up`.
  */
 export async function withAgent<T extends Outcome>(
   { flags, io, connect }: Pick<CommandContext<typeof rpcFlags>, 'flags' | 'io' | 'connect'>,
@@ -113,7 +123,7 @@ export async function withAgent<T extends Outcome>(
     const isDenied = /^(Authentication required|Permission denied: )/.test(reason);
     const remedy = isDenied ? tokenRemedy : remedyOf(error);
     if (isDenied && isSshAddress(target.address)) printLine(io.stderr, sshPermissionRemedy);
-    // Only for people: a script reads Serf's text.
+    // Show the remedy only on a terminal, because scripts expect Serf's exact output.
     else if (io.stderr.isTTY === true && remedy !== undefined) printLine(io.stderr, remedy);
     return code;
   };
@@ -136,7 +146,7 @@ export async function withAgent<T extends Outcome>(
 /** `-format` and the `-rpc-…` flags, for a command that calls `withAgent` itself. */
 export const agentFlags = { ...formatFlag, ...rpcFlags } satisfies FlagTable;
 
-/** What a command of `defineAgentCommand` works with. */
+/** The context passed to a command defined with {@link defineAgentCommand}. */
 export type AgentContext<T extends FlagTable = FlagTable> = SharedFlagsContext<
   T,
   typeof agentFlags
@@ -149,10 +159,12 @@ interface AgentDefinition<T extends FlagTable>
 }
 
 /**
- * Creates a command that talks to an agent. It has `-format` and the `-rpc-…` flags besides its own. `run` gets a connected
- * client, which is closed afterwards. A `CommandError` or an error of the client is printed after `failure`, with exit code 1.
+ * Defines a command that talks to an agent. It accepts `-format` and the `-rpc-…` flags in addition
+ * to its own. `run` receives a connected client, which is closed afterward. A `CommandError` or a
+ * client error is printed with the `failure` prefix, and the exit code is 1.
  *
  * @example
+ * ```ts
  * export const command = defineAgentCommand({
  *   usage: 'count [options]',
  *   description: 'Counts the members.',
@@ -162,6 +174,7 @@ interface AgentDefinition<T extends FlagTable>
  *     return { text: `${length} members`, json: { member_count: length } };
  *   },
  * });
+ * ```
  */
 export function defineAgentCommand<const T extends FlagTable>(
   definition: AgentDefinition<T>,

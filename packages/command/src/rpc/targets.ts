@@ -7,12 +7,13 @@ import { CommandError } from '../output/output.js';
 export const toFlag = {
   to: patterns(
     'KEY=PATTERN',
-    'Only members whose tag KEY matches; name=PATTERN selects by name. The pattern is a regular expression for the whole value, such as "web|api". All must match.',
+    'Only members whose tag KEY matches; name=PATTERN selects by name. The pattern is a regular expression that must match the whole value, such as "web|api". All patterns must match.',
   ),
 } satisfies FlagTable;
 
 /**
- * The `names` of the live members that `-to` selects, and the `filters` of a Serf query to them.
+ * Returns the `names` of the live members that `-to` selects, and the `filters` for a Serf query
+ * that targets them.
  *
  * @throws {CommandError} If a pattern is invalid, or no live member matches.
  */

@@ -5,9 +5,9 @@ import { readKeyLine } from '@tserf/signing';
 import type { Io } from '../output/io.js';
 import { CommandError } from '../output/output.js';
 import {
-  derivePublicHalf,
+  derivePublicKey,
   type PrivateKeyFile,
-  publicHalf,
+  publicKeyOf,
   readPrivateKey,
   readPublicKey,
   withoutComment,
@@ -15,33 +15,35 @@ import {
 import { runOpenSsh } from './openssh.js';
 import { readSshSettings, type SshSettings } from './ssh-settings.js';
 
-/** An SSH key or a certificate of the user, and the means to sign with it. */
+/** One of the user's SSH keys or certificates, with everything needed to sign with it. */
 export interface Identity {
-  /** For messages: a path, or a key in ssh-agent. */
+  /** The display name: a path, or a description of a key in ssh-agent. */
   readonly name: string;
-  /** As in a `.pub` file. */
+  /** The public key or certificate, in the format of a `.pub` file. */
   readonly line: string;
-  /** The key that signs. It differs from `line` for a certificate that ssh-agent does not hold. */
+  /**
+   * The public key to sign with. Differs from `line` for a certificate that is not in ssh-agent.
+   */
   readonly signingLine: string;
   /** Undefined for a key in ssh-agent. */
   readonly file: PrivateKeyFile | undefined;
-  /** For ssh-keygen. */
+  /** The environment for ssh-keygen. */
   readonly env: Io['env'];
 }
 
-/** What a search for keys has found. */
+/** The result of a search for SSH keys. */
 export interface Keys {
-  /** In the order in which ssh tries them. */
+  /** In the order that ssh tries them. */
   readonly identities: readonly Identity[];
-  /** Keys whose public half is encrypted, too. `unlock` asks for the passphrase. */
+  /** Keys whose public part is also encrypted. `unlock` prompts for the passphrase. */
   readonly locked: readonly { readonly name: string; unlock(): Promise<Identity[]> }[];
-  /** Which keys and agents cannot be used, and why. */
+  /** Explains why other keys or agents cannot be used. */
   readonly problems: readonly string[];
 }
 
 /**
- * Finds the keys that ssh would use for an RPC address, and unless `IdentitiesOnly` is set, the other keys in `~/.ssh`. Those in ssh-agent
- * come first, because they need no passphrase.
+ * Finds the keys that ssh would use for an RPC address, plus the other keys in `~/.ssh` unless
+ * `IdentitiesOnly` is set. Keys in ssh-agent come first, because they need no passphrase.
  */
 export async function findIdentities({ env }: Pick<Io, 'env'>, address?: string): Promise<Keys> {
   const settings = await readSshSettings(env, address);
@@ -66,10 +68,11 @@ export async function findIdentities({ env }: Pick<Io, 'env'>, address?: string)
 }
 
 /**
- * The identity in a file that the user has named, followed by the certificate `PATH-cert.pub` if there is one. The file may also be a
- * public key or a certificate, whose private key is beside it or in ssh-agent.
+ * Loads the identity in a user-specified file, followed by the certificate `PATH-cert.pub` if it
+ * exists. The file may also be a public key or a certificate whose private key is next to it or in
+ * ssh-agent.
  *
- * @throws {CommandError}
+ * @throws {CommandError} If the file yields no usable key.
  */
 export async function identitiesIn(
   path: string,
@@ -89,7 +92,7 @@ export async function identitiesIn(
   throw new CommandError(`cannot sign with ${reason ?? `${path}: no such file`}`);
 }
 
-/** Reads key files, and collects what stands in the way of using them. */
+/** Reads key files and collects the reasons why some cannot be used. */
 class KeySearch {
   readonly inAgent: Identity[] = [];
   readonly locked: Keys['locked'][number][] = [];
@@ -105,7 +108,8 @@ class KeySearch {
     const search = new KeySearch(settings);
     const { env } = settings;
     const listed = await runOpenSsh('ssh-add', ['-L'], { env }).catch((error) => {
-      // An agent without keys prints no error. On Windows, there can be one without the variable.
+      // An agent without keys prints no error. On Windows, an agent can be running even if the
+      // variable is unset.
       if (env['SSH_AUTH_SOCK'] && errorText(error) !== '')
         search.problems.push(`ssh-agent at ${env['SSH_AUTH_SOCK']}: ${errorText(error)}`);
       return '';
@@ -118,20 +122,24 @@ class KeySearch {
     return search;
   }
 
-  /** What `IdentityFile PATH` stands for: a key, and its certificate. Nothing if there is no such file. */
+  /**
+   * Resolves `IdentityFile PATH` to a key and its certificate. Returns an empty list if the file
+   * does not exist.
+   */
   async keyAt(path: string): Promise<Identity[]> {
     try {
       // A pipe, as in `-identity=<(…)`, can be read only once.
       const isPublic = path.endsWith('.pub');
       const file = isPublic ? undefined : await readPrivateKey(path);
       if (file === undefined) return await this.#publicKeyAt(path, isPublic ? path : `${path}.pub`);
-      const line = await publicHalf(file, this.#env);
+      const line = await publicKeyOf(file, this.#env);
       if (line !== undefined) return await this.#identitiesOf(file, line);
-      const unlock = async () => this.#identitiesOf(file, await derivePublicHalf(file, this.#env));
+      const unlock = async () => this.#identitiesOf(file, await derivePublicKey(file, this.#env));
       this.locked.push({ name: path, unlock });
       return [];
     } catch (error) {
-      // The key may be in ssh-agent all the same, or the file may be a public key without the usual extension.
+      // The key may still be in ssh-agent, or the file may be a public key without the usual
+      // extension.
       const held = (await readPublicKey(`${path}.pub`)) ?? (await readPublicKey(path));
       const holder = held === undefined ? undefined : holderOf(held, this.inAgent);
       if (held !== undefined && holder !== undefined)
@@ -141,7 +149,7 @@ class KeySearch {
     }
   }
 
-  /** A certificate, if its key is in ssh-agent or among `keys`. */
+  /** Loads a certificate, provided that its key is in ssh-agent or in `keys`. */
   async certificateAt(path: string, keys: readonly Identity[]): Promise<Identity[]> {
     const line = await readPublicKey(path);
     if (line === undefined) return [];
@@ -193,7 +201,10 @@ function whyNoHolder(line: string): string {
   }
 }
 
-/** Files with a default name or with a public half. A public half alone is the key of somebody else. */
+/**
+ * Lists private keys that have a default name or a matching `.pub` file. A `.pub` file on its own
+ * is someone else's key.
+ */
 async function keyFilesIn(dir: string): Promise<string[]> {
   const names: readonly string[] = await readdir(dir).catch(() => []);
   return names

@@ -6,12 +6,18 @@ import type { Io } from '../output/io.js';
 import { CommandError } from '../output/output.js';
 import { runOpenSsh, withPrivateDir } from './openssh.js';
 
-/** A file with a private key. */
+/** A private key file. */
 export interface PrivateKeyFile {
   readonly path: string;
-  /** With the line endings that OpenSSH needs. Secrets of CI systems often lose the last one. */
+  /**
+   * The contents, with the line endings that OpenSSH requires. CI secrets often lose the trailing
+   * newline.
+   */
   readonly text: string;
-  /** Whether ssh-keygen can use the file where it is: `text` is its exact content, and it can be read again. */
+  /**
+   * Whether ssh-keygen can use the file in place, meaning that `text` is its exact content and it
+   * can be read again.
+   */
   readonly isIntact: boolean;
   /** Why ssh would refuse the file. */
   readonly problem: string | undefined;
@@ -20,7 +26,7 @@ export interface PrivateKeyFile {
 /**
  * Reads a private key. Resolves to undefined if the file is missing.
  *
- * @throws {CommandError}
+ * @throws {CommandError} If the file is unreadable or is not a private key.
  */
 export async function readPrivateKey(path: string): Promise<PrivateKeyFile | undefined> {
   const file = await open(path).catch((error) => {
@@ -33,7 +39,7 @@ export async function readPrivateKey(path: string): Promise<PrivateKeyFile | und
     const text = `${content.trim().replaceAll('\r\n', '\n')}\n`;
     if (text === '\n') throw new CommandError('the file is empty');
     if (!/^-----BEGIN .*PRIVATE KEY-----$/m.test(text))
-      throw new CommandError('it is not a private key in the format of OpenSSH, PEM or PKCS#8');
+      throw new CommandError('not a private key in OpenSSH, PEM or PKCS#8 format');
     const isExposed = stats.isFile() && stats.uid === process.getuid?.() && stats.mode & 0o077;
     const problem = isExposed ? `other users can access it (run: chmod 600 ${path})` : undefined;
     return { path, text, isIntact: stats.isFile() && text === content, problem };
@@ -44,7 +50,10 @@ export async function readPrivateKey(path: string): Promise<PrivateKeyFile | und
   }
 }
 
-/** The first line of a file with a public key or a certificate; undefined if the file is missing or has something else. */
+/**
+ * Reads the first line of a public key or certificate file. Returns undefined if the file is
+ * missing or contains something else.
+ */
 export async function readPublicKey(path: string): Promise<string | undefined> {
   const text = await readFile(path, 'utf8').catch(() => '');
   return /^(?:ssh|ecdsa|sk)-\S+ AAAA.*/.exec(text.trim())?.[0];
@@ -56,38 +65,42 @@ export function withoutComment(line: string): string {
 }
 
 /**
- * The public half of a key. Undefined if only its passphrase would reveal it.
+ * Returns the public key for a private key, or undefined if that would require the passphrase.
  *
- * @throws {CommandError}
+ * @throws {CommandError} If ssh-keygen fails.
  */
-export async function publicHalf(key: PrivateKeyFile, env: Io['env']): Promise<string | undefined> {
+export async function publicKeyOf(
+  key: PrivateKeyFile,
+  env: Io['env'],
+): Promise<string | undefined> {
   const beside = await readPublicKey(`${key.path}.pub`);
   const described = describePrivateKey(key.text);
   if (described === undefined) {
     if (beside !== undefined || key.text.includes('ENCRYPTED')) return beside;
-    return derivePublicHalf(key, env);
+    return derivePublicKey(key, env);
   }
   if (beside !== undefined && withoutComment(beside) === described.line) return beside;
-  // ssh-keygen also finds the comment, which `tserf init` takes as the name of the operator.
-  return described.isEncrypted ? described.line : derivePublicHalf(key, env);
+  // ssh-keygen also extracts the comment, which `tserf init` uses as the operator's name.
+  return described.isEncrypted ? described.line : derivePublicKey(key, env);
 }
 
-/** Asks for the passphrase if the key has one. */
-export function derivePublicHalf(key: PrivateKeyFile, env: Io['env']): Promise<string> {
+/** Prompts for the passphrase if the key has one. */
+export function derivePublicKey(key: PrivateKeyFile, env: Io['env']): Promise<string> {
   return withPrivateDir(async (dir) => {
     const path = key.isIntact && key.problem === undefined ? key.path : await copyTo(dir, key);
     return (await runOpenSsh('ssh-keygen', ['-y', '-f', path], { env, mayPrompt: true })).trim();
   });
 }
 
-/** A path at which `ssh-keygen -Y sign` accepts the key: its own, or that of a copy in `dir`. */
+/** Returns a path that `ssh-keygen -Y sign` accepts: the key's own, or that of a copy in `dir`. */
 export async function pathForSigning(
   key: PrivateKeyFile,
   line: string,
   dir: string,
 ): Promise<string> {
   if (key.problem !== undefined) throw new CommandError(key.problem);
-  // ssh-keygen prefers the file beside the key, and needs it for formats other than its own.
+  // ssh-keygen prefers the `.pub` file next to the key, and requires it for formats other than its
+  // own.
   const seen = (await readPublicKey(`${key.path}.pub`)) ?? describePrivateKey(key.text)?.line;
   if (key.isIntact && withoutComment(seen ?? '') === withoutComment(line)) return key.path;
   const path = await copyTo(dir, key);

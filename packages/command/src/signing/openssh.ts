@@ -7,16 +7,18 @@ import type { Io } from '../output/io.js';
 import { CommandError } from '../output/output.js';
 
 /**
- * Runs a program of OpenSSH, and resolves to its output. It never gets this process's standard input, which may be meant for `tserf exec`.
+ * Runs an OpenSSH tool and resolves to its output. The tool never inherits stdin, which may be
+ * meant for `tserf exec`.
  *
- * @throws {CommandError} With what the program has printed as its error.
+ * @throws {CommandError} With the tool's error output.
  */
 export async function runOpenSsh(
   program: 'ssh' | 'ssh-add' | 'ssh-keygen',
   args: readonly string[],
   { env, mayPrompt = false }: { readonly env: Io['env']; readonly mayPrompt?: boolean },
 ): Promise<string> {
-  // Without a terminal as its input, ssh-keygen asks for a passphrase with a graphical program, which may not be installed.
+  // If stdin is not a terminal, ssh-keygen prompts through a graphical askpass helper, which may
+  // not be installed.
   const terminal = mayPrompt ? await open('/dev/tty', 'r').catch(() => undefined) : undefined;
   try {
     return await new Promise<string>((resolve, reject) => {
@@ -47,7 +49,10 @@ export async function runOpenSsh(
   }
 }
 
-/** Calls `use` with a new directory that only this user can read, and removes it afterward. */
+/**
+ * Calls `use` with a temporary directory that only the current user can read, and removes it
+ * afterward.
+ */
 export async function withPrivateDir<T>(use: (dir: string) => Promise<T>): Promise<T> {
   const dir = await mkdtemp(join(tmpdir(), 'tserf-sign-'));
   try {

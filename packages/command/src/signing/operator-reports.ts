@@ -5,16 +5,19 @@ import type { RpcClient } from '../connection/rpc-client.js';
 import { sortedByName } from '../output/order.js';
 
 export const unreadableReport =
-  'the answer cannot be read (is another version of tserf running there?)';
+  'invalid response (is the node running a different version of tserf?)';
 
-/** What a member says about its operators. With neither `report` nor `problem`, it does not have the setting. */
+/**
+ * A member's report on its operators. If both `report` and `problem` are absent, the member has no
+ * `operators` setting.
+ */
 export interface NodeReport {
   readonly node: string;
   readonly report?: OperatorsReport;
   readonly problem?: string;
 }
 
-/** Asks all members that have not left. The result is sorted by name. */
+/** Queries all alive and failed members for their operators. The result is sorted by name. */
 export async function askAllOperators(client: RpcClient): Promise<readonly NodeReport[]> {
   const members = sortedByName(await client.members());
   const answers = new Map<string, Omit<NodeReport, 'node'>>();

@@ -5,17 +5,17 @@ import type { Io } from '../output/io.js';
 export const signerFlags = {
   identity: text(
     'FILE',
-    'The SSH key that signs the command, with its certificate FILE-cert.pub if it needs one. Default: $TSERF_IDENTITY, else the first key with the role among those that ssh would use.',
+    'The SSH key that signs the command, with its certificate FILE-cert.pub if it needs one. Default: $TSERF_IDENTITY, else the first of your SSH keys that has the required role.',
   ),
   'trust-domain': text(
     'NAME',
-    'The trust domain for which the command is signed. Default: $TSERF_TRUST_DOMAIN, else the one that the agent names.',
+    'The trust domain to sign the command for. Default: $TSERF_TRUST_DOMAIN, else the one that the agent reports.',
   ),
 } satisfies FlagTable;
 
 /** The part of a command's context that signing needs. */
 export interface SignerContext {
-  /** `-rpc-addr` selects the host whose SSH configuration names the keys. */
+  /** `-rpc-addr` selects the host whose SSH configuration is searched for keys. */
   readonly flags: FlagValues<typeof signerFlags> & { readonly 'rpc-addr'?: string | undefined };
   readonly io: Io;
 }

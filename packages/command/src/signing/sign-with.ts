@@ -8,9 +8,10 @@ import { pathForSigning } from './key-file.js';
 import { runOpenSsh, withPrivateDir } from './openssh.js';
 
 /**
- * Signs with `ssh-keygen -Y sign`, which asks for a passphrase or a PIN itself. Resolves to the binary signature.
+ * Signs with `ssh-keygen -Y sign`, which prompts for a passphrase or PIN if needed. Resolves to the
+ * binary signature.
  *
- * @throws {CommandError}
+ * @throws {CommandError} If ssh-keygen fails.
  */
 export function signWith(
   { name, line, signingLine, file, env }: Identity,

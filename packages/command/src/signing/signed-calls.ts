@@ -30,31 +30,41 @@ export type TargetResult<Output> =
   | {
       readonly from: string;
       readonly status: 'error';
-      /** With `NO_REPLY`, the node may or may not have carried out the query. With `NODE_DOWN`, it was not asked. */
+      /**
+       * `NO_REPLY` means that the node may or may not have processed the query. `NODE_DOWN` means
+       * that the query was not sent to it.
+       */
       readonly code: 'NO_REPLY' | 'NODE_DOWN';
       readonly message: string;
     };
 
+/** Options for {@link askTargets}. */
 export interface AskTargetsOptions {
   /** How long to wait for replies. Default: 30,000. */
   readonly timeoutMs?: number | undefined;
-  /** Binary data for `call.bytes`, which the signature covers. Together with the input, it may have about 40 kB. */
+  /**
+   * Binary data for `call.bytes`, covered by the signature. Limited to about 40 kB, including the
+   * input.
+   */
   readonly bytes?: Uint8Array | undefined;
 }
 
-/** The names of its targets count toward the size limit of a query. */
+/** Target names count toward a query's size limit. */
 const targetsPerQuery = 100;
 
 /**
- * Sends a declared query to the members that `-to` selects, after signing it if it is declared as `signed`. The command needs the flags
- * `toFlag` and `signerFlags`.
+ * Sends a declared query to the members that `-to` selects, signing it first if it is declared as
+ * `signed`. The command's flags must include `toFlag` and `signerFlags`.
  *
- * @returns One result for each selected member, sorted by name, including members that have failed or did not reply.
- * @throws {CommandError} If no live member is selected, or no key has the role.
+ * @returns One result per selected member, sorted by name, including members that are down or did
+ *   not reply.
+ * @throws {CommandError} If no live member is selected, or no key has the required role.
  * @throws {CallError} If the input is invalid.
  * @example
+ * ```ts
  * const results = await askTargets(context, client, protocol.queries.run, { volume });
  * return summarizeTargets(results, ({ sizeBytes }) => `${sizeBytes} bytes`);
+ * ```
  */
 export async function askTargets<Query extends TwoWayQuery>(
   context: SignerContext & { readonly flags: FlagValues<typeof toFlag> },
@@ -104,11 +114,13 @@ export async function askTargets<Query extends TwoWayQuery>(
 }
 
 /**
- * Turns the results of `askTargets` into the result of a command, with exit code 1 unless all succeeded. The JSON is a list of
- * `{ node, status: "ok", output }` and `{ node, status: "error", code, message }`.
+ * Converts the results of {@link askTargets} into a command result, with exit code 1 unless all
+ * succeeded. The JSON is an array of `{ node, status: "ok", output }` and `{ node, status: "error",
+ * code, message }` objects.
  *
- * @param describe The text for an output. Each of its lines is printed after the name of the node.
- * @param jsonOf The JSON for an output. By default, its keys stay as they are. Pass `toJson` for snake_case, unless some keys are data.
+ * @param describe Formats an output as text. Each line is prefixed with the node's name.
+ * @param jsonOf Converts an output to JSON. By default, keys are left unchanged. Pass `toJson` for
+ *   snake_case, unless some keys are data.
  */
 export function summarizeTargets<Output>(
   results: readonly TargetResult<Output>[],
@@ -138,11 +150,13 @@ export function summarizeTargets<Output>(
 }
 
 /**
- * Like `client.call`, but first signs a request that is declared as `signed`. The signature is valid only for this handler on the agent that
- * the client is connected to. The command needs the flags `signerFlags`.
+ * Like `client.call`, but first signs a request that is declared as `signed`. The signature is
+ * valid only for this handler on the connected agent. The command's flags must include
+ * `signerFlags`.
  *
- * @throws {CommandError} If no key has the role.
- * @throws {CallError} If the input is invalid, or the plugin is missing, refuses or fails.
+ * @throws {CommandError} If no key has the required role.
+ * @throws {CallError} If the input is invalid, or the plugin is missing, refuses the request or
+ *   fails.
  */
 export async function callSigned<Request extends DeclaredRequest>(
   context: SignerContext,
@@ -162,7 +176,10 @@ export async function callSigned<Request extends DeclaredRequest>(
   return client.call(request, input, { ...options, signedCommand });
 }
 
-/** Validates the input first, so that nobody is asked to sign what every node would reject. */
+/**
+ * Validates the input first, so that the user is not asked to sign something that every node would
+ * reject.
+ */
 async function signCall(
   context: SignerContext,
   client: RpcClient,

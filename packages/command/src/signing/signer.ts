@@ -23,19 +23,22 @@ import { unreadableReport } from './operator-reports.js';
 import type { SignerContext } from './sign-flags.js';
 import { signWith } from './sign-with.js';
 
-/** A command without the fields that all have. `atMs` is the present time by default. */
+/** A command before the signer adds the common fields. `atMs` defaults to the current time. */
 export type Unsigned = Subject &
   Pick<SignedCommand, 'to'> & { readonly atMs?: number; readonly [field: string]: unknown };
 
-/** None of the keys of the user has the role. */
+/** Thrown when none of the user's keys has the required role. */
 export class NoKeyError extends CommandError {}
 
 /**
- * Finds an SSH key of the user for commands about a subject. The returned function signs one, and resolves to its text. The agent only helps
- * to find the key and the trust domain.
+ * Finds one of the user's SSH keys that can sign commands for `subject`. Returns a function that
+ * signs a command and resolves to the signed text. The agent is only consulted to select the key
+ * and the trust domain.
  *
- * @param options With `checksRole`, a key that `-identity` names must have the role, too. Otherwise, only the nodes decide that.
- * @throws {CommandError}
+ * @param options With `checksRole`, a key given with `-identity` must also have the role.
+ *   Otherwise, that check is left to the nodes.
+ * @throws {NoKeyError} If no key has the role.
+ * @throws {CommandError} If the trust domain is unknown, or the given key cannot be read.
  */
 export async function findSigner(
   { flags, io }: SignerContext,
@@ -47,7 +50,7 @@ export async function findSigner(
   const trustDomain = flags['trust-domain'] || io.env['TSERF_TRUST_DOMAIN'] || report?.trustDomain;
   if (trustDomain === undefined)
     throw new CommandError(
-      "the agent has no setting 'operators': use another, or give -trust-domain",
+      "the agent has no 'operators' setting: connect to another agent, or pass -trust-domain",
     );
   const role = roleFor(subject);
   const path = flags.identity || io.env['TSERF_IDENTITY'];
@@ -76,7 +79,18 @@ export async function findSigner(
   };
 }
 
-/** Finds a key, and signs one command with it. */
+/**
+ * Finds a key and signs a single command with it. Throws the same errors as {@link findSigner}.
+ *
+ * @example
+ * ```ts
+ * const signed = await signCommand(context, client, {
+ *   action: 'backup',
+ *   resource: 'db',
+ *   to: { role: 'db' },
+ * });
+ * ```
+ */
 export async function signCommand(
   context: SignerContext,
   client: RpcClient,
@@ -86,9 +100,10 @@ export async function signCommand(
 }
 
 /**
- * What the connected agent says about its operators; undefined if it has no setting `operators`.
+ * Queries the connected agent for its operators. Resolves to undefined if it has no `operators`
+ * setting.
  *
- * @throws {CommandError} If its answer is missing or invalid.
+ * @throws {CommandError} If the response is missing or invalid.
  */
 export async function askOperators(client: RpcClient): Promise<OperatorsReport | undefined> {
   const { agent, signing } = await client.stats();
@@ -100,7 +115,7 @@ export async function askOperators(client: RpcClient): Promise<OperatorsReport |
     if (report === undefined) throw new CommandError(unreadableReport);
     return report;
   }
-  throw new CommandError('the agent did not say who its operators are');
+  throw new CommandError('the agent did not report its operators');
 }
 
 function trustOf(report: OperatorsReport | undefined): Trust | undefined {
@@ -112,7 +127,10 @@ function trustOf(report: OperatorsReport | undefined): Trust | undefined {
   }
 }
 
-/** As for ssh, a key stands for its certificate, too. The certificate signs, unless the key itself is known to have the role. */
+/**
+ * As in ssh, naming a key also selects its certificate. The certificate is used unless the plain
+ * key is known to have the role.
+ */
 function keyOrCertificate(
   [named, certified]: readonly [Identity, ...Identity[]],
   role: string,
@@ -124,15 +142,15 @@ function keyOrCertificate(
     readKeyLine(certified.line);
     return trust && verdictOn(named, role, trust).refusal === undefined ? named : certified;
   } catch {
-    // Nodes could not check this certificate.
+    // Nodes would be unable to verify this certificate.
     return named;
   }
 }
 
 /**
- * The keys that may sign for the role, in the order in which to try them.
+ * Returns the keys that have the role, in the order to try them.
  *
- * @throws {NoKeyError} If there is none. It names every key, and why it cannot be used.
+ * @throws {NoKeyError} If there are none. The message lists every key and why it cannot be used.
  */
 async function withRole(keys: Keys, role: string, trust: Trust | undefined): Promise<Identity[]> {
   const identities = [...keys.identities];
@@ -151,8 +169,8 @@ async function withRole(keys: Keys, role: string, trust: Trust | undefined): Pro
   );
   const summary =
     identities.length === 0
-      ? 'the command needs a signature, and ssh has no usable key (name one with -identity)'
-      : `none of your keys can sign for ${role} (see "tserf operators", or name another key with -identity)`;
+      ? 'the command needs a signature, and ssh has no usable key (specify one with -identity)'
+      : `none of your keys can sign for ${role} (see "tserf operators", or specify another key with -identity)`;
   throw new NoKeyError([summary, ...refusals, ...problems].join('\n  '));
 }
 
@@ -165,7 +183,7 @@ function verdictOn({ line }: Identity, role: string, trust: Trust | undefined): 
   }
 }
 
-/** Like ssh, it moves on to the next key when a device is unplugged or a passphrase is not given. */
+/** Like ssh, falls back to the next key if a device is unplugged or no passphrase is entered. */
 async function signWithAny(
   candidates: readonly Identity[],
   content: { readonly message: string; readonly role: string },

@@ -7,9 +7,12 @@ import type { Io } from '../output/io.js';
 import { isSshAddress, parseSshAddress } from '../ssh/address.js';
 import { runOpenSsh } from './openssh.js';
 
-/** Where ssh looks for keys when it logs in to one host. */
+/** Where ssh looks for keys when logging in to a given host. */
 export interface SshSettings {
-  /** The environment for programs of OpenSSH: it names the configured agent and security key provider. */
+  /**
+   * The environment for OpenSSH tools, which points to the configured agent and security key
+   * provider.
+   */
   readonly env: Io['env'];
   /** Includes the default names, whether or not the files exist. */
   readonly identityFiles: readonly string[];
@@ -17,11 +20,11 @@ export interface SshSettings {
   readonly isIdentitiesOnly: boolean;
   /** `$HOME/.ssh`. */
   readonly dir: string;
-  /** What could hide a key, for the error when none is found. */
+  /** Problems that may have hidden a key. They are included in the error if no key is found. */
   readonly problems: readonly string[];
 }
 
-/** Asks `ssh -G` about the host of an `ssh://` address, or about `localhost` for any other address. */
+/** Runs `ssh -G` for the host of an `ssh://` address, or for `localhost` with any other address. */
 export async function readSshSettings(
   env: Io['env'],
   address: string | undefined,
@@ -29,7 +32,7 @@ export async function readSshSettings(
   const home = env['HOME'] || homedir();
   const dir = join(home, '.ssh');
   const account = ownAccount();
-  // ssh ignores $HOME. That only has to be imitated where ssh logs in.
+  // ssh ignores $HOME, but we only need to match that when ssh actually logs in.
   const followsHome = !isSshAddress(address) && home !== account.homedir;
   const config = join(dir, 'config');
   const args = [
@@ -80,12 +83,12 @@ function agentSocket(setting = 'SSH_AUTH_SOCK', env: Io['env'], expand: (path: s
 interface Expansion {
   readonly env: Io['env'];
   readonly home: string;
-  /** The host as the user has named it. */
+  /** The host name as the user typed it. */
   readonly alias: string;
   readonly setting: (keyword: string) => string | undefined;
 }
 
-/** `ssh -G` prints paths as they were written. See "TOKENS" in ssh_config(5). */
+/** `ssh -G` prints paths unexpanded. See "TOKENS" in ssh_config(5). */
 function pathExpander({ env, home, alias, setting }: Expansion): (path: string) => string {
   const { uid, username } = ownAccount();
   const remote = ['hostname', 'port', 'user'].map((keyword) => setting(keyword) ?? '');

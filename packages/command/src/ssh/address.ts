@@ -1,24 +1,31 @@
 import { CommandError } from '../output/output.js';
 
-/** `ssh://[USER@]HOST[:PORT][/SOCKET]`. What is left out comes from the user's SSH configuration. */
+/** `ssh://[USER@]HOST[:PORT][/SOCKET]`. Omitted parts come from the user's SSH configuration. */
 export type SshAddress = `ssh://${string}`;
 
 interface SshTarget {
-  /** The arguments of ssh that name the user, the port and the host. No option can follow them. */
+  /** The ssh arguments for the user, port and host. No options may follow them. */
   readonly destination: readonly string[];
   /** The path of the agent's socket on the server, if it is not the default. */
   readonly socket: string | undefined;
 }
 
-/** The host and the user can end up in a `ProxyCommand`, so neither may look like an option or have a meaning for a shell. */
+/**
+ * The host and user can end up in a `ProxyCommand`, so neither may look like an option or contain
+ * shell metacharacters.
+ */
 const pattern =
   /^ssh:\/\/(?:(?<user>\w[\w.@+-]*)@)?(?:(?<name>\w[\w.+-]*)|\[(?<ip>[\da-f:.]+(?:%[\w.-]+)?)\])(?::(?<port>\d{1,5}))?(?:\/|(?<socket>\/.+))?$/i;
 
+/** Whether an RPC address starts with `ssh://`. */
 export function isSshAddress(address: string | undefined): address is SshAddress {
   return address?.startsWith('ssh://') === true;
 }
 
-/** @throws {CommandError} Without quoting the address, which may contain a password. */
+/**
+ * @throws {CommandError} If the address is invalid. The message omits it, because it may contain a
+ *   password.
+ */
 export function parseSshAddress(address: SshAddress): SshTarget {
   const { user, name, ip, port, socket } = pattern.exec(address)?.groups ?? {};
   const host = name ?? ip;

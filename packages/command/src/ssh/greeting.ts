@@ -1,5 +1,6 @@
 /*
- * The line that `tserf relay` prints before anything else. It marks where the output of login scripts ends and the stream begins:
+ * The line that `tserf relay` prints before anything else. It marks where the output of login
+ * scripts ends and the stream begins:
  *
  *   tserf-relay rpc              an RPC connection follows, after its handshake
  *   tserf-relay http             HTTP/2 follows; each CONNECT stream is a connection to the agent's HTTP listener
@@ -14,12 +15,13 @@ export type Greeting =
 
 const marker = 'tserf-relay ';
 
+/** Formats the line that `tserf relay` prints first, including its newline. */
 export function greetingLine(greeting: Greeting): string {
   const reason = greeting.status === 'failed' ? ` ${greeting.reason.replaceAll('\n', ' ')}` : '';
   return `${marker}${greeting.status}${reason}\n`;
 }
 
-/** Finds the greeting in what the server has printed so far. `rest` is the beginning of the stream. */
+/** Finds the greeting in the server's output so far. `rest` is the start of the stream. */
 export function findGreeting(output: Buffer): { greeting: Greeting; rest: Buffer } | undefined {
   const start = output.indexOf(marker);
   const end = start < 0 ? -1 : output.indexOf('\n', start);

@@ -5,25 +5,29 @@ import type { SshAddress } from './address.js';
 import { openRelay, type RelayOptions } from './open-relay.js';
 
 /*
- * A browser opens many connections, and a login for each could prompt each time. So they share one relay, as CONNECT streams of HTTP/2
- * (RFC 9113 §8.5). Unlike `ssh -L`, this works where port forwarding is forbidden, and leaves no listener in a master connection.
+ * A browser opens many connections, and logging in for each could prompt the user every time. So
+ * they are multiplexed over one relay as HTTP/2 CONNECT streams (RFC 9113 §8.5). Unlike `ssh -L`,
+ * this works when port forwarding is disabled, and leaves no listener behind in a master
+ * connection.
  */
 
 interface HttpForwarding {
-  /** On 127.0.0.1. */
+  /** The local port, on 127.0.0.1. */
   readonly port: number;
-  /** Aborted when the relay is gone. */
+  /** Aborted when the relay disconnects. */
   readonly lost: AbortSignal;
   close(): Promise<void>;
 }
 
-/** As many as the agent accepts. */
+/** Matches the agent's own limit. */
 const connectionLimit = 100;
 
 /**
- * Listens on a free port of this machine, and forwards its connections to the HTTP listener of the agent at `address`.
+ * Listens on a free local port, and forwards connections through SSH to the HTTP listener of the
+ * agent at `address`.
  *
- * @throws {CommandError} Like `openRelay`.
+ * @throws {CommandError} If ssh is missing, the login fails, or the server has no tserf or no
+ *   running agent.
  */
 export async function forwardHttp(
   address: SshAddress,
@@ -53,7 +57,10 @@ export async function forwardHttp(
   };
 }
 
-/** The server's end of `forwardHttp`: connects every stream to `listener`, whatever it asks for. Resolves when `relay` is closed. */
+/**
+ * The server side of {@link forwardHttp}. Connects every stream to `listener`, regardless of the
+ * requested authority. Resolves when `relay` closes.
+ */
 export async function serveHttpRelay(
   relay: Duplex,
   listener: { readonly host: string; readonly port: number },
@@ -71,7 +78,7 @@ export async function serveHttpRelay(
 }
 
 function join(socket: Duplex, stream: Duplex): void {
-  // A failure destroys both, which is how the browser and the agent learn of it.
+  // An error destroys both streams, which is how the browser and the agent find out.
   pipeline(socket, stream, () => {});
   pipeline(stream, socket, () => {});
 }

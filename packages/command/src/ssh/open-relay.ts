@@ -6,9 +6,9 @@ import { parseSshAddress, type SshAddress } from './address.js';
 import { findGreeting, type Greeting, type RelayService } from './greeting.js';
 
 export interface RelayOptions {
-  /** Timeout of the login, prompts included; 0 is none. */
+  /** Timeout for the login, including prompts. 0 disables it. */
   readonly timeoutMs: number;
-  /** ssh must neither prompt nor print. */
+  /** Suppresses ssh's prompts and messages. */
   readonly isUnattended?: boolean | undefined;
 }
 
@@ -19,8 +19,9 @@ interface Ssh {
 }
 
 /**
- * Overrides what a configuration may set for interactive logins. An existing master connection is used, but none is created: it would
- * outlive the command, and later logins would inherit these settings.
+ * Overrides settings meant for interactive logins. An existing master connection is reused, but a
+ * new one is never created, because it would outlive the command and later logins would inherit
+ * these settings.
  */
 const overrides = [
   'RequestTTY=no',
@@ -35,20 +36,25 @@ const overrides = [
 /** `sshMissing` is our own; the others come from ssh and from the server's shell. */
 const statuses = { sshMissing: 254, sshFailed: 255, commandNotFound: 127 } as const;
 
-/** Ctrl-C reaches every process of the terminal, but commands still need their connection to clean up. */
+/**
+ * Ctrl-C signals the whole foreground process group, but commands still need their connection to
+ * clean up.
+ */
 const ignoringInterrupts = `trap '' INT; command -v ssh >/dev/null || exit ${statuses.sshMissing}; exec ssh "$@"`;
 
-/** How much the login scripts of the server may print. */
+/** Maximum amount of output from the server's login scripts. */
 const preambleLimitBytes = 64 * 1024;
 
-/** How long ssh may take to exit by itself after its input was closed. */
+/** How long to wait for ssh to exit after its stdin is closed. */
 const exitGraceMs = 1_000;
 
 /**
- * Runs `tserf relay` on a server through the user's ssh, which prompts on the terminal and prints its own messages. Destroying the stream
- * stops ssh. If this process dies instead, ssh exits because its input is closed.
+ * Runs `tserf relay` on a server through the user's ssh, which prompts on the terminal and prints
+ * its own messages. Destroying the stream stops ssh. If this process dies instead, ssh exits
+ * because its input is closed.
  *
- * @throws {CommandError} If ssh is missing, the login fails, or the server has no tserf or no running agent.
+ * @throws {CommandError} If ssh is missing, the login fails, or the server has no tserf or no
+ *   running agent.
  */
 export async function openRelay(
   address: SshAddress,
@@ -98,10 +104,11 @@ async function startSsh(
       ? spawn('ssh', args, { stdio })
       : spawn('/bin/sh', ['-c', ignoringInterrupts, 'sh', ...args], {
           stdio,
-          // The client of a master connection handles SIGINT regardless. It never prompts, so it can do without the terminal.
+          // A client of a master connection handles SIGINT even if it is ignored. It never prompts,
+          // so it can be detached from the terminal.
           detached: await hasMaster(destination),
         });
-  // The exit status tells why ssh has stopped reading.
+  // Ignore write errors. The exit status explains why ssh stopped reading.
   child.stdin.on('error', () => {});
   const exited = new Promise<number | string>((resolve) => {
     child.once('exit', (status, signal) => resolve(status ?? String(signal)));
@@ -135,20 +142,21 @@ function killOnSignal({ child }: Ssh): () => void {
   return stopWatching;
 }
 
-/** Leaves the output of ssh paused. */
+/** Leaves ssh's stdout paused. */
 function readGreeting({ child, exited }: Ssh, timeoutMs: number) {
   let timer: Timer | undefined;
   return new Promise<{ greeting: Greeting; rest: Buffer }>((resolve, reject) => {
     const fail = (reason: string) => reject(new CommandError(reason));
     if (timeoutMs > 0)
-      timer = after(timeoutMs, () => fail(`no login within ${timeoutMs / 1_000} s`));
+      timer = after(timeoutMs, () => fail(`login timed out after ${timeoutMs / 1_000} s`));
     let output = Buffer.alloc(0);
     const onData = (chunk: Buffer) => {
       output = Buffer.concat([output, chunk]);
       const found = findGreeting(output);
       if (found === undefined && output.length <= preambleLimitBytes) return;
       child.stdout.pause().off('data', onData);
-      if (found === undefined) fail('the server prints a lot, but does not start "tserf relay"');
+      if (found === undefined)
+        fail('the server printed too much output without starting "tserf relay"');
       else resolve(found);
     };
     child.stdout.on('data', onData);

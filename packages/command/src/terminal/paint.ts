@@ -1,6 +1,9 @@
 import type { Io } from '../output/io.js';
 
-/** Makes the functions for all colors. `style` gets the ANSI codes that turn one on and off. */
+/**
+ * Builds the functions for all styles. `style` receives the ANSI codes that turn each one on and
+ * off.
+ */
 const paintWith = (style: (on: number, off: number) => (text: string) => string) => ({
   bold: style(1, 22),
   dim: style(2, 22),
@@ -10,19 +13,24 @@ const paintWith = (style: (on: number, off: number) => (text: string) => string)
   cyan: style(36, 39),
 });
 
-/** Colors for text, or functions that change nothing. */
+/** Functions that style text. They are no-ops when colors are disabled. */
 export type Paint = Readonly<ReturnType<typeof paintWith>>;
 
+/** Styles text with ANSI escape sequences. */
 export const colors: Paint = paintWith((on, off) => (text) => `\x1b[${on}m${text}\x1b[${off}m`);
+/** Leaves text unstyled. */
 export const noColors: Paint = paintWith(() => (text) => text);
 
-/** Colors on a terminal, unless the terminal is dumb or `NO_COLOR` is set (https://no-color.org). */
+/**
+ * Enables colors if stdout is a terminal, unless `TERM` is `dumb` or `NO_COLOR` is set
+ * (https://no-color.org).
+ */
 export function choosePaint({ stdout, env }: Pick<Io, 'stdout' | 'env'>): Paint {
   const wanted = stdout.isTTY === true && !env['NO_COLOR'] && env['TERM'] !== 'dumb';
   return wanted ? colors : noColors;
 }
 
-/** The color of a member's status, or of `web down`. */
+/** Colors `text` according to a member status, or a service status such as `web down`. */
 export function paintStatus(status: string, text: string, paint: Paint): string {
   if (status === 'alive') return paint.green(text);
   if (status === 'failed' || status.endsWith(' down')) return paint.red(text);

@@ -3,14 +3,18 @@ import type { TextSink } from '../output/io.js';
 const redrawMs = 100;
 const barCells = 24;
 
-/** One line at the bottom of a terminal. Elsewhere, it prints nothing. */
+/** A single-line progress bar. Prints nothing if the output is not a terminal. */
 export interface ProgressBar {
-  /** Redraws at most ten times a second. Without a `fraction` from 0 to 1, there is only the label. */
+  /**
+   * Redraws the bar, at most ten times per second. `fraction` ranges from 0 to 1. If it is omitted,
+   * only the label is shown.
+   */
   show(label: string, fraction?: number): void;
   /** Erases the line. Call it before printing anything else. */
   clear(): void;
 }
 
+/** Creates a progress bar that draws to `output`. */
 export function progressBar(output: TextSink): ProgressBar {
   let drawnMs: number | undefined;
   return {

@@ -1,14 +1,15 @@
 import type { Io } from '../output/io.js';
 
+/** The terminal's size in cells. */
 export interface ScreenSize {
   readonly columns: number;
   readonly rows: number;
 }
 
-/** The whole terminal, until `close`. */
+/** A full-screen view that occupies the terminal until it is closed. */
 export interface Screen {
   redraw(): void;
-  /** Restores the terminal. Closing twice is harmless. */
+  /** Restores the terminal. Idempotent. */
   close(): void;
 }
 
@@ -19,11 +20,11 @@ const CLEAR_REST_OF_LINE = '\x1b[K';
 const CLEAR_BELOW = '\x1b[J';
 
 /** For terminals that do not report their size. */
-const USUAL_SIZE = { columns: 80, rows: 24 };
+const DEFAULT_SIZE = { columns: 80, rows: 24 };
 
 /**
- * Opens the terminal's alternate screen. `render` returns all its lines, or nothing while there is nothing to show; it is
- * called by `redraw` and when the size of the terminal changes.
+ * Switches to the terminal's alternate screen. `render` returns the lines to show, or undefined if
+ * there is nothing to show yet. It is called by `redraw` and whenever the terminal is resized.
  */
 export function openScreen(
   io: Io,
@@ -33,7 +34,7 @@ export function openScreen(
   let isOpen = true;
   const redraw = () => {
     if (!isOpen) return;
-    const { columns = USUAL_SIZE.columns, rows = USUAL_SIZE.rows } = stdout;
+    const { columns = DEFAULT_SIZE.columns, rows = DEFAULT_SIZE.rows } = stdout;
     const lines = render({ columns, rows });
     if (lines === undefined) return;
     // One write, so that the screen does not flicker.

@@ -5,39 +5,41 @@ import { printLine } from '../output/output.js';
 import { choosePaint, type Paint } from './paint.js';
 import { openScreen, type ScreenSize } from './screen.js';
 
-/** The shortest pause between two looks. */
-const pauseMs = 1_000;
+/** Minimum delay between polls. */
+const minPollDelayMs = 1_000;
 
-/** The status of something at one moment. */
-interface Look<Status> {
+/** A status at a point in time. */
+interface Sample<Status> {
   readonly status: Status;
-  /** On any clock. */
+  /** A monotonic timestamp, only meaningful relative to other samples. */
   readonly atMs: number;
 }
 
-/** What a screen shows. */
+/** The input for rendering one frame. */
 export interface View<Status> {
-  readonly look: Look<Status>;
-  /** The look before. */
-  readonly last: Look<Status> | undefined;
-  /** Time of day. */
+  readonly sample: Sample<Status>;
+  /** The previous sample. */
+  readonly last: Sample<Status> | undefined;
+  /** The time of day, as `HH:MM:SS`. */
   readonly clock: string;
 }
 
-/** Something whose status can be watched. */
+/** Describes how to poll and display a status. */
 interface Watched<Status> {
   read(signal: AbortSignal): Promise<Status>;
-  /** The lines of the screen. */
+  /** Returns the lines of the full-screen view. */
   render(view: View<Status>, size: ScreenSize, paint: Paint): readonly string[];
   text(status: Status): string;
   json(status: Status): JsonValue;
-  /** What must change before the status is printed again. Default: anything that is printed. */
+  /**
+   * The status is printed again only when this key changes. Defaults to the printed output itself.
+   */
   keyOf?(status: Status): string;
 }
 
 /**
- * Shows a status until `signal` ends it. Text on a terminal takes the whole screen, where the key q and Ctrl-C end it, too. Otherwise, the
- * status is printed whenever it has changed.
+ * Polls and displays a status until `signal` is aborted. On a terminal, text output is full-screen,
+ * and q or Ctrl-C also quits. Otherwise, the status is printed whenever it changes.
  */
 export async function watch<Status>(
   { flags, io }: FormatContext,
@@ -47,7 +49,7 @@ export async function watch<Status>(
   const isText = flags.format === 'text';
   if (!isText || io.stdout.isTTY !== true) {
     let printed: string | undefined;
-    return repeat(read, signal, ({ look: { status } }) => {
+    return repeat(read, signal, ({ sample: { status } }) => {
       const line = isText ? `${text(status)}\n` : formatJsonLine(json(status));
       const key = keyOf?.(status) ?? line;
       if (key !== printed) printLine(io.stdout, line);
@@ -76,15 +78,16 @@ async function repeat<Status>(
   signal: AbortSignal,
   show: (view: View<Status>) => void,
 ): Promise<void> {
-  let last: Look<Status> | undefined;
+  let last: Sample<Status> | undefined;
   try {
     while (!signal.aborted) {
       const startedMs = performance.now();
-      const look = { status: await read(signal), atMs: performance.now() };
-      show({ look, last, clock: new Date().toTimeString().slice(0, 8) });
-      last = look;
-      // Each look asks all agents. In a large cluster, that must not keep the machine busy all the time.
-      await pause(Math.max(pauseMs, look.atMs - startedMs), signal);
+      const sample = { status: await read(signal), atMs: performance.now() };
+      show({ sample, last, clock: new Date().toTimeString().slice(0, 8) });
+      last = sample;
+      // Each poll queries all agents, so wait at least as long as it took. This limits the load in
+      // a large cluster.
+      await pause(Math.max(minPollDelayMs, sample.atMs - startedMs), signal);
     }
   } catch (error) {
     if (!signal.aborted) throw error;

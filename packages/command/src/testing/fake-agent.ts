@@ -18,7 +18,7 @@ import {
 import { decodeReply, encodeFailure, encodeSuccess, requestOutput } from '@tserf/client/protocol';
 import type { Connect, RecordSource, RpcClient, RpcTarget } from '../connection/rpc-client.js';
 
-/** Records that a test pushes. */
+/** A record stream that a test feeds. */
 class FakeSource<T> implements RecordSource<T> {
   readonly #queue: T[] = [];
   #end: { error?: Error } | undefined;
@@ -61,6 +61,7 @@ class FakeSource<T> implements RecordSource<T> {
   }
 }
 
+/** The handle returned by {@link fakeAgent}. */
 export interface FakeAgent {
   readonly connect: Connect;
   /** The addresses that the command connected to. `calls` has its requests. */
@@ -72,6 +73,7 @@ export interface FakeAgent {
   readonly updates: FakeSource<QueryUpdate>;
 }
 
+/** The canned responses of a {@link fakeAgent}. */
 export interface FakeAgentOptions {
   readonly members?: readonly MemberRecord[];
   readonly stats?: Record<string, Record<string, string>>;
@@ -80,9 +82,15 @@ export interface FakeAgentOptions {
   readonly coordinates?: Readonly<Record<string, CoordinateRecord>>;
   readonly keyReport?: Partial<KeyReport>;
   readonly reloadReport?: Partial<ReloadReport>;
-  /** Returns the output of a declared request, or throws. The output is validated as by a real client. */
+  /**
+   * Returns the output of a declared request, or throws. The output is validated as it would be by
+   * a real client.
+   */
   readonly call?: (request: DeclaredRequest, input: never, options: RequestOptions) => unknown;
-  /** Returns each member's output for a declared query, or a `CallError` for an error reply. Outputs are validated as by a real client. */
+  /**
+   * Returns each member's output for a declared query, or a `CallError` for an error reply. Outputs
+   * are validated as they would be by a real client.
+   */
   readonly ask?: (
     query: DeclaredQuery,
     input: never,
@@ -90,12 +98,15 @@ export interface FakeAgentOptions {
   ) => Readonly<Record<string, unknown>>;
   /** Whether the agent runs Serf, and so cannot send declared queries. */
   readonly isSerf?: boolean;
-  /** The error messages of refused requests, by the name of the request. */
+  /** Requests to refuse, mapped to their error messages. */
   readonly refuse?: Readonly<Record<string, string>>;
   readonly connectError?: Error;
 }
 
-/** A fake agent that returns the given answers and records the requests. Pass its `connect` to `invokeCommand`. */
+/**
+ * Creates a fake agent that returns the given responses and records all requests. Pass its
+ * `connect` to {@link invokeCommand}.
+ */
 export function fakeAgent(options: FakeAgentOptions = {}): FakeAgent {
   const targets: RpcTarget[] = [];
   const calls: unknown[][] = [];
@@ -193,14 +204,14 @@ export function fakeAgent(options: FakeAgentOptions = {}): FakeAgent {
   };
 }
 
-/** A payload as the client delivers it: as bytes, text and JSON. */
+/** Creates a payload as the client delivers it, readable as bytes, text or JSON. */
 export function fakePayload(sent: Uint8Array | string | undefined): Received {
   const bytes = typeof sent === 'string' ? new TextEncoder().encode(sent) : sent;
   const text = new TextDecoder().decode(bytes);
   return { payload: bytes, text, json: () => JSON.parse(text) };
 }
 
-/** A member with default values for all other fields. */
+/** Creates a member record, with defaults for any omitted fields. */
 export function fakeMember(
   values: Partial<MemberRecord> & { readonly name: string },
 ): MemberRecord {

@@ -1,9 +1,12 @@
 /**
- * The paths of the keys in a JSON document that are not in snake_case, such as `nodes.0.beganMs`. tserf's commands print none.
- * Keys that are data, such as the names of tags, are checked too: choose test data in snake_case.
+ * Returns the paths of all keys in a JSON document that are not in snake_case, such as
+ * `nodes.0.beganMs`. tserf's commands never print such keys. Keys that are data, such as tag names,
+ * are also checked, so use snake_case in test data.
  *
  * @example
+ * ```ts
  * assert.deepEqual(nonSnakeCaseKeys(JSON.parse(stdout)), []);
+ * ```
  */
 export function nonSnakeCaseKeys(value: unknown): string[] {
   if (typeof value !== 'object' || value === null) return [];

@@ -1,15 +1,20 @@
 import { Readable } from 'node:stream';
 import type { Io, Signal } from '../output/io.js';
 
+/** A fake `Io`, with functions to read its output and to simulate signals and key presses. */
 export interface Recording {
   readonly io: Io;
   readonly stdout: () => string;
   readonly stderr: () => string;
-  /** Delivers a signal. Returns `false` if it has no listener, and would end a real process. */
+  /**
+   * Delivers a signal. Returns `false` if there is no listener, in which case a real process would
+   * terminate.
+   */
   readonly signal: (signal: Signal) => boolean;
   readonly press: (key: string) => void;
 }
 
+/** Options for {@link recordIo}. */
 export interface TerminalOptions {
   readonly env?: Record<string, string>;
   /** Size of the terminal. If absent, the output is a pipe. */
@@ -20,7 +25,7 @@ export interface TerminalOptions {
   readonly lastArgument?: Uint8Array;
 }
 
-/** A terminal or pipe that records its output. */
+/** Creates a fake terminal or pipe that records its output. */
 export function recordIo(options: TerminalOptions = {}): Recording {
   const { env = {}, size, input = new Uint8Array() } = options;
   const written = { stdout: '', stderr: '' };

@@ -85,6 +85,6 @@ test('an error says what was removed again, and what is left', async () => {
     throw new OperationError('TIMEOUT', 'too slow', outcome);
   });
 
-  expect(stderr()).toBe('Error: too slow\nRemoved again: i-1, i-2\nNot removed: sg-1\n');
+  expect(stderr()).toBe('Error: too slow\nRolled back: i-1, i-2\nNot removed: sg-1\n');
   expect(code).toBe(6);
 });

@@ -292,7 +292,7 @@ test('removes a cluster only after confirmation', async () => {
 
   expect(code).toBe(2);
   expect(stderr).toBe(
-    'Error: no terminal to ask: Remove the cluster "lab" (containers: 1)?\nWhat to do: Add -yes to confirm\n',
+    'Error: cannot ask for confirmation without a terminal: Remove the cluster "lab" (containers: 1)?\nWhat to do: Add -yes to confirm\n',
   );
 });
 

@@ -64,7 +64,7 @@ test('files with the same name have their own checks, and only a service appears
   await vi.waitFor(async () => {
     const { resources } = await handler.call(requests.status, {});
     expect(resources.map(({ nodes }) => nodes[0]?.problem)).toEqual([
-      expect.stringContaining('its health check fails'),
+      expect.stringContaining('its health check is failing'),
       undefined,
       expect.stringContaining('its service is down'),
     ]);

@@ -123,6 +123,6 @@ test('an agent cannot turn a rollback to a named version into one to another', a
   expect(await give('deploy rollback shop 1.1')).toMatchObject({
     code: 1,
     given: undefined,
-    stdout: expect.stringContaining('the agent proposes 6.6 instead of 1.1'),
+    stdout: expect.stringContaining('the agent proposed 6.6 instead of 1.1'),
   });
 });

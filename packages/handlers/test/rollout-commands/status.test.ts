@@ -73,7 +73,7 @@ test('status names a running rollout, also in its JSON', async () => {
   const text = await run(['deploy', 'status'], agent);
   const json = await run(['deploy', 'status', '-format=json'], agent);
 
-  expect(text.stdout).toBe('shop: ops coordinates the rollout abcdef01\n  web-1  1.2  draining\n');
+  expect(text.stdout).toBe('shop: ops is coordinating rollout abcdef01\n  web-1  1.2  draining\n');
   expect(JSON.parse(json.stdout)).toEqual([
     {
       resource: 'shop',

@@ -107,7 +107,7 @@ test('a rollback says where it leads, and passes on the version that the user ex
 
   expect(agent.inputOf('turn')).toMatchObject({ change: { type: 'rollback', version: '1.1' } });
   expect(agent.sent()).toMatchObject({ isRollback: true, plan: { allowDowntime: true } });
-  expect(stderr).toBe('Back to 1.1 on all nodes\n');
+  expect(stderr).toBe('Rolling back to 1.1 on all nodes\n');
 });
 
 test('a command says what it is waiting for, and starts when its turn has come', async () => {
@@ -125,7 +125,7 @@ test('with -no-wait, a command fails instead of waiting, and takes no place in t
 
   const { code, stdout } = await run([...shop, '-no-wait'], agent);
 
-  expect(stdout).toContain('"deploy shop 1.1" by bob goes first, coordinated by web-2');
+  expect(stdout).toContain('"deploy shop 1.1" by bob is ahead in the queue, coordinated by web-2');
   expect(agent.inputOf('turn')).not.toHaveProperty('ticket');
   expect(agent.sent()).toBeNull();
   expect(code).toBe(1);

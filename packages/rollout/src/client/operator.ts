@@ -1,4 +1,5 @@
-// The client's side of docs/internals/protocol/rollouts.md. The command line, the dashboard and the simulation all use it.
+// The client side of docs/internals/protocol/rollouts.md, shared by the CLI, the dashboard and the
+// simulation.
 
 import { randomBytes } from 'node:crypto';
 import { formatGoDuration, type LeaseHolder, pause } from '@tserf/agent/plugin';
@@ -18,13 +19,16 @@ import {
 } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
 
-/** Interval at which a waiting command asks for its turn. Its place expires after 15 seconds. */
+/** Polling interval of a queued command. Its queue entry expires after 15 seconds. */
 const turnMs = 1_000;
 
-/** How often a spec is signed again because another rollout has succeeded in the meantime. */
+/**
+ * Maximum number of times that a spec is re-signed because another rollout succeeded in the
+ * meantime.
+ */
 const redraftsLimit = 5;
 
-/** The time and the randomness that an operator needs. The simulation replaces them. */
+/** The clock and randomness that an operator uses. The simulation substitutes its own. */
 export interface OperatorEnvironment {
   /** Milliseconds since the epoch. */
   clockMs(): number;
@@ -32,47 +36,59 @@ export interface OperatorEnvironment {
   randomBytes(count: number): Buffer;
 }
 
+/** Options for creating an {@link Operator}. */
 export interface OperatorOptions {
-  /** The agent that coordinates. See `requestsOf`. */
+  /** The requests of the coordinating agent. See `requestsOf`. */
   readonly requests: EngineRequests;
-  /** Who issues the commands, such as `ada@laptop`. */
+  /** Who is issuing the commands, such as `ada@laptop`. */
   readonly by: string;
-  /** Adds the action and the other common fields, and resolves to the signed text. Without it, commands are unsigned. */
+  /**
+   * Adds the action and the other common fields, and resolves to the signed text. If omitted,
+   * commands are unsigned.
+   */
   readonly sign?: ((fields: CommandFields) => Promise<string>) | undefined;
   readonly environment?: OperatorEnvironment;
 }
 
+/** The fields of a command before it is signed. */
 export type CommandFields = Pick<SpecFields, 'resource' | 'to' | 'atMs'> &
   Readonly<Record<string, unknown>>;
 
+/** Options for {@link Operator.submit}. */
 export interface SubmitOptions {
-  /** Whether to queue behind other rollouts of the same service. Otherwise, `submit` rejects with a `BusyError`. */
+  /**
+   * Whether to queue behind other rollouts of the same service. Otherwise, `submit` rejects with a
+   * `BusyError`.
+   */
   readonly waits: boolean;
   /** Called about once a second while another rollout is ahead. */
   onWait?(behind: LeaseHolder): void;
-  /** Called before each signature, with what the agent has filled in. */
+  /** Called before each signature with the agent's draft of the spec. */
   onDraft?(draft: Draft): void;
-  /** Called if the previous spec was signed by a clock that is ahead, so that this one has to wait. */
+  /**
+   * Called if this spec has to wait because the previous one was signed on a machine whose clock is
+   * ahead.
+   */
   onClockSkew?(explanation: string): void;
 }
 
-/** The operator has declined to sign or send a command. The message says why. */
+/** Thrown when a command cannot be signed or sent. The message gives the reason. */
 export class OperatorError extends Error {
   override readonly name: string = 'OperatorError';
 }
 
-/** Another rollout has the service, and the caller did not want to wait. */
+/** Thrown when another rollout holds the service's lease and the caller chose not to wait. */
 export class BusyError extends OperatorError {
   override readonly name = 'BusyError';
   readonly behind: LeaseHolder;
 
   constructor(behind: LeaseHolder) {
-    super(`${behind.description} goes first, coordinated by ${behind.coordinator}`);
+    super(`${behind.description} is ahead in the queue, coordinated by ${behind.coordinator}`);
     this.behind = behind;
   }
 }
 
-/** No live target of a restart has a version. Nothing was signed. */
+/** Thrown before signing a restart if no live target has a version installed. */
 export class NoReleaseError extends OperatorError {
   override readonly name = 'NoReleaseError';
 
@@ -83,7 +99,10 @@ export class NoReleaseError extends OperatorError {
 
 const realEnvironment: OperatorEnvironment = { clockMs: () => Date.now(), pause, randomBytes };
 
-/** Issues the commands of one person. It signs only what that person asked for, so the agent cannot alter it. */
+/**
+ * Issues commands on behalf of one operator. It signs only what that operator asked for, so the
+ * agent cannot alter a command.
+ */
 export class Operator {
   readonly #options: OperatorOptions;
   readonly #environment: OperatorEnvironment;
@@ -94,11 +113,12 @@ export class Operator {
   }
 
   /**
-   * Waits for its turn, signs a spec and starts its rollout. If the same update or rollback is already running, it resolves to that rollout instead.
+   * Waits for its turn, signs a spec and starts the rollout. If the same update or rollback is
+   * already running, attaches to that rollout instead.
    *
    * @throws {BusyError} If another rollout is ahead and `waits` is false.
    * @throws {NoReleaseError} If there is nothing to restart.
-   * @throws {Error} If the agent refuses the change. Nothing has changed then.
+   * @throws {Error} If the agent refuses the change, in which case nothing has changed.
    */
   async submit(
     change: Change,
@@ -127,10 +147,13 @@ export class Operator {
         return { rollout, coordinator, isAttached: reply.status === 'running' };
       }
     }
-    throw new OperatorError(`${change.resource} keeps changing: repeat the command`);
+    throw new OperatorError(`${change.resource} keeps changing: run the command again`);
   }
 
-  /** Finds out what an update would change. The signature is for the same role as that of the update, but cannot start a rollout. */
+  /**
+   * Previews what an update would change. It requires the same role as the update, but its
+   * signature cannot be used to start a rollout.
+   */
   async dryRun(change: Extract<Change, { type: 'update' }>, plan: Plan): Promise<DryRun> {
     const { requests, by } = this.#options;
     const { resource, version, content, to } = change;
@@ -150,7 +173,9 @@ export class Operator {
     return requests.dryRun({ envelope, privateKey: key.privateKey });
   }
 
-  /** Sends `promote`, `cancel` or `unlock` for a rollout. Rejects if no member has applied it. */
+  /**
+   * Sends `promote`, `cancel` or `unlock` for a rollout. Rejects if no member applied the command.
+   */
   async control(verb: ControlVerb, resource: string, { rollout, coordinator }: RolloutRef) {
     const { requests, by } = this.#options;
     const atMs = this.#environment.clockMs();
@@ -158,7 +183,10 @@ export class Operator {
     return requests.control({ command, coordinator });
   }
 
-  /** Stops managing a resource. Nodes keep what they have. It rejects for one that never was managed, unless `mayBeUnknown`. */
+  /**
+   * Stops managing a resource. Nodes keep their installed version. Rejects if the resource was
+   * never managed, unless `mayBeUnknown` is set.
+   */
   async forget(
     resource: string,
     {
@@ -199,7 +227,8 @@ export class Operator {
       rolloutKey: key.publicKey,
     };
     const whole = { ...draft.evidence, spec: await this.#sign(fields) };
-    // A later rollback can also find the previous spec on members that applied it. The commit needs some room, too.
+    // Leave room for the commit. If the envelope is too large, drop the previous spec, which a
+    // later rollback can still find on the members that applied it.
     const isTooLarge = jsonBytes({ ...whole, commit: ' '.repeat(100) }) > envelopeLimitBytes;
     const envelope = isTooLarge ? { ...whole, previous: undefined } : whole;
     return { envelope, privateKey: key.privateKey };
@@ -213,8 +242,9 @@ export class Operator {
   }
 
   /**
-   * The previous spec may come from a signer whose clock is ahead. Signing a later time instead of waiting would let the agent hold this
-   * spec back, and outrank later ones with it.
+   * Returns a timestamp no earlier than `earliestMs`, waiting if the previous signer's clock was
+   * ahead. Signing a future time instead would let the agent withhold this spec and later use it to
+   * override newer ones.
    */
   async #timeFrom(
     earliestMs: number,
@@ -225,7 +255,7 @@ export class Operator {
     if (this.#options.sign === undefined)
       return Math.max(earliestMs, Math.floor(environment.clockMs()));
     const ahead = formatGoDuration(Math.ceil(aheadMs / 1_000) * 1_000);
-    const problem = `the last spec is ${ahead} in the future (is the clock of this machine or of its signer wrong?)`;
+    const problem = `the last spec is ${ahead} in the future (check the clocks of this machine and of the signer)`;
     if (aheadMs > commandLifetimeMs) throw new OperatorError(problem);
     if (aheadMs > 1_000) options.onClockSkew?.(problem);
     while (environment.clockMs() < earliestMs)
@@ -238,7 +268,7 @@ export class Operator {
   }
 }
 
-/** The fields of a spec that say what changes where. */
+/** Returns the spec fields that describe the change and its targets. */
 function subjectOf(change: Change, draft: Draft) {
   switch (change.type) {
     case 'update': {
@@ -247,10 +277,11 @@ function subjectOf(change: Change, draft: Draft) {
       return { version, content, to, before, migrated, isKept: isKept || undefined };
     }
     case 'rollback': {
-      // Only a rollback takes its version and targets from the agent. Targets accept those only with the evidence in the envelope.
+      // Only a rollback takes its version and targets from the agent. Targets accept these only if
+      // the envelope contains evidence for them.
       const { version, content, to, migrated } = draft;
       if (version !== (change.version ?? version))
-        throw new OperatorError(`the agent proposes ${version} instead of ${change.version}`);
+        throw new OperatorError(`the agent proposed ${version} instead of ${change.version}`);
       return { version, content, to, migrated, isKept: true, isRollback: true };
     }
     case 'restart':

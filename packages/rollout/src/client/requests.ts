@@ -6,10 +6,13 @@ import type { RolloutRef, Status } from '../protocol/status.js';
 type Request = RolloutProtocol['requests'][keyof EngineRequests];
 
 /**
- * Turns a way to call an agent, such as an RPC client, into the functions that `Operator` and the readers need.
+ * Wraps a transport to an agent, such as an RPC client, in the functions that {@link Operator},
+ * {@link readProgress} and {@link readStatus} use.
  *
  * @example
+ * ```ts
  * const requests = requestsOf(kind.protocol, (request, input) => client.call(request, input));
+ * ```
  */
 export function requestsOf(
   protocol: RolloutProtocol,
@@ -23,7 +26,10 @@ export function requestsOf(
   return Object.fromEntries(entries);
 }
 
-/** The progress of a rollout with all its targets. Undefined if its coordinator no longer knows it. */
+/**
+ * Reads all pages of a rollout's progress. Resolves to undefined if the coordinator no longer knows
+ * the rollout.
+ */
 export async function readProgress(
   requests: Pick<EngineRequests, 'progress'>,
   { rollout, coordinator }: RolloutRef,
@@ -39,7 +45,10 @@ export async function readProgress(
   return { ...first, nodes };
 }
 
-/** The state of one resource, or of all, on every node. `request` is `requests.status` or `requests.statusWithOutput`. */
+/**
+ * Reads the status of one resource, or of all resources, on every node. `request` is
+ * `requests.status` or `requests.statusWithOutput`.
+ */
 export async function readStatus(
   request: EngineRequests['status'],
   resource?: string,

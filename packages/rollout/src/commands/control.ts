@@ -17,34 +17,31 @@ import { shortId } from './progress-text.js';
 import { requestsVia } from './submit.js';
 
 export const rolloutFlag = {
-  rollout: text(
-    'ID',
-    'The rollout that you mean, as status shows it. Default: the one that is running.',
-  ),
+  rollout: text('ID', 'The ID of the rollout, as shown by status. Default: the running rollout.'),
 } satisfies FlagTable;
 
 export const controlTexts = {
   promote: {
     description:
-      'Continues a rollout that -pause-after-canary has paused, and follows it to its end. The canaries are checked once more first.',
+      'Resumes a rollout that was paused by -pause-after-canary, and follows it until it finishes. The canaries are checked again first.',
     example: 'Roll out to the remaining nodes.',
     failure: 'Error promoting',
   },
   cancel: {
     description:
-      'Stops a running or paused rollout, and returns its changed nodes to the version that they had. Exits with 0 when all of them are back.',
+      'Stops a running or paused rollout, and rolls the changed nodes back to their previous version. Exits with 0 if all of them were rolled back.',
     example: 'Undo the running rollout.',
     failure: 'Error canceling',
   },
   unlock: {
     description:
-      'Revokes the leases of a rollout without the help of its coordinator. Its nodes finish their current step, and then return to the desired state. Prefer cancel. The leases of a dead coordinator expire by themselves after 30 seconds.',
-    example: 'Free the nodes of a stuck rollout.',
+      'Revokes the leases of a rollout, even if its coordinator is unresponsive. Its nodes finish their current step, and then return to the desired state. Prefer cancel. The leases of a dead coordinator expire automatically after 30 seconds.',
+    example: 'Release the nodes held by a stuck rollout.',
     failure: 'Error unlocking',
   },
 } as const satisfies Record<ControlVerb, object>;
 
-/** The running rollout of a resource. `id` is the beginning of its ID. */
+/** Finds the running rollout of a resource. `id` is a prefix of the rollout's ID. */
 export async function findRollout(
   client: RpcClient,
   kind: RolloutKind,

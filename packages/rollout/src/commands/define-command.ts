@@ -28,33 +28,39 @@ import { requestsVia, Submitter } from './submit.js';
 type Definition = RolloutCommandDefinition<FlagTable, Content>;
 
 /**
- * Defines `tserf COMMAND RESOURCE VERSION` for a kind, with the subcommands `rollback`, `status`, `promote`, `cancel`, `unlock` and `forget`.
- * All of them come with help, signing, progress and `-format=json`. Export the result as `command` from the module that package.json names in
- * `tserf.commands`.
+ * Defines `tserf COMMAND RESOURCE VERSION` for a rollout kind, with the subcommands `rollback`,
+ * `status`, `promote`, `cancel`, `unlock` and `forget`. All of them include help, signing, progress
+ * output and `-format=json`. Export the result as `command` from the module listed under
+ * `tserf.commands` in package.json.
  *
  * @example
+ * ```ts
+ * import { integer } from '@tserf/command';
+ * import { defineRolloutCommand } from '@tserf/rollout/commands';
+ *
  * export const command = defineRolloutCommand(kind, {
  *   description: 'Rolls out a feature flag.',
  *   flags: { percent: integer('N', 'The share of users who get the feature.', 100) },
  *   update: ({ flags }) => ({ content: { percent: flags.percent } }),
  * });
+ * ```
  */
 export function defineRolloutCommand<
   C extends Content,
   const Flags extends FlagTable = Record<never, never>,
 >(kind: RolloutKind<C>, definition: RolloutCommandDefinition<Flags, NoInfer<C>> = {}): Command {
-  // The flags are typed for the author's functions only; from here on, they are passed through.
+  // The flag types only matter to the author's callbacks. The code below just passes flags through.
   const untyped = definition as unknown as Definition;
   const subcommands = commandTable({
     rollback: ['Restores the previous version', async () => rollbackCommand(kind, untyped)],
     ...(kind.canRestart && {
       restart: [
-        'Restarts the version that each node has',
+        'Restarts the installed version on each node',
         async () => restartCommand(kind, untyped),
       ],
     }),
-    status: ['Shows what each node has', async () => statusCommand(kind, untyped)],
-    promote: ['Continues a paused rollout', async () => controlCommand('promote', kind, untyped)],
+    status: ['Shows the version on each node', async () => statusCommand(kind, untyped)],
+    promote: ['Resumes a paused rollout', async () => controlCommand('promote', kind, untyped)],
     cancel: ['Undoes the running rollout', async () => controlCommand('cancel', kind, untyped)],
     unlock: [
       'Revokes the leases of a stuck rollout',
@@ -77,7 +83,7 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
     usage: `${command} [options] ${definition.arguments ?? `${noun} version`}`,
     description:
       definition.description ??
-      `Rolls out a version of one ${noun}, a batch of nodes at a time. If a node fails, all nodes roll back. Nodes that are down, or join later, get the version by themselves.`,
+      `Rolls out a version of one ${noun}, a batch of nodes at a time. If a node fails, all nodes roll back. Nodes that are down, or that join later, catch up automatically.`,
     ...(examples !== undefined && { examples }),
     flags: { ...definition.flags, ...updateFlags },
     ...(argument !== undefined && { argument }),
@@ -127,7 +133,7 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
   return defineAgentCommand({
     usage: `${kind.command} rollback [options] ${kind.noun} [version]`,
     description:
-      'Restores the previous version on all nodes that the last rollout targeted. A second rollback changes nothing. A rollout that fails is rolled back automatically, so right after one, this command does nothing and exits with 1, unless you name the previous version.',
+      'Restores the previous version on all nodes that the last rollout targeted. A second rollback changes nothing. A rollout that fails is rolled back automatically, so right after one, this command does nothing and exits with 1, unless you specify the previous version.',
     flags: { ...paceFlags, ...signerFlags },
     examples: example(kind, definition, 'rollback', 'Restore the previous version.'),
     failure: 'Error rolling back',
@@ -149,7 +155,7 @@ function restartCommand(kind: RolloutKind, definition: Definition): Command {
   return defineAgentCommand({
     usage: `${kind.command} restart [options] ${kind.noun}`,
     description:
-      'Restarts the version that each node has, with the same batches, drain and health checks as a rollout. If a node fails, it returns to how it ran before, and no further node restarts. Nodes without a version are skipped.',
+      'Restarts the installed version on each node, with the same batches, drain and health checks as a rollout. If a node fails, it is restored to its previous state and no more nodes are restarted. Nodes without a version are skipped.',
     flags: restartFlags,
     examples: example(kind, definition, 'restart', 'Restart it everywhere, a batch at a time.'),
     failure: 'Error restarting',
@@ -176,12 +182,12 @@ function statusCommand(kind: RolloutKind, definition: Definition): Command {
   return defineAgentCommand({
     usage: `${kind.command} status [options] [${kind.noun}]`,
     description:
-      'Shows which version each node has, and which one it should have. Exits with 1 when they differ anywhere. Any agent with the plugin can answer.',
+      'Shows the actual and desired version on each node. Exits with 1 if they differ on any node. Works with any agent that has the plugin.',
     flags: {
-      verify: bool('First have each node compare all its files with what was rolled out.', false),
+      verify: bool('First verify the files on each node against what was rolled out.', false),
     },
     examples: example(kind, definition, 'status', `Show one ${kind.noun}.`),
-    failure: 'Error asking for the status',
+    failure: 'Error retrieving the status',
     async run({ args: [resource], flags, io }, client) {
       if (flags.verify) await verifyAll(requestsVia(client, kind), resource, io);
       const status = await askStatus(client, kind, resource);
@@ -214,7 +220,7 @@ function controlCommand(verb: ControlVerb, kind: RolloutKind, definition: Defini
 function forgetCommand(kind: RolloutKind, definition: Definition): Command {
   return defineAgentCommand({
     usage: `${kind.command} forget [options] ${kind.noun}`,
-    description: `Stops managing this ${kind.noun}. Nodes keep what they have. Nodes that return or join later do not get it.`,
+    description: `Stops managing this ${kind.noun}. Nodes keep their installed version. Nodes that return or join later do not receive it.`,
     flags: signerFlags,
     examples: example(kind, definition, 'forget', 'Stop managing it.'),
     failure: 'Error forgetting',

@@ -15,22 +15,25 @@ type Group = DryRun['groups'][number];
 const marks = { added: '+', changed: '~', removed: '-' } as const;
 
 const resultTexts: Readonly<Record<Group['result'], string>> = {
-  unchanged: 'has it already',
+  unchanged: 'already up to date',
   accepted: 'would change',
   validated: 'would change; validation passed',
   failed: 'would fail',
-  rejected: 'would be left out',
+  rejected: 'would be excluded',
   unreachable: 'unreachable',
   skipped: 'would be skipped',
 };
 
 const migrationTexts = {
   due: 'The migration would run on one node, before the first batch.',
-  done: 'The migration would not run, because this version has migrated or was rolled out before.',
+  done: 'The migration would not run, because this version was already migrated or rolled out.',
   blocked: 'The migration would not run, because the rollout would stop before it.',
 };
 
-/** The output of `-dry-run`. The exit code is 1 if the rollout would fail, or leave out a live target. */
+/**
+ * Formats the output of `-dry-run`. The exit code is 1 if the rollout would fail or would exclude a
+ * live target.
+ */
 export function dryRunResult(resource: string, version: string, dryRun: DryRun): Result {
   const { groups, targetCount, omittedCount, lastServingNode, migration, behind } = dryRun;
   const hasProblem = ({ result }: Group) => ['failed', 'rejected', 'unreachable'].includes(result);
@@ -53,7 +56,7 @@ export function dryRunResult(resource: string, version: string, dryRun: DryRun):
   };
 }
 
-/** Nodes that differ only in their output have the same changes, which are listed once. */
+/** Groups that differ only in their output share the same changes, which are listed only once. */
 function groupLines(group: Group, all: readonly Group[]): string[] {
   const { nodes, version, result, reason, output } = group;
   const now = version === undefined || result === 'unchanged' ? '' : ` (now ${version})`;
@@ -78,7 +81,7 @@ function changeLines({ counts, changes }: Group): string[] {
   const summary = Object.entries(counts)
     .flatMap(([type, count]) => (count > 0 ? `${showCount(count)} ${type}` : []))
     .join(', ');
-  return [...lines, `  and ${showCount(more)} more (in all: ${summary})`];
+  return [...lines, `  and ${showCount(more)} more (total: ${summary})`];
 }
 
 function batchLines({ batches, laterCount, lastServingNode }: DryRun): string[] {
@@ -87,7 +90,7 @@ function batchLines({ batches, laterCount, lastServingNode }: DryRun): string[] 
   );
   const heading = lines.length > 0 ? ['Batches:'] : [];
   if (lastServingNode !== undefined) {
-    const stop = `It would stop to avoid downtime: ${showValue(lastServingNode)} is the last node that serves (see -allow-downtime).`;
+    const stop = `It would stop to avoid downtime: ${showValue(lastServingNode)} is the last serving node (see -allow-downtime).`;
     return [...heading, ...lines, stop];
   }
   return [...heading, ...lines, ...(laterCount > 0 ? [`  then ${countNodes(laterCount)}`] : [])];

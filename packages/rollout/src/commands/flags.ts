@@ -1,18 +1,22 @@
 import { bool, duration, type FlagTable, integer, signerFlags, text, toFlag } from '@tserf/command';
 import { type Plan, planSchema } from '../protocol/spec.js';
 
-/** The flags of every command that changes nodes. */
+/** Flags shared by all commands that change nodes. */
 export const paceFlags = {
-  batch: text('N', 'How many nodes change at the same time: a number, or a percentage.', '25%'),
-  'allow-downtime': bool('Also change the last node that serves a service.', false),
+  batch: text('N', 'How many nodes to update at a time, as a number or a percentage.', '25%'),
+  'allow-downtime': bool('Allow updating the last node that is serving a service.', false),
   'no-wait': bool('Fail instead of waiting for another rollout of the same service.', false),
 } satisfies FlagTable;
 
 const canaryFlag = {
-  canary: integer('N', 'How many nodes go first. If one of them fails, no other node changes.', 1),
+  canary: integer(
+    'N',
+    'How many nodes to update first. If any of them fails, no other node is changed.',
+    1,
+  ),
 } satisfies FlagTable;
 
-/** The flags of every command that restarts a resource. */
+/** Flags shared by all commands that restart a resource. */
 export const restartFlags = {
   ...toFlag,
   ...canaryFlag,
@@ -20,19 +24,16 @@ export const restartFlags = {
   ...signerFlags,
 } satisfies FlagTable;
 
-/** How long a paused rollout waits by default. */
+/** The default for `-pause-timeout`. */
 export const defaultPauseMs = 30 * 60_000;
 
-/** The flags of every command that rolls out a version. */
+/** Flags shared by all commands that roll out a version. */
 export const updateFlags = {
   ...toFlag,
-  'dry-run': bool(
-    'Show the targets, the batches and what would change, and change nothing.',
-    false,
-  ),
+  'dry-run': bool('Show the targets, batches and changes without applying anything.', false),
   ...canaryFlag,
   'pause-after-canary': bool(
-    'Hold the rollout after the canaries, until promote or cancel.',
+    'Pause the rollout after the canaries, until it is promoted or canceled.',
     false,
   ),
   'pause-timeout': duration(
@@ -40,11 +41,14 @@ export const updateFlags = {
     'Cancel a paused rollout that was not promoted within this time. Default: 30m.',
   ),
   ...paceFlags,
-  'max-failures': integer('N', 'With more failed nodes, all changed nodes roll back.', 0),
+  'max-failures': integer('N', 'Roll back all changed nodes if more than this many fail.', 0),
   ...signerFlags,
 } satisfies FlagTable;
 
-/** What is wrong with the flags behind a plan. The agent would only say that it cannot read the spec. */
+/**
+ * Validates a plan and reports the error in terms of its flags. The agent would only report a
+ * malformed spec.
+ */
 export function planProblem(plan: Plan): string | undefined {
   const [issue] = planSchema.safeParse(plan).error?.issues ?? [];
   const flagNames = {

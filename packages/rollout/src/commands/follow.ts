@@ -18,22 +18,25 @@ import { rolloutJson } from './json.js';
 import { openRolloutView, pauseText, resultText, unknownNote } from './progress-text.js';
 import { requestsVia } from './submit.js';
 
-/** Many rollouts are short, so the interval between polls starts small and doubles. It is longer for large rollouts. */
+/**
+ * Many rollouts are short, so the polling interval starts small and doubles. It also grows with the
+ * number of nodes.
+ */
 const pollMs = { first: 30, longest: 250, perNode: 0.5 };
 
 interface WatchOptions {
-  /** It stays open, unless the connection fails. */
+  /** Left open, unless the connection fails. */
   readonly client: RpcClient;
   readonly kind: RolloutKind;
   readonly resource: string;
   readonly review?: ((progress: Progress, client: RpcClient) => Promise<Progress>) | undefined;
-  /** Shows no progress. */
+  /** Suppresses progress output. */
   readonly isQuiet?: boolean;
-  /** The user wants the rollout undone, so that is what counts as success. */
+  /** The user asked to cancel, so a rollout that was undone counts as success. */
   readonly isCanceling?: boolean;
 }
 
-/** Shows the progress of a rollout, and resolves to what the command prints at its end. */
+/** Shows the progress of a rollout, and resolves to the command's final result. */
 export async function followRollout(
   context: AgentContext<Record<never, never>>,
   rollout: RolloutRef,
@@ -44,10 +47,11 @@ export async function followRollout(
 }
 
 /**
- * Shows the progress of a rollout until it finishes. The rollout continues if the command exits early.
+ * Shows the progress of a rollout until it finishes. The rollout continues if the command exits
+ * early.
  *
  * @returns The finished rollout, or undefined after Ctrl-C.
- * @throws {CommandError} If its result cannot be found out.
+ * @throws {CommandError} If the result cannot be determined.
  */
 export async function watchRollout(
   { flags, io, connect }: AgentContext<Record<never, never>>,
@@ -61,13 +65,16 @@ export async function watchRollout(
   let agent = client;
   let heardMs = Date.now();
   let migration: Progress['migration'];
-  /** For the errors that leave the result open. */
+  /** A suffix for errors after which the result is unknown. */
   const migrationNote = () =>
     migration?.state === 'running'
       ? `. The outcome of the migration on ${migration.node} is unknown`
       : '';
 
-  /** Undefined while the agent or the coordinator is unreachable: a rollout may restart both. */
+  /**
+   * Resolves to undefined while the agent or the coordinator is unreachable, since a rollout may
+   * restart either.
+   */
   async function poll(): Promise<Progress | undefined> {
     let progress: Progress | undefined;
     try {
@@ -75,7 +82,7 @@ export async function watchRollout(
     } catch (error) {
       if (Date.now() - heardMs > leaseTtlMs)
         throw new CommandError(
-          `${failureText(error)}. If the coordinator is down, changed nodes roll back by themselves: see "${commandFor('status')}" on any agent, or repeat the command there${migrationNote()}`,
+          `${failureText(error)}. If the coordinator is down, changed nodes roll back automatically: see "${commandFor('status')}" on any agent, or repeat the command there${migrationNote()}`,
         );
       await agent.close();
       agent = await connect(rpcTarget(flags, io.env)).catch(() => agent);
@@ -114,7 +121,7 @@ export async function watchRollout(
   }
 }
 
-/** The text, JSON and exit code for a finished rollout. */
+/** Returns the text, JSON and exit code for a finished rollout. */
 export function rolloutResult(progress: Progress, isCanceling = false): Result {
   const ok = isCanceling ? isUndone(progress) : isComplete(progress);
   const note = unknownNote(progress);
@@ -126,10 +133,13 @@ export function rolloutResult(progress: Progress, isCanceling = false): Result {
   };
 }
 
-/** Whether the version is committed, and every live target has it, apart from the failures that the user has allowed. */
+/**
+ * Whether the version is committed and all live targets have it, apart from the allowed number of
+ * failures.
+ */
 function isComplete(progress: Progress): boolean {
   const { action, end, spec } = progress;
-  // A rollback goes on whatever fails, but that does not make it complete.
+  // A rollback continues regardless of failures, but is not complete if there are any.
   const allowed = action === 'rollback' ? 0 : spec.plan.maxFailures;
   return (
     end?.result === 'succeeded' &&

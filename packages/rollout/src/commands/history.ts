@@ -23,20 +23,20 @@ export const command = defineCommand({
   usage: 'history [options] [file ...]',
   argument: 'file',
   description: [
-    'Shows the rollouts of the cluster: who changed what, when, and with which result. Asks all members, for each kind of rollout that the agent has a plugin for.',
-    'With -verify, checks that operators have signed what the given audit logs say. This needs no agent, and - is standard input. Exits with 1 when a record is invalid or a log cannot be read.',
+    'Shows the rollout history: who changed what, when, and with what result. Queries all members for each kind of rollout that the agent has a plugin for.',
+    'With -verify, checks the operator signatures in the given audit logs instead (use - for standard input). This does not need an agent. Exits with 1 if a record is invalid or a log cannot be read.',
   ],
   flags: {
     since: duration(
       'DURATION',
-      'Only what finished within this time, such as 24h. Default: a week, and everything for -verify.',
+      'Only include entries from this period, such as 24h. Default: one week, or everything with -verify.',
     ),
     ...verifyFlags,
     ...agentFlags,
   },
   examples: [
     ['tserf history -since=24h', 'Show the last day.'],
-    ['tserf history -verify -operators=operators audit.jsonl', 'Check the copy of an audit log.'],
+    ['tserf history -verify -operators=operators audit.jsonl', 'Verify a copy of an audit log.'],
   ],
   check({ flags, args, given }) {
     if (flags.verify)
@@ -51,7 +51,7 @@ export const command = defineCommand({
     const { verify, since = verify ? Number.POSITIVE_INFINITY : weekMs } = context.flags;
     const sinceMs = Date.now() - since;
     if (verify) return (await import('./audit/verify.js')).verifyHistory(context, sinceMs);
-    return withAgent(context, 'Error asking for the history', (client) =>
+    return withAgent(context, 'Error retrieving the history', (client) =>
       show(client, sinceMs, context.io.stdout.columns),
     );
   },
@@ -77,8 +77,7 @@ async function show(
     )
     .sort((one, other) => one.endedMs - other.endedMs);
   const text =
-    fitTable(entries.map(lineOf), { columns }).flat().join('\n') ||
-    'Nothing was changed in this time';
+    fitTable(entries.map(lineOf), { columns }).flat().join('\n') || 'No changes in this period';
   const json = entries.map((entry) => historyJson(entry, entry.command));
   if (omitted === 0) return { text, json };
   return {
@@ -105,12 +104,12 @@ function lineOf(entry: Entry): readonly string[] {
   const where = nodes.count === 1 ? nodes.names[0] : countNodes(nodes.count);
   const outcome = nodes.count === 0 ? result : `${result} on ${where}`;
   const why = reason === undefined ? '' : `: ${reason}`;
-  // Such as "canceled by ada".
+  // Avoid repeating the result for reasons such as "canceled by ada".
   const end = nodes.count === 0 && reason?.startsWith(`${result} `) ? reason : outcome + why;
   return [timeText(endedMs), isReconcile ? action : by, what, end].map(showValue);
 }
 
-/** In local time, such as `Dec 24 02:10`. */
+/** Formats a timestamp in local time, such as `Dec 24 02:10`. */
 function timeText(ms: number): string {
   const month = { month: 'short' } as const;
   const day = { day: '2-digit' } as const;

@@ -5,7 +5,7 @@ import type { HistoryEntry } from '../protocol/history.js';
 import type { Progress } from '../protocol/progress.js';
 import type { Status } from '../protocol/status.js';
 
-/** A finished rollout. `ok` agrees with the exit code. */
+/** Converts a finished rollout to JSON. `ok` matches the exit code. */
 export function rolloutJson(progress: Progress, ok: boolean): JsonValue {
   return {
     ok,
@@ -71,7 +71,7 @@ export function historyJson(entry: HistoryEntry, command: string): JsonValue {
   };
 }
 
-/** In a restart, each node keeps its own. */
+/** A restart has no single version, because each node keeps its own. */
 function versionOf({ action, version }: Pick<HistoryEntry, 'action' | 'version'>): string | null {
   return action === 'restart' ? null : version;
 }

@@ -3,17 +3,17 @@ import { alignColumns, countNodes, printLine, showText, showValue } from '@tserf
 import type { RolloutKind } from '../protocol/kind.js';
 import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
 
-/** What the operator reads when a node does not say what it is doing. */
-const words: Readonly<Record<NodeState, string>> = {
+/** The label for each state, shown when a node reports no phase. */
+const stateLabels: Readonly<Record<NodeState, string>> = {
   queued: 'waiting',
   preparing: 'preparing',
   waiting: 'waiting',
   migrating: 'migrating',
   applying: 'changing',
-  checking: 'checking once more',
+  checking: 'rechecking',
   undoing: 'rolling back',
   done: 'done',
-  unchanged: 'has it already',
+  unchanged: 'already up to date',
   failed: 'failed',
   'still-down': 'still down',
   undone: 'rolled back',
@@ -33,18 +33,24 @@ const activeStates: ReadonlySet<NodeState> = new Set([
   'undoing',
 ]);
 
-/** The result lists this many nodes with a problem. `-format=json` has all of them. */
+/** Maximum number of problem nodes in the text result. `-format=json` lists all of them. */
 const problemsLimit = 20;
 
-/** Without a terminal, a phase in which only a number has changed is printed again after this time. */
+/**
+ * Without a terminal, this is the minimum interval between reprints of a phase in which only a
+ * number has changed.
+ */
 const countIntervalMs = 10_000;
 
-/** Enough of a rollout's ID to tell it from the others. */
+/** Abbreviates a rollout ID. */
 export function shortId(rollout: string): string {
   return showValue(rollout.slice(0, 8));
 }
 
-/** Shows a running rollout: redrawn in place on a terminal, and otherwise as a line for each phase and result of a node. */
+/**
+ * Returns a function that displays a running rollout. A terminal is redrawn in place. Otherwise, a
+ * line is printed for each node's phases and result.
+ */
 export function openRolloutView({
   stdout,
 }: Pick<Io, 'stdout'>): (progress: Progress, footer: string | undefined) => void {
@@ -58,7 +64,7 @@ export function openRolloutView({
       printChange('title', `${titleOf(progress)}: ${countNodes(nodes.length)}`);
       for (const line of migrated) printChange('migration', line);
       for (const node of nodes) {
-        const text = isActive(node) ? node.phase : words[node.state];
+        const text = isActive(node) ? node.phase : stateLabels[node.state];
         if (text !== undefined)
           printChange(`node ${node.name}`, showValue(`  ${node.name}: ${text}`));
       }
@@ -67,7 +73,9 @@ export function openRolloutView({
     }
     const footerLines = [...migrated, ...(footer?.split('\n') ?? [])];
     const room = (stdout.rows || 24) - 3 - footerLines.length;
-    const changing = nodes.filter((node) => isActive(node) && words[node.state] !== 'waiting');
+    const changing = nodes.filter(
+      (node) => isActive(node) && stateLabels[node.state] !== 'waiting',
+    );
     const shown = nodes.length <= room ? nodes : changing;
     const title = `${titleOf(progress)}: ${count(nodes, 'done', 'unchanged')} of ${countNodes(nodes.length)} done`;
     const width = (stdout.columns || 80) - 1;
@@ -80,7 +88,7 @@ export function openRolloutView({
   };
 }
 
-/** What to do about a paused rollout; undefined if it is not paused. */
+/** Returns instructions for a paused rollout, or undefined if it is not paused. */
 export function pauseText(
   { pausedUntilMs, resource }: Progress,
   { command }: Pick<RolloutKind, 'command'>,
@@ -95,7 +103,10 @@ export function pauseText(
   ].join('\n');
 }
 
-/** How a rollout ended, with the reason and the last output of the nodes that failed or were left out. */
+/**
+ * Describes a rollout's result, including the reason and last output of each node that failed or
+ * was excluded.
+ */
 export function resultText(progress: Progress): string {
   const all = progress.nodes.filter(({ reason }) => reason !== undefined);
   const problems = all
@@ -116,7 +127,10 @@ export function resultText(progress: Progress): string {
   ].join('\n');
 }
 
-/** Without `-to`, members that are down or silent do not count as targets, because nobody knows whether they have the resource. */
+/**
+ * Without `-to`, members that are down or unresponsive do not count as targets, because it is
+ * unknown whether they have the resource.
+ */
 export function unknownNote({ action, end, unknown }: Progress): string | undefined {
   if (end?.result !== 'succeeded' || unknown.count === 0) return undefined;
   const more =
@@ -165,7 +179,7 @@ function summaryOf(progress: Progress): string {
   return `${title} failed: ${reason}${isUntouched ? '' : `; ${effect}`}`;
 }
 
-/** What an unsuccessful rollout has done to the nodes that did not fail. */
+/** Describes an unsuccessful rollout's effect on the nodes that did not fail. */
 function effectOf({ nodes, action }: Progress): string {
   const undone = count(nodes, 'undone');
   const kept = count(nodes, 'done', 'undo-failed');
@@ -179,7 +193,7 @@ function effectOf({ nodes, action }: Progress): string {
   return parts.join(', ');
 }
 
-/** What happens next without a further command. */
+/** Describes what will happen next if the user does nothing. */
 function outlookOf({ nodes, end, version, action, spec }: Progress): readonly string[] {
   if (end?.code === 'migration-interrupted') return [];
   if (action === 'restart')
@@ -189,39 +203,39 @@ function outlookOf({ nodes, end, version, action, spec }: Progress): readonly st
   if (end?.result === 'interrupted') {
     const isFirst = action === 'update' && spec.before === undefined;
     const next = isFirst
-      ? 'keep what they have, because there is no earlier version'
+      ? 'keep their current state, because there is no earlier version'
       : 'then return to the desired state';
     return [
-      `The nodes finish their current step, and ${next}. To roll out after all, repeat the command.`,
+      `The nodes finish their current step, and ${next}. To retry the rollout, repeat the command.`,
     ];
   }
   if (end?.result === 'succeeded') {
     const isBehind = count(nodes, 'skipped', 'unreachable', 'failed', 'still-down') > 0;
     if (!isBehind) return [];
-    const outlook = `Nodes that lack ${showValue(version)} get it by themselves as soon as they can.`;
+    const outlook = `Nodes that lack ${showValue(version)} will catch up automatically.`;
     const failed = count(nodes, 'failed', 'still-down');
     if (action === 'rollback' || failed <= spec.plan.maxFailures) return [outlook];
     return [
       outlook,
-      `Exiting with 1, because live nodes lack it. To allow for that, use -max-failures ${failed}.`,
+      `Exiting with 1 because some live nodes lack it. To tolerate this, use -max-failures ${failed}.`,
     ];
   }
   const kept = nodes.filter(({ state }) => state === 'done').map(({ name }) => showValue(name));
   if (kept.length === 0) return [];
   return [
-    `Still on ${showValue(version)}: ${kept.slice(0, problemsLimit).join(', ')}. A node that is unreachable, or the last one serving, rolls back by itself when that is safe.`,
+    `Still on ${showValue(version)}: ${kept.slice(0, problemsLimit).join(', ')}. A node that is unreachable, or the last one serving, rolls back automatically once it is safe to do so.`,
   ];
 }
 
-/** What an unsuccessful rollout has left behind, beyond its nodes. */
+/** Describes the state in which an unsuccessful rollout left its migration. */
 function migrationNoteOf({ migration, end, version }: Progress): readonly string[] {
   if (migration === undefined || end?.result === 'succeeded') return [];
   const { node, state } = migration;
-  const unknown = `The outcome of the migration on ${node} is unknown, and it may still be running. Check that first: repeating the command runs it again, and nothing else does.`;
+  const unknown = `The outcome of the migration on ${node} is unknown, and it may still be running. Check it first: it is never retried automatically, but repeating the command runs it again.`;
   const notes = {
     succeeded: `The migration of ${version} has run on ${node}, and was not undone. Repeating the command does not run it again.`,
     failed:
-      'What the migration did before it failed was not undone. Repeating the command runs it again.',
+      'Changes that the migration made before it failed were not undone. Repeating the command runs it again.',
     running: unknown,
     unknown,
   };
@@ -236,7 +250,7 @@ function count(nodes: readonly NodeProgress[], ...states: readonly NodeState[]):
   return nodes.filter(({ state }) => states.includes(state)).length;
 }
 
-/** Such as `shop 1.2.3`. */
+/** Returns a title such as `shop 1.2.3`. */
 function titleOf({ resource, version, action }: Progress): string {
   const titles = {
     update: `${resource} ${version}`,
@@ -249,7 +263,7 @@ function titleOf({ resource, version, action }: Progress): string {
 function nodeLines(nodes: readonly NodeProgress[]): readonly string[] {
   const rows = nodes.map(({ name, state, phase }) => [
     `  ${showValue(name)}`,
-    showValue(phase ?? words[state]),
+    showValue(phase ?? stateLabels[state]),
   ]);
   return rows.length === 0 ? [] : alignColumns(rows).split('\n');
 }

@@ -11,16 +11,20 @@ interface RestartOptions {
   readonly client: RpcClient;
   readonly kind: RolloutKind;
   readonly resource: string;
-  /** As in `RolloutCommandDefinition`. */
+  /** See `RolloutCommandDefinition.otherActions`. */
   readonly otherActions?: readonly string[] | undefined;
 }
 
 /**
- * Signs a restart, waits for its turn, and shows its progress until it ends. The command must have `restartFlags`.
+ * Signs a restart, waits for its turn, and shows its progress until it finishes. The command's
+ * flags must include `restartFlags`.
  *
- * @returns What the command prints, with exit code 0 if every live target that has a version was restarted. After Ctrl-C, just 1.
- * @throws {NoReleaseError} If no live target has a version. Nothing was signed, and nothing appears in the history.
- * @throws {CommandError} If there is no signing key, or another rollout is ahead and the command has `-no-wait`.
+ * @returns The command's result, with exit code 0 if every live target that has a version was
+ *   restarted. After Ctrl-C, just exit code 1.
+ * @throws {NoReleaseError} If no live target has a version. Nothing is signed or recorded in the
+ *   history.
+ * @throws {CommandError} If there is no signing key, or if another rollout is ahead and `-no-wait`
+ *   is set.
  */
 export async function runRestart(
   context: AgentContext<typeof restartFlags>,
@@ -35,12 +39,15 @@ export async function runRestart(
   return followRollout(context, rollout, { client, kind, resource });
 }
 
-/** What is wrong with the `restartFlags`, for the `check` of a command. */
+/**
+ * Validates {@link restartFlags}, for use in a command's `check`. Returns an error message if they
+ * are invalid.
+ */
 export function restartProblem(flags: PlanFlags): string | undefined {
   return planProblem(restartPlan(flags));
 }
 
-/** The plan that the `restartFlags` ask for. */
+/** Builds a plan from the values of {@link restartFlags}. */
 export function restartPlan(flags: PlanFlags): Plan {
   const { canary, batch } = flags;
   return { canary, batch, maxFailures: 0, allowDowntime: flags['allow-downtime'] };

@@ -20,7 +20,7 @@ const updateKeys: readonly string[] = [
 
 const noFiles = { maxEntries: 0, maxBytes: 0, hint: 'the plugin accepts no files' };
 
-/** Has the command's definition build the update, and hands it to the agent. */
+/** Builds the update with the definition's `update` callback, and stages it on the agent. */
 export async function stageUpdate(
   { protocol }: RolloutKind,
   definition: RolloutCommandDefinition<FlagTable, Content>,
@@ -43,7 +43,7 @@ export async function stageUpdate(
   try {
     update = (await definition.update?.(context, session)) ?? {};
     session.progress.clear();
-    refuseUnknownKeys(update);
+    rejectUnknownKeys(update);
     const version = update.version ?? args[1] ?? '';
     return await submitter.stage(update, { version, to: flags.to });
   } catch (error) {
@@ -54,11 +54,14 @@ export async function stageUpdate(
   }
 }
 
-/** In JavaScript, content that is not under `content` would be dropped, and an empty version rolled out. */
-function refuseUnknownKeys(update: Update): void {
+/**
+ * Without type checking, fields placed outside `content` would be silently dropped, and an empty
+ * version would be rolled out.
+ */
+function rejectUnknownKeys(update: Update): void {
   const unknown = Object.keys(update).find((key) => !updateKeys.includes(key));
   if (unknown !== undefined)
     throw new TypeError(
-      `update returned the unknown key '${unknown}' (for content, return { content: { ${unknown} } })`,
+      `update returned the unknown key '${unknown}' (to set content, return { content: { ${unknown} } })`,
     );
 }

@@ -23,7 +23,10 @@ import { requestsVia } from './submit.js';
 
 type NodeStatus = Status[number]['nodes'][number];
 
-/** With the output of failed reconciliations, if the client has the permission to see it. */
+/**
+ * Reads the status, including the output of failed reconciliations if the client has permission to
+ * see it.
+ */
 export function askStatus(
   client: RpcClient,
   kind: RolloutKind,
@@ -36,13 +39,14 @@ export function askStatus(
   });
 }
 
-/** How often members that do not answer are asked to verify. */
+/** Number of verification attempts for unresponsive members. */
 const verifyTries = 3;
 
 /**
- * Resolves when all members have verified what they have.
+ * Resolves when all members have verified their installed files.
  *
- * @throws {CommandError} If one does not answer, because its status would look verified.
+ * @throws {CommandError} If a member does not respond, because its status would otherwise look
+ *   verified.
  */
 export async function verifyAll(
   requests: EngineRequests,
@@ -58,14 +62,14 @@ export async function verifyAll(
       progress.show(`Verifying on ${countNodes(running.count + silent.count)}`);
       if (running.count === 0) misses += 1;
       if (misses === verifyTries)
-        throw new CommandError(`no answer from ${silent.names.map(showValue).join(', ')}`);
+        throw new CommandError(`no response from ${silent.names.map(showValue).join(', ')}`);
     }
   } finally {
     progress.clear();
   }
 }
 
-/** What to do about each paused rollout, by resource. */
+/** Returns instructions for each paused rollout, by resource. */
 export async function askPauses(
   client: RpcClient,
   kind: RolloutKind,
@@ -75,7 +79,8 @@ export async function askPauses(
   for (const { resource, nodes } of status) {
     const rollout = rolloutOf(nodes);
     if (rollout === undefined) continue;
-    // The client may lack the permission, or the coordinator may be dead. The status is complete without it.
+    // The client may lack the permission, or the coordinator may be dead. The status is still valid
+    // without this.
     const progress = await requestsVia(client, kind)
       .progress({ ...rollout, offset: 0 })
       .catch(() => null);
@@ -86,9 +91,10 @@ export async function askPauses(
 }
 
 /**
- * Rejects if no node accepts a resource that the user has named. A misspelled name must not look like a resource without problems.
+ * Checks that a user-specified resource exists. A misspelled name must not look like a healthy
+ * resource.
  *
- * @throws {CommandError}
+ * @throws {CommandError} If no node accepts the resource.
  */
 export async function requireKnown(
   client: RpcClient,
@@ -102,7 +108,10 @@ export async function requireKnown(
   throw new CommandError(`no node has ${resource}${hint}`);
 }
 
-/** The output of `status`, for one resource or for all. The exit code is 1 unless every node is in sync or in maintenance. */
+/**
+ * Formats the output of `status`, for one resource or for all. The exit code is 1 unless every node
+ * is in sync or in maintenance.
+ */
 export function statusResult(
   all: Status,
   resource: string | undefined,
@@ -129,7 +138,7 @@ function resourceText({ resource, nodes }: Status[number], pause: string | undef
   const state =
     rollout === undefined
       ? `in sync on ${nodes.filter(isInSync).length} of ${countNodes(nodes.length)}`
-      : `${rollout.coordinator} coordinates the ${noun} ${shortId(rollout.rollout)}`;
+      : `${rollout.coordinator} is coordinating ${noun} ${shortId(rollout.rollout)}`;
   const rows = nodes.map(
     ({
       name,
@@ -168,7 +177,7 @@ function rolloutOf(nodes: readonly NodeStatus[]): NodeStatus['leasedTo'] {
   return nodes.find(({ leasedTo }) => leasedTo !== undefined)?.leasedTo;
 }
 
-/** The other nodes would accept the resource, but neither have it nor should have it. */
+/** Filters out nodes that would accept the resource, but neither have it nor should have it. */
 function isInvolved({ version, desired, phase, leasedTo }: NodeStatus): boolean {
   return (version ?? desired ?? phase ?? leasedTo) !== undefined;
 }

@@ -33,7 +33,10 @@ interface SubmitterOptions {
   readonly kind: RolloutKind;
   readonly otherActions: readonly string[];
   readonly resource: string;
-  /** Fails at once if a key that `-identity` names lacks the role. For a command with several changes, so that it does not stop halfway. */
+  /**
+   * Fails immediately if the key given with `-identity` lacks the role, so that a command with
+   * several changes does not stop halfway.
+   */
   readonly checksRole?: boolean;
 }
 
@@ -42,29 +45,35 @@ interface Signer {
   readonly sign: NonNullable<OperatorOptions['sign']>;
 }
 
-/** An update whose files the agent has. */
+/** An update whose files have been uploaded to the agent. */
 type Staged = Extract<Change, { type: 'update' }>;
 
-/** How a change is rolled out. */
+/** Controls how a change is rolled out. */
 export interface Pace {
   readonly plan: Plan;
   /** Whether to queue behind other rollouts. */
   readonly waits: boolean;
 }
 
-/** The engine's requests, sent to the agent that a client is connected to. */
+/** Returns the engine's requests, bound to the client's agent. */
 export function requestsVia(client: RpcClient, { protocol }: RolloutKind): EngineRequests {
   return requestsOf(protocol, (request, input) => client.call(request, input));
 }
 
-/** Submits the changes of one resource from a terminal: it finds the user's key, sends files, and says what it is waiting for. */
+/**
+ * Submits changes to one resource from the CLI. It finds the user's key, uploads files, and reports
+ * what it is waiting for.
+ */
 export class Submitter {
   /** Undefined if commands are not signed. */
   readonly signedAction: string | undefined;
   readonly #options: SubmitterOptions;
   readonly #operator: Operator;
 
-  /** Finds the signing key first, because preparing an update may take long. */
+  /**
+   * Creates a submitter. It looks up the signing key first, so that a missing key fails before the
+   * slow work of preparing an update.
+   */
   static async open(options: SubmitterOptions): Promise<Submitter> {
     const { context, client, kind, otherActions, resource, checksRole = false } = options;
     const rule = await client.call(kind.protocol.requests.signing, { resource });
@@ -75,7 +84,7 @@ export class Submitter {
       return new Submitter(options, { action, sign: (fields) => sign({ action, ...fields }) });
     } catch (error) {
       if (!(error instanceof NoKeyError) || rule.signatures !== 'log') throw error;
-      tell(context, `Warning: with 'signatures: require', this would fail: ${error.message}`);
+      report(context, `Warning: with 'signatures: require', this would fail: ${error.message}`);
       return new Submitter(options, undefined);
     }
   }
@@ -87,7 +96,7 @@ export class Submitter {
     this.#operator = new Operator({ requests, by: whoami(), sign: signer?.sign });
   }
 
-  /** Uploads the files of a version, and has the agent check and complete its content. */
+  /** Uploads a version's files, and asks the agent to validate and resolve its content. */
   async stage(
     update: Update,
     { version, to }: Pick<Spec, 'version' | 'to'>,
@@ -99,8 +108,9 @@ export class Submitter {
     const content = { ...update.content, ...(files && { manifest: files.manifest }) };
     const request = { resource, version, content, params };
     const { content: offered, changes } = await client.call(kind.protocol.requests.stage, request);
-    if (files !== undefined && !isQuiet) this.#tell(uploadSummary(files, changes, sentBytes ?? 0));
-    // The agent's offer is not trusted, so the user signs only what the command knows.
+    if (files !== undefined && !isQuiet)
+      this.#report(uploadSummary(files, changes, sentBytes ?? 0));
+    // The agent's offer is not trusted, so only content that the command can vouch for is signed.
     const known = signedContent === undefined ? content : signedContent(offered);
     const signed = this.signedAction === undefined ? offered : known;
     const isKept = signed === undefined;
@@ -116,7 +126,7 @@ export class Submitter {
     return this.#operator.dryRun(staged, plan).catch(asCommandError);
   }
 
-  /** Starts a rollback. With a `version`, only to that one. */
+  /** Starts a rollback. If `version` is given, fails unless the rollback leads to that version. */
   rollback(version: string | undefined, pace: Pace): Promise<RolloutRef> {
     return this.#submit({ type: 'rollback', resource: this.#options.resource, version }, pace);
   }
@@ -134,9 +144,9 @@ export class Submitter {
     return this.#operator.control(verb, this.#options.resource, rollout).catch(asCommandError);
   }
 
-  /** Stops managing the resource. It rejects for one that never was managed, unless `mayBeUnknown`. */
+  /** Stops managing the resource. Rejects if it was never managed, unless `mayBeUnknown` is set. */
   forget({ mayBeUnknown = false } = {}): Promise<void> {
-    const onClockSkew = (problem: string) => this.#tell(`Waiting, because ${problem}`);
+    const onClockSkew = (problem: string) => this.#report(`Waiting, because ${problem}`);
     return this.#operator
       .forget(this.#options.resource, { onClockSkew, mayBeUnknown })
       .catch(asCommandError);
@@ -146,25 +156,26 @@ export class Submitter {
     let waitedFor: string | undefined;
     const onWait = ({ description, coordinator }: LeaseHolder) => {
       if (description !== waitedFor)
-        this.#tell(`Waiting for ${description}, coordinated by ${coordinator}`);
+        this.#report(`Waiting for ${description}, coordinated by ${coordinator}`);
       waitedFor = description;
     };
     const onDraft = ({ version, to }: Draft) => {
-      if (change.type === 'rollback') this.#tell(`Back to ${version} on ${targetsText(to)}`);
+      if (change.type === 'rollback')
+        this.#report(`Rolling back to ${version} on ${targetsText(to)}`);
     };
-    const onClockSkew = (problem: string) => this.#tell(`Waiting, because ${problem}`);
+    const onClockSkew = (problem: string) => this.#report(`Waiting, because ${problem}`);
     const { isAttached, ...rollout } = await this.#operator
       .submit(change, plan, { waits, onWait, onDraft, onClockSkew })
       .catch(asCommandError);
     if (isAttached)
-      this.#tell(
+      this.#report(
         `This rollout is already running, coordinated by ${rollout.coordinator}. Following it; its original options apply.`,
       );
     return rollout;
   }
 
-  #tell(text: string): void {
-    tell(this.#options.context, text);
+  #report(text: string): void {
+    report(this.#options.context, text);
   }
 }
 
@@ -175,11 +186,11 @@ function asCommandError(error: unknown): never {
   throw isFinal ? new CommandError(error.message) : error;
 }
 
-function tell({ io }: SignerContext, text: string): void {
+function report({ io }: SignerContext, text: string): void {
   printLine(io.stderr, showText(text));
 }
 
-/** The person who runs the command, such as `ada@laptop`. */
+/** Identifies the user running the command, such as `ada@laptop`. */
 function whoami(): string {
   const { SUDO_USER: user = userInfo().username } = process.env;
   return `${user}@${hostname()}`;

@@ -9,15 +9,21 @@ import type { ChangeCounts } from '../manifest/changes.js';
 import type { RolloutKind } from '../protocol/kind.js';
 import type { FileSet } from '../source/file-set.js';
 
-/** Batches that are being read, compressed or sent at the same time. */
+/** Maximum number of batches being read, compressed or sent concurrently. */
 const parallelBatches = 4;
 
-/** The agent may lose a chunk to a damaged disk. One that asks for it more often than this is broken, or lying. */
+/**
+ * The agent may lose a chunk to disk corruption, but one that requests it more often than this is
+ * broken or malicious.
+ */
 const repeatsLimit = 3;
 
 const compress = promisify(brotliCompress);
 
-/** Sends the chunks that the agent lacks, first those of the manifest and then those of the files. Resolves to the bytes sent. */
+/**
+ * Uploads the chunks that the agent lacks, starting with those of the manifest. Resolves to the
+ * number of bytes sent.
+ */
 export async function upload(
   client: RpcClient,
   { protocol: { requests } }: RolloutKind,
@@ -35,7 +41,7 @@ export async function upload(
     const chunks = chunksIn(batch, files.chunks);
     for (const index of batch) timesSent[index] = (timesSent[index] ?? 0) + 1;
     if (chunks === undefined || batch.some((index) => (timesSent[index] ?? 0) > repeatsLimit))
-      throw new CommandError('the agent does not keep the upload (is its disk damaged?)');
+      throw new CommandError('the agent keeps losing uploaded data (check its disk for errors)');
     const content = Buffer.concat(chunks.map(({ sha256 }) => files.read(sha256)));
     const bytes = await compress(content, brotliOptions);
     freeBytes(content);
@@ -60,9 +66,10 @@ export async function upload(
 }
 
 /**
- * Such as `3 of 14,933 files changed, 12 kB sent`.
+ * Returns a summary such as `3 of 14,933 files changed, 12 kB sent`.
  *
- * @param changes Since the newest version; undefined if there is none, or the agent does not have it.
+ * @param changes The changes since the newest version. Undefined if there is none, or the agent
+ *   does not have it.
  */
 export function uploadSummary(
   { contents: { fileCount } }: FileSet,

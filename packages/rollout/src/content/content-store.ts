@@ -6,37 +6,49 @@ import type { StoreJobs } from './store-jobs.js';
 import { StoredFiles } from './stored-files.js';
 import { Transfer, type TransferHost, type TransferOptions } from './transfer.js';
 
-/** Maximum number of uploads that are kept while their commands wait for their turn or their signature. */
+/**
+ * Maximum number of uploads retained for commands that are still queued or waiting for a signature.
+ */
 const uploadsLimit = 20;
 
-/** An upload that no spec needs is deleted when its command has not been heard from for this long. */
-const uploadMs = 600_000;
+/**
+ * An upload that no spec references is deleted once its command has been inactive for this long.
+ */
+const uploadTtlMs = 600_000;
 
-/** Garbage collection has to wait for a moment in which the store is not in use. It is attempted at this interval. */
+/** Retry interval for garbage collection, which can only run while the store is idle. */
 const retryMs = 1_000;
 
 export interface ContentStoreOptions extends Omit<TransferOptions, 'onDiskFull'> {
   readonly jobs: StoreJobs;
   readonly log: HandlerLog;
-  /** The manifests that specs and resources need. */
+  /** Returns the manifests that are referenced by specs and resources. */
   needed(): Promise<readonly string[]>;
 }
 
 interface Upload {
   usedMs: number;
-  /** Whether the chunks that were here already have been checked for damage, so that the command sends those again. */
+  /**
+   * Whether the existing chunks have been checked for corruption, so that the command re-sends the
+   * damaged ones.
+   */
   isScrubbed: boolean;
 }
 
-/** The files of one plugin: it receives new ones on the coordinator, fetches others, and deletes those that nothing needs. */
+/**
+ * Manages one plugin's files. It receives uploads on the coordinator, fetches files from other
+ * members, and garbage-collects unreferenced ones.
+ */
 export class ContentStore {
   readonly transfer: Transfer;
   readonly #options: ContentStoreOptions;
-  /** By manifest, the most recently used last. */
+  /** Keyed by manifest, in least-recently-used order. */
   readonly #uploads = new Map<string, Upload>();
-  /** The manifests of which the store may have chunks. Undefined until the first garbage collection. */
+  /**
+   * The manifests that may have chunks in the store. Undefined until the first garbage collection.
+   */
   #present: Set<string> | undefined;
-  /** Grows whenever a manifest comes into use. */
+  /** Incremented whenever a manifest comes into use. */
   #generation = 0;
   #retry: Timer | undefined;
 
@@ -52,7 +64,7 @@ export class ContentStore {
     });
   }
 
-  /** Tells a command which batches to upload next. */
+  /** Returns the batches that a command should upload next. */
   async missing(manifest: string): Promise<Missing> {
     const isNew = !this.#uploads.has(manifest);
     const upload = this.#hold(manifest);
@@ -63,7 +75,7 @@ export class ContentStore {
     return missing;
   }
 
-  /** Stores a batch that a command has uploaded. */
+  /** Stores an uploaded batch. */
   async receive({ manifest, batch }: BatchRequest, bytes: Uint8Array): Promise<void> {
     const { jobs } = this.#options;
     await this.keepUpload(manifest);
@@ -76,13 +88,16 @@ export class ContentStore {
     });
   }
 
-  /** Keeps the files of a command that is still sending or waiting, even if the version that has needed them so far is dropped. */
+  /**
+   * Retains the files of a command that is still uploading or queued, even if the version that
+   * referenced them so far is dropped.
+   */
   async keepUpload(manifest: string): Promise<void> {
     this.#hold(manifest);
     if (this.#uploads.size > uploadsLimit) await this.prune();
   }
 
-  /** Deletes the files that are no longer needed, and those that only `abandoned` needs. Never rejects. */
+  /** Deletes unreferenced files, including those referenced only by `abandoned`. Never rejects. */
   async prune(abandoned?: string): Promise<void> {
     const { jobs, log } = this.#options;
     this.#retry?.cancel();
@@ -95,16 +110,17 @@ export class ContentStore {
         (manifest) => manifest !== abandoned,
       );
       const present = this.#present;
-      const isTidy = isEmpty || (present && [...present].every((each) => keep.includes(each)));
-      // A manifest that has come into use meanwhile may be missing from `needed`.
+      const hasNoGarbage =
+        isEmpty || (present && [...present].every((each) => keep.includes(each)));
+      // `needed` may be missing a manifest that came into use in the meantime.
       if (generation === this.#generation) {
         this.#present = new Set(keep);
-        if (isTidy || (await jobs.collectGarbage(keep))) return;
+        if (hasNoGarbage || (await jobs.collectGarbage(keep))) return;
         this.#present = undefined;
       }
       this.#retry = after(retryMs, () => void this.prune(abandoned));
     } catch (error) {
-      // The dead disk of one resource must not stop the rollouts of the others.
+      // One resource's failed disk must not block rollouts of the others.
       this.#present = undefined;
       log.debug(`cannot delete unused files: ${reasonOf(error)}`);
     }
@@ -114,7 +130,7 @@ export class ContentStore {
     this.#retry?.cancel();
   }
 
-  /** An invalid upload, or one that has filled the disk, is deleted at once. */
+  /** Deletes an upload immediately if it is invalid or has filled the disk. */
   async #orDiscard<Result>(manifest: string, work: () => Promise<Result>): Promise<Result> {
     try {
       return await work();
@@ -140,8 +156,9 @@ export class ContentStore {
 
   #expireUploads(needed: readonly string[]): void {
     for (const [manifest, { usedMs }] of this.#uploads) {
-      const isOver = performance.now() - usedMs > uploadMs || this.#uploads.size > uploadsLimit;
-      if (isOver || needed.includes(manifest)) this.#uploads.delete(manifest);
+      const isExpired =
+        performance.now() - usedMs > uploadTtlMs || this.#uploads.size > uploadsLimit;
+      if (isExpired || needed.includes(manifest)) this.#uploads.delete(manifest);
     }
   }
 }

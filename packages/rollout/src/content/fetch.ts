@@ -8,7 +8,7 @@ import { ContentUnavailableError } from '../resource/resource.js';
 import { findHolders, type LocateHost } from './locate.js';
 import type { StoreJobs } from './store-jobs.js';
 
-/** What a fetch needs of its agent. */
+/** The agent functionality that a fetch depends on. */
 export interface FetchHost extends LocateHost {
   /** Resolves to undefined if the member does not reply in time. Never rejects. */
   askBatch(
@@ -18,26 +18,35 @@ export interface FetchHost extends LocateHost {
   ): Promise<BatchReply | undefined>;
 }
 
-/** Batches in flight at the same time. With two, the network is not idle while one is written. Each costs the sender memory. */
+/**
+ * Number of batches in flight. Two keep the network busy while one is being written. Each costs
+ * memory on the sender.
+ */
 const parallelBatches = 2;
 
 /**
- * How long a member has to answer. The root is small, and some members do not have the plugin. By default, the engine closes a connection
- * after ten seconds, so a batch that takes longer is lost.
+ * Response timeouts. The root's is short because it is small and some members lack the plugin. By
+ * default, the engine closes a connection after ten seconds, so a batch that takes longer is lost.
  */
-const answerMs = { root: 5_000, batch: 15_000 };
+const responseTimeoutMs = { root: 5_000, batch: 15_000 };
 
-/** How many members get large content directly from another one. A single batch comes from the first member, which is faster. */
+/**
+ * Number of members that fetch large content directly from each sender. A single batch is fetched
+ * from the first member instead, which is faster.
+ */
 const largeFanOut = 2;
 
 /** Exponential backoff between requests for a batch that a member does not have yet. */
 const pollMs = { first: 50, longest: 2_000 };
 
-/** How long to wait for a member without the next batch before asking others. One that has nothing may be about to start its own fetch. */
+/**
+ * How long to wait for a member that lacks the next batch before trying others. Even one that has
+ * nothing may be about to start its own fetch.
+ */
 const waitMs = { later: 20_000, missing: 1_000 };
 
-/** A fetch fails when nothing has arrived for this long. */
-const patienceMs = 60_000;
+/** A fetch fails if it makes no progress for this long. */
+const stallTimeoutMs = 60_000;
 
 interface FetchParts extends FetchOptions {
   readonly manifest: string;
@@ -45,24 +54,27 @@ interface FetchParts extends FetchOptions {
   readonly host: FetchHost;
 }
 
-/** Gets the missing chunks of one manifest in order, so that others can get the first ones from here before the last have arrived. */
+/**
+ * Fetches a manifest's missing chunks in order, so that this node can serve the first ones to
+ * others before the last have arrived.
+ */
 export class Fetch {
   readonly #parts: FetchParts;
   /** The batches that are needed next. */
   #queue: Batch[] = [];
-  /** In batches. Undefined until the manifest itself is here. */
+  /** Counted in batches. Undefined until the manifest itself has been fetched. */
   #progress: { stored: number; readonly total: number } | undefined;
   #progressAtMs = performance.now();
-  /** Members that have sent wrong bytes. They are not asked again. */
+  /** Members that sent corrupt data. They are not asked again. */
   readonly #damaged = new Set<string>();
-  /** Members from `from` that have stopped delivering. They are not waited for again. */
+  /** Members in `from` that stopped delivering. They are not waited for again. */
   readonly #exhausted = new Set<string>();
 
   constructor(parts: FetchParts) {
     this.#parts = parts;
   }
 
-  /** Resolves when everything is here, verified and synced to disk. */
+  /** Resolves when all chunks have been fetched, verified and synced to disk. */
   async run(): Promise<void> {
     const { manifest, jobs, isListOnly } = this.#parts;
     let scrubs = true;
@@ -71,7 +83,8 @@ export class Fetch {
       const missing = await jobs.findMissing({ manifest, withFiles: !isListOnly, scrubs });
       const { batches, remaining } = missing;
       if (batches.length === 0) return;
-      if (batches.join() === previous) throw new Error(`${jobs.dir} loses what is written to it`);
+      if (batches.join() === previous)
+        throw new Error(`${jobs.dir} is losing data that is written to it`);
       previous = batches.join();
       if (scrubs && remaining !== undefined) {
         scrubs = false;
@@ -83,7 +96,7 @@ export class Fetch {
     }
   }
 
-  /** Asks one member after another until the queue is empty. */
+  /** Tries members in turn until the queue is empty. */
   async #askAll(): Promise<void> {
     const { from, host, manifest, signal } = this.#parts;
     const fanOut = this.#queue.length === 1 ? Number.POSITIVE_INFINITY : largeFanOut;
@@ -97,9 +110,9 @@ export class Fetch {
       for (const name of holders) await this.#askOne(name, { mayWait: false });
       if (this.#queue.length === 0) return;
       if (holders.every((name) => this.#damaged.has(name))) continue;
-      if (performance.now() - this.#progressAtMs > patienceMs)
+      if (performance.now() - this.#progressAtMs > stallTimeoutMs)
         throw new ContentUnavailableError(
-          `no member has sent the content for ${patienceMs / 1_000} s (asked: ${holders.join(', ')})`,
+          `no member has sent the content for ${stallTimeoutMs / 1_000} s (asked: ${holders.join(', ')})`,
         );
       await pause(pollMs.longest, signal);
       signal.throwIfAborted();
@@ -115,16 +128,19 @@ export class Fetch {
     );
   }
 
-  /** Gets batches from a member for as long as it has them. With `mayWait`, also waits while the member fetches them itself. */
+  /**
+   * Fetches batches from a member for as long as it has them. With `mayWait`, also waits while that
+   * member is still fetching them.
+   */
   async #askOne(name: string, { mayWait }: { readonly mayWait: boolean }): Promise<void> {
     const { signal, manifest, jobs, host } = this.#parts;
     if (!host.members().some((each) => each.name === name && each.status === 'alive')) return;
     let replies: Promise<BatchReply | undefined>[] = [];
-    let pauseMs = pollMs.first;
+    let backoffMs = pollMs.first;
     for (let batch = this.#queue[0]; batch !== undefined; batch = this.#queue[0]) {
       signal.throwIfAborted();
-      // One request is enough to find out whether the member has more.
-      const inFlight = pauseMs > pollMs.first ? 1 : parallelBatches;
+      // While polling, one request is enough to find out whether the member has more.
+      const inFlight = backoffMs > pollMs.first ? 1 : parallelBatches;
       for (const next of this.#queue.slice(replies.length, inFlight))
         replies.push(this.#ask(name, next));
       const reply = await replies.shift();
@@ -134,13 +150,13 @@ export class Fetch {
         freeBytes(reply.bytes);
         if (!isStored) return void this.#damaged.add(name);
         this.#advance();
-        pauseMs = pollMs.first;
+        backoffMs = pollMs.first;
         continue;
       }
       if (!mayWait || performance.now() - this.#progressAtMs > waitMs[reply.status]) return;
       replies = [];
-      await pause(pauseMs, signal);
-      pauseMs = Math.min(2 * pauseMs, pollMs.longest);
+      await pause(backoffMs, signal);
+      backoffMs = Math.min(2 * backoffMs, pollMs.longest);
     }
   }
 
@@ -154,14 +170,15 @@ export class Fetch {
 
   #ask(name: string, batch: Batch): Promise<BatchReply | undefined> {
     const { host, manifest, signal } = this.#parts;
-    const timeoutMs = batch[0] === 0 ? answerMs.root : answerMs.batch;
+    const timeoutMs = batch[0] === 0 ? responseTimeoutMs.root : responseTimeoutMs.batch;
     return host.askBatch(name, { manifest, batch }, { timeoutMs, signal });
   }
 }
 
 /**
- * The members that a member waits for, the best one first. `members` has the same order everywhere, and the first one has the content. Each
- * member gets it from one before it, and sends it to `fanOut` members after it. So no two members wait for each other.
+ * Returns this member's ancestors in the distribution tree, nearest first. `members` is in the same
+ * order on every node, and its first entry has the content. Each member fetches from an earlier one
+ * and serves `fanOut` later ones, so there are no cycles.
  */
 function sendersOf(self: string, members: readonly string[], fanOut: number): string[] {
   const senders: string[] = [];

@@ -2,7 +2,10 @@ import type { HandlerContext } from '@tserf/agent/plugin';
 import type { ContentState } from '../protocol/content.js';
 
 export interface LocateHost extends Pick<HandlerContext, 'members' | 'self'> {
-  /** Resolves to the replies that came in time, by member. A member without the plugin counts as `missing`. */
+  /**
+   * Resolves to the replies that arrived in time, by member. A member without the plugin counts as
+   * `missing`.
+   */
   askHolders(
     members: readonly string[],
     manifest: string,
@@ -10,18 +13,24 @@ export interface LocateHost extends Pick<HandlerContext, 'members' | 'self'> {
 }
 
 export interface LocateOptions {
-  /** Members that are not asked. */
+  /** Members to skip. */
   readonly except?: ReadonlySet<string>;
-  /** Whether holders count that would not send the files to this node. */
+  /** Whether to include holders that would not send the files to this node. */
   readonly includesRestricted?: boolean;
 }
 
-/** The first question goes to few members, because usually most of them have the files. Each further one goes to twice as many. */
+/**
+ * The first query goes to only a few members, because most usually have the files. Each subsequent
+ * one goes to twice as many.
+ */
 const widths = { first: 16, largest: 128 };
 
 const holdersLimit = 5;
 
-/** Some live members that have all files of a manifest, chosen at random so that the load is spread. Empty if there is none. */
+/**
+ * Returns up to five live members that have all of a manifest's files, chosen at random to spread
+ * the load.
+ */
 export async function findHolders(
   host: LocateHost,
   manifest: string,
@@ -43,7 +52,8 @@ export async function findHolders(
     const states = await host.askHolders(asked, manifest);
     const holders = asked.filter((name) => isHolder(states.get(name)));
     if (holders.length > 0) return holders.slice(0, holdersLimit);
-    // Finding nobody fails a rollout, so one lost reply must not decide that.
+    // Retry silent members once. Finding no holder fails the rollout, and a single lost reply must
+    // not cause that.
     for (const name of asked.filter((each) => !states.has(each) && !retried.has(each))) {
       retried.add(name);
       candidates.push(name);

@@ -15,7 +15,7 @@ type ManifestInput<Name extends ManifestJob> = Omit<
 const jobsModule = new URL('../store/jobs.js', import.meta.url);
 
 export interface StoreJobsOptions {
-  /** A directory of the store's own. */
+  /** A directory used exclusively by this store. */
   readonly dir: string;
   limits(): ManifestLimits;
   /** Aborted when the plugin stops. */
@@ -24,15 +24,21 @@ export interface StoreJobsOptions {
   readonly run?: typeof runJob;
 }
 
-/** The main thread's access to the chunk store. All hashing, copying and compression happens in job threads. */
+/**
+ * The main thread's access to the chunk store. All hashing, copying and compression happens in job
+ * threads.
+ */
 export class StoreJobs {
-  /** The manifests whose files were all here when a job last looked. A busy node must be able to say so without waiting for a thread. */
+  /**
+   * Caches the manifests that were complete at the last check, so that a busy node can respond
+   * without waiting for a thread.
+   */
   readonly complete = new Set<string>();
   readonly #options: StoreJobsOptions;
   #running = 0;
   #collection: Promise<unknown> | undefined;
 
-  /** Creates the directory. Other users cannot read it, because files may contain passwords. */
+  /** Creates the directory, inaccessible to other users because the files may contain passwords. */
   static async open(options: StoreJobsOptions): Promise<StoreJobs> {
     await mkdir(options.dir, { recursive: true, mode: 0o700 });
     return new StoreJobs(options);
@@ -46,7 +52,10 @@ export class StoreJobs {
     return this.#options.dir;
   }
 
-  /** Runs a function of `store/jobs.ts`. Aborting `signal` kills its thread, so pass one only for a job that can take long. */
+  /**
+   * Runs a function from `store/jobs.ts`. Aborting `signal` kills the job's thread, so pass one
+   * only for long-running jobs.
+   */
   async run<Name extends ManifestJob>(
     name: Name,
     input: ManifestInput<Name>,
@@ -62,7 +71,7 @@ export class StoreJobs {
     }
   }
 
-  /** Runs the job `findMissing`, and updates `complete`. */
+  /** Runs the `findMissing` job and updates `complete`. */
   async findMissing(input: ManifestInput<'findMissing'>): Promise<jobs.Missing> {
     const missing = await this.run('findMissing', input);
     if (missing.batches.length > 0) this.complete.delete(input.manifest);
@@ -70,7 +79,10 @@ export class StoreJobs {
     return missing;
   }
 
-  /** False if the store has nothing of a manifest. It needs no thread, because the root always has a pack of its own. */
+  /**
+   * Whether the store has a manifest's root chunk. This needs no job thread, because the root is
+   * always stored in its own pack.
+   */
   hasRoot(manifest: string): Promise<boolean> {
     return access(join(this.dir, packId([{ sha256: manifest }]))).then(
       () => true,
@@ -82,7 +94,10 @@ export class StoreJobs {
     return (await readdir(this.dir)).length === 0;
   }
 
-  /** Deletes all chunks that these manifests do not need. Resolves to false, and does nothing, while another job is running. */
+  /**
+   * Deletes all chunks that these manifests do not reference. Does nothing and resolves to false
+   * while another job is running.
+   */
   async collectGarbage(keep: readonly string[]): Promise<boolean> {
     if (this.#running > 0 || this.#collection !== undefined) return false;
     for (const manifest of this.complete)

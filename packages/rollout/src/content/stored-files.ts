@@ -33,7 +33,8 @@ export class StoredFiles implements Files {
     const { modifiedMs, previous, signal, onProgress } = options;
     const input = { manifest: this.manifest, dir, modifiedMs, previous };
     const write = async () => {
-      // A reflink is verified only after it was made, and a link in the previous version may have led it to a secret.
+      // Keep the directory private for now. A reflink is verified only after it is created, and a
+      // symlink in the previous version could have redirected it to a secret.
       await mkdir(dir, { mode: 0o700 });
       await inSlices(async (from) => {
         const end = await this.#jobs.run('installSlice', { ...input, from }, signal);

@@ -6,30 +6,38 @@ import { Fetch, type FetchHost } from './fetch.js';
 import { findHolders } from './locate.js';
 import type { StoreJobs } from './store-jobs.js';
 
-/** What the transfer needs of its agent. */
+/** The agent functionality that transfers depend on. */
 export type TransferHost = FetchHost & Pick<HandlerContext, 'count'>;
 
 export interface TransferOptions {
   readonly jobs: StoreJobs;
-  /** Whether a member may have the files of a manifest. Others get the same answer as for files that are not here. */
+  /**
+   * Whether a member may read a manifest's files. Other members get the same response as for
+   * missing files.
+   */
   mayRead(manifest: string, member: SerfMember): boolean | Promise<boolean>;
-  /** Whether every member may know that this manifest is here, because a spec names it. */
+  /**
+   * Whether a spec references this manifest, in which case any member may know that this node has
+   * it.
+   */
   isAnnounced(manifest: string): boolean;
-  /** A fetch has filled the disk. What has arrived of it would keep the disk full. */
+  /** Called when a fetch has filled the disk, so that its partial data can be deleted. */
   onDiskFull(manifest: string): Promise<void>;
 }
 
 /**
- * Distributes files between the members of a cluster: each member fetches the chunks that it lacks, and passes them on at the same time.
+ * Distributes files among cluster members. Each member fetches the chunks that it lacks while
+ * serving the ones it has.
  *
- * A query names its sender itself. The answer is sent only if its address is that of the member with this name, so other members cannot
- * use the name. There is no protection from a member that announces a false address for another one to the cluster, from clients of the
- * RPC of a member that may read the files, and, without encryption, from anyone who can read the traffic.
+ * A query's sender name is self-reported, so the response is sent only if the query's address
+ * matches that member's. This prevents impersonation by other members. It does not protect against
+ * a member that announces a false address for another one, against RPC clients of a member that may
+ * read the files, or (without encryption) against eavesdroppers.
  */
 export class Transfer {
   readonly #host: TransferHost;
   readonly #options: TransferOptions;
-  /** By manifest. */
+  /** Keyed by manifest. */
   readonly #running = new Map<string, Promise<void>>();
 
   constructor(host: TransferHost, options: TransferOptions) {
@@ -46,7 +54,8 @@ export class Transfer {
    * Resolves when this node has all files of a manifest.
    *
    * @throws {ContentUnavailableError} If no member can send them.
-   * @throws {Error} If the manifest is invalid or exceeds the limits, the disk is full, or `signal` is aborted.
+   * @throws {Error} If the manifest is invalid or exceeds the limits, the disk is full, or `signal`
+   *   is aborted.
    */
   async fetch(manifest: string, options: FetchOptions): Promise<void> {
     const { jobs } = this.#options;
@@ -62,7 +71,7 @@ export class Transfer {
     await writingTo(jobs.dir, running.catch(freeSpace));
   }
 
-  /** Whether all files of a manifest are here. It does not read them. */
+  /** Whether this node has all of a manifest's files. Does not read them. */
   async has(manifest: string): Promise<boolean> {
     const { jobs } = this.#options;
     if (!(await jobs.hasRoot(manifest))) return false;
@@ -73,13 +82,13 @@ export class Transfer {
     );
   }
 
-  /** Some members that have the files of a manifest: only this node, if it has them itself. */
+  /** Returns some members that have a manifest's files, or just this node if it has them. */
   async locate(manifest: string): Promise<readonly string[]> {
     if (await this.has(manifest)) return [this.#host.self.name];
     return findHolders(this.#host, manifest, { includesRestricted: true });
   }
 
-  /** Replies to a member that looks for the files of a manifest. */
+  /** Responds to a member that is looking for a manifest's files. */
   async stateFor(manifest: string, from: string): Promise<ContentState> {
     const mayRead = await this.#mayRead(manifest, from);
     const mayKnow = mayRead || this.#options.isAnnounced(manifest);
@@ -87,7 +96,7 @@ export class Transfer {
     return mayRead ? 'complete' : 'restricted';
   }
 
-  /** Replies to a member that asks for a batch. */
+  /** Responds to a member's request for a batch. */
   async read({ manifest, batch }: BatchRequest, from: string): Promise<BatchReply> {
     const { jobs } = this.#options;
     if (!(await this.#mayRead(manifest, from))) return { status: 'missing' };

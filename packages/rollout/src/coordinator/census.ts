@@ -24,27 +24,39 @@ import type { Spec } from '../protocol/spec.js';
 /** A lease covers at most this many services. */
 const servicesLimit = 16;
 
-/** How many migrated versions without a commit count. Members that report more cannot push the committed ones out of the next spec. */
+/**
+ * Maximum number of uncommitted migrated versions to consider, so that members that report more
+ * cannot push the committed ones out of the next spec.
+ */
 const uncommittedLimit = 10;
 
-/** How often a silent member is asked. A rollout would go on without it, so one lost reply must not decide that. */
+/**
+ * Number of attempts for an unresponsive member. The rollout would proceed without it, and a single
+ * lost reply must not cause that.
+ */
 const tries = { expected: 3, unexpected: 2 };
 
-/** A member that has never answered, such as a Serf agent, is not waited for again within this time. */
+/**
+ * A member that has never responded, such as a Serf agent, is skipped for this long after a
+ * timeout.
+ */
 const muteMs = 60_000;
 
-/** A member that takes part in a rollout: a target, or a node that only runs the same service. */
-interface Found {
+/** A member involved in a rollout, either as a target or because it runs the same service. */
+interface CensusNode {
   readonly name: string;
-  /** `absent`: a target that has failed or shut down, does not answer, or is left out because it is in maintenance. */
+  /**
+   * `absent` is a target that has failed, has shut down, is unresponsive, or is skipped for
+   * maintenance.
+   */
   readonly role: 'target' | 'bystander' | 'absent';
-  /** The service that a change interrupts on a target. */
+  /** On a target, the service that the change interrupts. */
   readonly service: string | undefined;
-  /** Its offer for a lease. */
+  /** The member's lease offer. */
   readonly offer?: string | undefined;
-  /** What it has said about the services. Undefined if it has not answered. */
+  /** The member's reports on the services. Undefined if it did not respond. */
   readonly reports?: readonly ServiceReport[] | undefined;
-  /** Why it is absent although it is a live member. */
+  /** Why the member is absent despite being alive. */
   readonly silence?: string | undefined;
   /** Whether it is absent because it is in maintenance. */
   readonly isInMaintenance?: boolean;
@@ -54,30 +66,35 @@ interface Found {
 
 export interface Census {
   readonly scope: LeaseScope;
-  /** By name, with this node last. */
-  readonly nodes: readonly Found[];
-  /** Members that are down or silent, and might be targets. */
+  /** Sorted by name, with this node last. */
+  readonly nodes: readonly CensusNode[];
+  /** Members that are down or unresponsive and might be targets. */
   readonly unknown: readonly string[];
-  /** Members that are down or silent, and that others remember as nodes of the services. */
+  /**
+   * Members that are down or unresponsive, and that other nodes remember as running the services.
+   */
   readonly lostPeers: readonly string[];
-  /** The rollouts that hold a lease or wait for one, each with a node that knows of it. Holders come first. */
+  /**
+   * The rollouts that hold or are queued for a lease, each with a node that reported it. Holders
+   * come first.
+   */
   readonly ahead: readonly { readonly node: string; readonly holder: LeaseHolder }[];
-  /** The most recent rollout of the resource that each target remembers. */
+  /** The most recent rollout of the resource, as recorded by each target. */
   readonly lastRollouts: readonly HistoryEntry[];
   /** Whether any live target has a version. */
   readonly hasRelease: boolean;
   /** Whether any live target has a migration. */
   readonly canMigrate: boolean;
-  /** The keys of the versions that must not migrate again, oldest first. */
+  /** The keys of versions whose migration must not run again, oldest first. */
   readonly migrated: readonly string[];
 }
 
-/** Finds out who a rollout concerns. It changes nothing on other members. */
+/** Determines which members a rollout involves. It has no side effects on them. */
 export class CensusTaker {
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
   readonly #antiEntropy: AntiEntropy;
-  readonly #hasAnswered = new Set<string>();
+  readonly #hasResponded = new Set<string>();
   readonly #mutedUntilMs = new Map<string, number>();
 
   constructor(host: RolloutHost, store: SpecStore, antiEntropy: AntiEntropy) {
@@ -91,7 +108,7 @@ export class CensusTaker {
   }
 
   /**
-   * Also fetches the specs that the targets know and this node does not.
+   * Takes the census, and fetches any specs that the targets have and this node lacks.
    *
    * @throws {Error} If no live member is a target.
    */
@@ -103,10 +120,11 @@ export class CensusTaker {
     const host = this.#host;
     this.#forgetDeparted();
     const selected = host.members().filter(await memberSelector(to));
-    // Without patterns, a spec is for all members that have the resource, which only they can tell.
+    // Without patterns, a spec targets all members that have the resource, which can only be
+    // determined by asking them.
     const isExplicit = Object.keys(to).length > 0;
     const alive = selected.flatMap(({ name, status }) => (status === 'alive' ? name : []));
-    const inspected = await this.#askEach(alive, isExplicit, (name) =>
+    const inspected = await this.#askAll(alive, isExplicit, (name) =>
       host.ask(name, 'inspect', { resource }),
     );
     const targets = new Map(
@@ -124,7 +142,7 @@ export class CensusTaker {
     const asked = services.length === 0 ? [...targets.keys()] : liveNames(host);
     const digests = new Map([...targets].map(([name, { digest }]) => [name, digest]));
     const [surveyed] = await Promise.all([
-      this.#askEach(
+      this.#askAll(
         asked.filter((name) => !isSilent(name)),
         false,
         (name) => host.askAgent(name, 'survey', scope),
@@ -134,16 +152,17 @@ export class CensusTaker {
 
     const peers = new Set([...surveyed.values()].flatMap(({ reply }) => reply?.peers ?? []));
     const selectedNames = new Set(selected.map(({ name }) => name));
-    // A restart has nothing to do with a node that neither has a version nor should have one.
+    // A restart ignores nodes that neither have a version nor should have one.
     const isAffected = ({ release }: { readonly release?: string | undefined }) =>
       !isRestart || release !== 'none';
-    // Whatever is being done to a node in maintenance must not fail the rollout, so it reconciles later. If there is no other target, the
-    // rollout is meant for it. A change of the operators must not wait.
+    // Work on a node in maintenance must not fail the rollout, so the node is skipped and
+    // reconciles later. There are two exceptions: if there is no other target, the rollout is
+    // clearly meant for it, and changes to the operators must not be delayed.
     const skipsMaintenance =
       host.action(resource) !== 'admin' &&
       [...targets].some(([name, target]) => isAffected(target) && !isInMaintenance(host, name));
     const stopped = await host.stoppedMembers();
-    const nodes: Found[] = [];
+    const nodes: CensusNode[] = [];
     const unknown: string[] = [];
     for (const { name, status } of host.members()) {
       const survey = surveyed.get(name)?.reply;
@@ -177,7 +196,7 @@ export class CensusTaker {
     }
 
     // The coordinator changes last, because it has to supervise the others.
-    const rank = ({ name }: Found) => Number(name === host.self.name);
+    const rank = ({ name }: CensusNode) => Number(name === host.self.name);
     nodes.sort((one, other) => rank(one) - rank(other) || byCodePoint(one.name, other.name));
     const aheadOf = (field: 'holder' | 'waiter') =>
       nodes.flatMap(({ name: node }) => {
@@ -209,7 +228,7 @@ export class CensusTaker {
     return [...committed, ...others.slice(-uncommittedLimit)];
   }
 
-  async #askEach<Reply>(
+  async #askAll<Reply>(
     names: readonly string[],
     isExpected: boolean,
     ask: (name: string) => Promise<Answer<Reply>>,
@@ -221,7 +240,7 @@ export class CensusTaker {
       for (let count = 0; count < limit && host.member(name)?.status === 'alive'; count += 1) {
         const answer = await ask(name);
         if (answer.failure === 'silent') continue;
-        this.#hasAnswered.add(name);
+        this.#hasResponded.add(name);
         return answer;
       }
       this.#mutedUntilMs.set(name, host.nowMs() + muteMs);
@@ -233,7 +252,7 @@ export class CensusTaker {
   }
 
   #triesFor(name: string, isExpected: boolean): number {
-    if (this.#hasAnswered.has(name) || this.#antiEntropy.isPeer(name)) return tries.expected;
+    if (this.#hasResponded.has(name) || this.#antiEntropy.isPeer(name)) return tries.expected;
     const isMuted = this.#host.nowMs() < (this.#mutedUntilMs.get(name) ?? 0);
     // A member that the operator has selected may have become reachable since the last command.
     if (isMuted) return isExpected ? 1 : 0;
@@ -241,19 +260,21 @@ export class CensusTaker {
   }
 
   #forgetDeparted(): void {
-    for (const known of [this.#hasAnswered, this.#mutedUntilMs])
+    for (const known of [this.#hasResponded, this.#mutedUntilMs])
       for (const name of known.keys()) if (!this.#host.member(name)) known.delete(name);
   }
 }
 
-/** Why a target that is not alive is skipped. */
+/** Returns the reason for skipping a target that is not alive. */
 export function absenceText(hasLeft = false): string {
   return hasLeft ? 'it has shut down' : 'it has failed';
 }
 
 function silenceOf(status: Member['status'], failure: string | undefined): string | undefined {
   if (status !== 'alive') return undefined;
-  return failure === 'incompatible' ? 'it speaks another protocol version' : 'it does not answer';
+  return failure === 'incompatible'
+    ? 'it uses a different protocol version'
+    : 'it is not responding';
 }
 
 function whyNoTargets(
@@ -261,9 +282,9 @@ function whyNoTargets(
 ): string {
   for (const [name, { reply, failure }] of inspected) {
     if (reply?.reason !== undefined) return `${name} says: ${reply.reason}`;
-    if (failure === 'incompatible') return `${name} speaks another protocol version`;
+    if (failure === 'incompatible') return `${name} uses a different protocol version`;
   }
   const silent = [...inspected].find(([, { failure }]) => failure === 'silent');
-  const hint = silent === undefined ? '' : ` (${silent[0]} does not answer)`;
+  const hint = silent === undefined ? '' : ` (${silent[0]} is not responding)`;
   return `no live member has these tags and the plugin${hint}`;
 }

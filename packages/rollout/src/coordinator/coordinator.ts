@@ -20,10 +20,12 @@ import { LeaseHeldError } from './rollout-error.js';
 import { Roster } from './roster.js';
 import { savedRollouts } from './saved-rollout.js';
 
-/** How many finished rollouts are kept for clients that follow them, and for the dashboard. */
+/**
+ * Number of finished rollouts retained for the dashboard and for clients that are following them.
+ */
 const finishedLimit = 20;
 
-/** How many members an agent that knows nothing about a resource asks for their specs. */
+/** Maximum number of members to ask for specs when this agent knows nothing about a resource. */
 const searchLimit = 200;
 
 export interface CoordinatorParts {
@@ -34,7 +36,10 @@ export interface CoordinatorParts {
   readonly antiEntropy: AntiEntropy;
 }
 
-/** Starts the rollouts that clients of this agent ask for, and keeps track of them. Errors are meant for the operator. */
+/**
+ * Starts and tracks the rollouts requested by this agent's clients. Error messages are shown to the
+ * operator.
+ */
 export class Coordinator {
   readonly census: CensusTaker;
   readonly #parts: CoordinatorParts;
@@ -42,7 +47,7 @@ export class Coordinator {
   readonly #drafts: Drafts;
   readonly #queue: Queue;
   readonly #running = new Map<string, Rollout>();
-  /** The latest comes last. */
+  /** Oldest first. */
   #finished: readonly Progress[] = [];
 
   constructor(parts: CoordinatorParts) {
@@ -53,7 +58,7 @@ export class Coordinator {
     this.#queue = new Queue(parts.host);
   }
 
-  /** Continues the rollouts that a restart of the agent has interrupted. */
+  /** Resumes rollouts that were interrupted by an agent restart. */
   resume(): void {
     const { host, store } = this.#parts;
     for (const saved of savedRollouts(host)) {
@@ -64,12 +69,12 @@ export class Coordinator {
     }
   }
 
-  /** The recent rollouts of this coordinator, the running ones last. */
+  /** This coordinator's recent rollouts, with running ones last. */
   get rollouts(): readonly Progress[] {
     return [...this.#finished, ...[...this.#running.values()].map(({ progress }) => progress)];
   }
 
-  /** The specs of `rollouts`, apart from restarts. */
+  /** The specs of `rollouts`, excluding restarts. */
   get specs(): readonly Spec[] {
     const all = [...this.#finished, ...this.#running.values()];
     return all.flatMap(({ spec }) => (spec.isRestart ? [] : spec));
@@ -83,7 +88,10 @@ export class Coordinator {
     return this.#running.get(id)?.progress ?? this.#finished.findLast((each) => each.id === id);
   }
 
-  /** Tells a client whether it can sign now. With a `ticket`, it keeps a place in the queue until then. */
+  /**
+   * Reports whether a client can sign now. With a `ticket`, the client keeps its position in the
+   * queue until then.
+   */
   async turn(change: Change, by: string, ticket: string | undefined): Promise<Turn> {
     try {
       const behind = await this.#queue.ahead(ticket);
@@ -109,13 +117,14 @@ export class Coordinator {
   /** Acquires the leases for a spec, and runs its rollout in the background. */
   async start(envelope: Envelope, privateKey: string, ticket?: string): Promise<StartReply> {
     const { host, store } = this.#parts;
-    let keepsPlace = false;
+    let staysQueued = false;
     try {
       const spec = await this.verified(envelope);
       if (spec.content === undefined) throw new Error('the spec has no content');
       if (new RolloutKey(privateKey).publicKey !== spec.rolloutKey)
-        throw new Error('the key does not belong to the spec');
-      if (this.progress(spec.id) !== undefined) throw new Error('the command was used before');
+        throw new Error('the key does not match the spec');
+      if (this.progress(spec.id) !== undefined)
+        throw new Error('the command was used before');
       const census = await this.census.take(spec);
       const rollout = new Rollout(host, store, spec, {
         envelope,
@@ -133,28 +142,31 @@ export class Coordinator {
         isPromoted: false,
         restarts: 0,
       });
-      keepsPlace = true;
+      staysQueued = true;
       if (!(await rollout.acquireLeases(() => this.#isCurrent(spec, census))))
         return { status: 'outdated' };
-      keepsPlace = false;
+      staysQueued = false;
       this.#supervise(rollout, Promise.resolve());
       return { status: 'started', rollout: spec.id, coordinator: host.self.name };
     } catch (error) {
-      keepsPlace = error instanceof LeaseHeldError;
+      staysQueued = error instanceof LeaseHeldError;
       if (error instanceof LeaseHeldError) return { status: 'waiting', behind: error.holder };
       throw error;
     } finally {
-      if (!keepsPlace) this.#queue.leave(ticket);
+      if (!staysQueued) this.#queue.leave(ticket);
     }
   }
 
-  /** Reads a new spec from a client. Each target verifies it again; this check keeps a bad one from taking their leases. */
+  /**
+   * Parses and verifies a client's new spec. Each target verifies it again, but this check keeps an
+   * invalid spec from acquiring their leases.
+   */
   async verified(envelope: Envelope): Promise<Spec> {
     const { host, store, verifier } = this.#parts;
     if (jsonBytes(envelope) > envelopeLimitBytes)
       throw new Error(`the spec is larger than ${envelopeLimitBytes} bytes`);
     const spec = readSpec(envelope);
-    if (spec === undefined) throw new Error('the command cannot be read');
+    if (spec === undefined) throw new Error('the command is malformed');
     const isSigned = envelope.spec.signature !== undefined;
     if (!isSigned && host.operators?.policy.signatures === 'require')
       throw new Error('this cluster accepts only signed commands: use the command line');
@@ -164,13 +176,14 @@ export class Coordinator {
       throw new Error(rejection.message);
     }
     if (isSigned && host.clockMs() - spec.atMs > commandLifetimeMs)
-      throw new Error(
-        'the command has expired (is the clock of the agent or of the signer wrong?)',
-      );
+      throw new Error('the command has expired (check the clocks of the agent and of the signer)');
     return spec;
   }
 
-  /** This agent may have just started, or missed the last commit, because it is not a target itself. */
+  /**
+   * Syncs the desired state. This agent may have just started, or may have missed the last commit
+   * because it is not a target.
+   */
   async catchUp(resource: string): Promise<void> {
     const { host, store, antiEntropy } = this.#parts;
     await antiEntropy.sync();
@@ -178,7 +191,10 @@ export class Coordinator {
     await antiEntropy.compareWith(shuffled(host, liveNames(host)).slice(0, searchLimit));
   }
 
-  /** Another rollout may have committed between the census and the leases. Under the leases, none can. */
+  /**
+   * Another rollout may have committed between the census and acquiring the leases. While the
+   * leases are held, none can.
+   */
   async #isCurrent(spec: Spec, census: Census): Promise<boolean> {
     const targets = census.nodes.filter(({ role }) => role === 'target').map(({ name }) => name);
     await this.#parts.antiEntropy.compareWith(shuffled(this.#host, targets).slice(0, 3));
@@ -193,19 +209,21 @@ export class Coordinator {
   }
 
   async #waiting(behind: LeaseHolder, change: Change, ticket: string | undefined): Promise<Turn> {
-    // Nodes that a running restart has passed would miss whatever has changed since.
+    // Never attach to a running restart, because the nodes that it has already restarted would miss
+    // any later changes.
     if (change.type === 'restart') return { status: 'waiting', behind };
     const { id: rollout, coordinator, fingerprint } = behind;
     const isRepeated = fingerprint === fingerprintOf(this.#host, this.#drafts.intentOf(change));
     const isRelative = change.type === 'rollback' && change.version === undefined;
     if (!isRepeated && !isRelative) return { status: 'waiting', behind };
-    // It may only be waiting itself, or its coordinator may have died.
+    // The other rollout may itself be queued, or its coordinator may have died.
     const { reply } = await this.#host.ask(coordinator, 'progress', { rollout, offset: 0 });
     if (!reply || !(await this.#isRunning(reply, behind))) return { status: 'waiting', behind };
     if (!isRepeated) {
       if (reply.resource !== change.resource || reply.action === 'restart')
         return { status: 'waiting', behind };
-      // After waiting, "the previous version" would mean another one, and the rollback would undo somebody else's rollout.
+      // After waiting, "the previous version" would refer to a different one, and the rollback
+      // would undo someone else's rollout.
       const cancel = `tserf ${this.#host.kind.command} cancel ${change.resource}`;
       throw new Error(
         `${behind.description} is in progress: undo it with "${cancel}", or repeat this command when it has finished`,
@@ -215,7 +233,10 @@ export class Coordinator {
     return { status: 'running', rollout, coordinator };
   }
 
-  /** A lease may outlast its rollout. And any member can hold one, and would then report a success that never happened. */
+  /**
+   * Verifies that the lease holder is a real, running rollout. A lease can outlive its rollout, and
+   * any member could hold one and report a fake success.
+   */
   async #isRunning(progress: Progress, { id, fingerprint }: LeaseHolder): Promise<boolean> {
     const { host, store, verifier } = this.#parts;
     const spec = readSpec(progress.spec.envelope);

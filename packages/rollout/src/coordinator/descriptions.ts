@@ -6,13 +6,13 @@ import type { Availability, FailureCode } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import type { Roster } from './roster.js';
 
-/** What a command asks for, apart from how fast. */
+/** The change that a command requests, without its plan. */
 export type Intent = Pick<
   Spec,
   'resource' | 'version' | 'content' | 'to' | 'isRollback' | 'isRestart'
 >;
 
-/** How a rollout, or a command that waits for its turn, presents itself to others. */
+/** Describes a rollout or a queued command as a lease holder. */
 export function holderOf(
   host: RolloutHost,
   intent: Intent,
@@ -31,27 +31,27 @@ export function holderOf(
   };
 }
 
-/** Equal for a command and its repetition. */
+/** Returns a hash that is the same for repeated identical commands. */
 export function fingerprintOf({ kind }: RolloutHost, intent: Intent): string {
   const { resource, version, content, to } = intent;
   return hashOfJson([kind.plugin, resource, version, content, to, actionOf(intent)]);
 }
 
-/** Why a rollout cannot go on with the targets that have admitted it, if it cannot. */
+/** Returns an error if the rollout cannot proceed with the targets that admitted it. */
 export function admissionFailure(roster: Roster, spec: Spec): RolloutError | undefined {
   const leased = roster.targets.filter(({ wasGone }) => !wasGone);
   const rejecting = roster.inState('rejected');
-  // A spec from the future would outrank all specs that are signed until its time.
+  // A spec dated in the future would override every spec signed before that time.
   const skewed = rejecting.filter(({ rejection }) => rejection?.code === 'clock-skew');
-  const isHopeless = roster.inState('queued', 'unchanged').length === 0;
-  const [first] = 2 * skewed.length >= leased.length ? skewed : isHopeless ? rejecting : [];
+  const hasNoCandidates = roster.inState('queued', 'unchanged').length === 0;
+  const [first] = 2 * skewed.length >= leased.length ? skewed : hasNoCandidates ? rejecting : [];
   if (first !== undefined)
     return new RolloutError(
       'failed',
       'rejected',
       `${first.name} says: ${first.rejection?.message}`,
     );
-  if (spec.isRestart && isHopeless && roster.inState('unreachable').length === 0)
+  if (spec.isRestart && hasNoCandidates && roster.inState('unreachable').length === 0)
     return new RolloutError(
       'failed',
       'no-release',
@@ -60,14 +60,14 @@ export function admissionFailure(roster: Roster, spec: Spec): RolloutError | und
   return undefined;
 }
 
-/** Explains to the operator why the plan has given up. */
+/** Converts the planner's failure decision into an error for the operator. */
 export function failureOf(
   host: RolloutHost,
   { code, node: name }: { readonly code: FailureCode; readonly node?: string | undefined },
   roster: Roster,
   { version, isRestart }: Spec,
 ): RolloutError {
-  // If no node has failed, none has had its turn.
+  // If no node has failed, none was ever attempted.
   const [node] =
     name === undefined
       ? roster.inState('rejected', 'unreachable', 'skipped')

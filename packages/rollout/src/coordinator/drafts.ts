@@ -15,7 +15,10 @@ import {
 import type { Census } from './census.js';
 import type { Intent } from './descriptions.js';
 
-/** Works out the parts of a spec that its signer cannot know. Errors are meant for the operator. */
+/**
+ * Fills in the parts of a spec that its signer cannot know. Error messages are shown to the
+ * operator.
+ */
 export class Drafts {
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
@@ -27,7 +30,10 @@ export class Drafts {
     this.#verifier = verifier;
   }
 
-  /** What a change means, given the desired state. A rollback after a rollback leads to the same version. */
+  /**
+   * Resolves a change against the desired state. Rollbacks are idempotent: a second one leads to
+   * the same version.
+   */
   intentOf(change: Change): Intent {
     if (change.type === 'update') return change;
     const { resource } = change;
@@ -35,12 +41,15 @@ export class Drafts {
       return { ...currentVersion, resource, to: change.to, isRestart: true };
     const newest = this.#store.newest(resource);
     if (newest?.content === undefined) throw this.#store.noVersionError(resource);
-    // Without a previous version, `draft` explains what is wrong, once the targets have said what they know.
+    // If there is no previous version, `draft` reports the error once the targets have responded.
     const { version, content } = newest.isRollback ? newest : (newest.before ?? newest);
     return { resource, version, content, to: newest.to, isRollback: true };
   }
 
-  /** @param lastRollouts The most recent rollouts of the resource that this node and the targets remember. */
+  /**
+   * @param lastRollouts The resource's most recent rollouts, as recorded by this node and the
+   *   targets.
+   */
   async draft(
     change: Change,
     census: Census,
@@ -69,7 +78,7 @@ export class Drafts {
     return { version, content, to, before, migrated, earliestMs, evidence };
   }
 
-  /** Where a rollback from this update would lead. */
+  /** Returns the version that a rollback of this update would restore. */
   before(intent: Intent, { nodes }: Census): Version | undefined {
     const targets = nodes.flatMap(({ name, role }) =>
       role === 'target' ? (this.#host.member(name) ?? []) : [],
@@ -77,7 +86,7 @@ export class Drafts {
     return versionBefore(intent, this.#store.newestFor(targets, intent.resource));
   }
 
-  /** Whether a spec was drafted before a rollout that has succeeded since. */
+  /** Whether another rollout has succeeded since this spec was drafted. */
   isOutdated(spec: Spec, census: Census): boolean {
     const newest = this.#store.newest(spec.resource);
     if (newest !== undefined && newest.atMs >= spec.atMs) return true;
@@ -102,14 +111,14 @@ export class Drafts {
       const further =
         previous === undefined || newest.isRollback ? '' : ` To go back further, run "${command}"`;
       throw new Error(
-        `nothing to roll back: ${resource} ${failed.version} did not succeed, and its nodes roll back by themselves. The last successful rollout (${newest.version}) still applies.${further}`,
+        `nothing to roll back: ${resource} ${failed.version} did not succeed, and its nodes roll back automatically. The last successful rollout (${newest.version}) still applies.${further}`,
       );
     }
     if (previous === undefined)
       throw new Error(`${resource} had no version before ${newest.version}`);
     if (expected !== undefined && expected !== previous)
       throw new Error(
-        `a rollback of ${resource} leads to ${previous}, not to ${expected} (for another version, roll that one out)`,
+        `a rollback of ${resource} leads to ${previous}, not to ${expected} (to get another version, roll it out explicitly)`,
       );
   }
 

@@ -21,7 +21,7 @@ export const migrationRecordSchema = z.union([
 
 type MigrationRecord = Readonly<z.output<typeof migrationRecordSchema>>;
 
-/** Whether a rollout has to migrate, as far as its census can tell. */
+/** Whether a rollout needs to run a migration, according to its census. */
 export function isMigrationDue(spec: Spec, { canMigrate, migrated }: Census): boolean {
   return canMigrate && actionOf(spec) === 'update' && !migrated.includes(versionKey(spec));
 }
@@ -29,14 +29,17 @@ export function isMigrationDue(spec: Spec, { canMigrate, migrated }: Census): bo
 export interface MigrationContext extends RolloutContext {
   readonly roster: Roster;
   readonly migrations: Migrations;
-  /** Writes the rollout's record, and rejects if it cannot. */
+  /** Saves the rollout's record. Rejects on failure. */
   save(): Promise<void>;
 }
 
-/** The migration of one rollout, as its coordinator sees it. Once a node is chosen, no other is ever asked. */
+/**
+ * The coordinator's view of a rollout's migration. Once a node has been chosen to run it, no other
+ * node is ever asked.
+ */
 export class Migration {
   readonly #context: MigrationContext;
-  /** What the participants have said under this rollout's leases. */
+  /** The participants' `inspect` replies, collected while holding this rollout's leases. */
   readonly #inspected = new Map<Participant, MessageReply<'inspect'> | undefined>();
   #record: MigrationRecord | undefined;
   #surveyBeganMs: number | undefined;
@@ -57,19 +60,19 @@ export class Migration {
     return this.#record?.state === 'due';
   }
 
-  /** Whether it is running, or its success is still being passed on. */
+  /** Whether the migration is running, or its success is still being announced. */
   get isBusy(): boolean {
     return this.#isBusy;
   }
 
-  /** Undefined until it has been started. */
+  /** Undefined until the migration has started. */
   get progress(): MigrationProgress | undefined {
     const record = this.#record;
     if (record === undefined || record.state === 'due') return undefined;
     return { node: record.node, state: record.state };
   }
 
-  /** Why the rollout cannot go on. */
+  /** Set if the migration's outcome prevents the rollout from continuing. */
   get error(): RolloutError | undefined {
     const record = this.#record;
     if (record?.state !== 'failed' && record?.state !== 'unknown') return undefined;
@@ -79,7 +82,7 @@ export class Migration {
       : new RolloutError('interrupted', 'migration-interrupted', reason);
   }
 
-  /** Adds the migration to the progress of the node that runs it. */
+  /** Merges the migration's state into the progress of the node that runs it. */
   amend(progress: NodeProgress): NodeProgress {
     const { name } = progress;
     const record = this.#record;
@@ -91,10 +94,10 @@ export class Migration {
   }
 
   /**
-   * Call it instead of the first `apply`, for as long as it `isDue`. It either asks the participants or starts the migration, so that
-   * the start always follows a fresh decision.
+   * Called instead of the first `apply` while `isDue` is true. Each call either surveys the
+   * participants or starts the migration, so that the start always follows a fresh decision.
    *
-   * @throws {RolloutError} If it cannot be started.
+   * @throws {RolloutError} If the migration cannot be started.
    */
   async advance(sources: readonly string[]): Promise<void> {
     const { roster } = this.#context;
@@ -103,7 +106,7 @@ export class Migration {
     await (unheard.length > 0 ? this.#survey(unheard) : this.#start(sources));
   }
 
-  /** Continues after a restart of the coordinator. */
+  /** Resumes after a coordinator restart. */
   resume(sources: readonly string[]): void {
     const record = this.#record;
     if (record?.state === 'succeeded') this.#keepBusy(this.#announce());
@@ -112,24 +115,29 @@ export class Migration {
     if (node !== undefined) this.#keepBusy(this.#run(node, sources));
   }
 
-  /** The rollout ends, so nobody will learn the outcome of a migration that is still running. */
+  /**
+   * Called when the rollout finishes. The outcome of a migration that is still running will remain
+   * unknown.
+   */
   close(): void {
     if (this.#record?.state === 'running')
       this.#record = { ...this.#record, state: 'unknown', reason: 'it was still migrating' };
   }
 
-  /** The migration of an earlier rollout may have succeeded since the census, or may still be running. */
+  /**
+   * An earlier rollout's migration may have succeeded since the census, or may still be running.
+   */
   async #survey(nodes: readonly Participant[]): Promise<void> {
     const { host, spec, changed } = this.#context;
     this.#surveyBeganMs ??= host.nowMs();
-    const isPatient = host.nowMs() - this.#surveyBeganMs < pluginSilenceMs;
+    const isWithinTimeout = host.nowMs() - this.#surveyBeganMs < pluginSilenceMs;
     const input = { resource: spec.resource, versionKey: versionKey(spec) };
     const inspections = nodes.map(async (node) => {
       const { reply, failure } = await host.ask(node.name, 'inspect', input);
       const target = reply?.status === 'target' ? reply : undefined;
       if (target?.migrated?.includes(input.versionKey)) this.#record = undefined;
       if (target?.migration === 'running') this.#surveyBeganMs = host.nowMs();
-      else if (failure !== 'silent' || !isPatient) this.#inspected.set(node, reply);
+      else if (failure !== 'silent' || !isWithinTimeout) this.#inspected.set(node, reply);
     });
     await Promise.all(inspections);
     if (nodes.every((node) => this.#inspected.has(node))) changed();
@@ -141,16 +149,17 @@ export class Migration {
       const reply = this.#inspected.get(node);
       return reply?.status === 'target' ? reply.migration : undefined;
     };
-    const able = roster.inState('waiting').filter((node) => stateOf(node) !== undefined);
-    if (able.length === 0)
+    const eligible = roster.inState('waiting').filter((node) => stateOf(node) !== undefined);
+    if (eligible.length === 0)
       throw new RolloutError(
         'failed',
         'migration-failed',
         'no target that has the migration is ready',
       );
-    // An interrupted migration may have outlived its agent, and only its own node can wait for it.
-    const interrupted = able.filter((node) => stateOf(node) === 'interrupted');
-    const node = chooseMigrator(interrupted.length > 0 ? interrupted : able);
+    // An interrupted migration may have outlived its agent, and only the node that started it can
+    // wait for it.
+    const interrupted = eligible.filter((node) => stateOf(node) === 'interrupted');
+    const node = chooseMigrator(interrupted.length > 0 ? interrupted : eligible);
     if (node === undefined) return;
     this.#record = { state: 'running', node: node.name };
     try {
@@ -185,11 +194,14 @@ export class Migration {
     this.#output = outcome.output;
   }
 
-  /** Repeating the step is safe, because a node runs it once for each rollout. Resolves to undefined after `close`. */
+  /**
+   * Retrying the step is safe, because a node runs it at most once per rollout. Resolves to
+   * undefined after `close`.
+   */
   async #drive(node: Participant, sources: readonly string[]): Promise<StepOutcome | undefined> {
     const { host, spec } = this.#context;
     const name = { resource: spec.resource, rollout: spec.id, step: 'migrate' } as const;
-    let heardMs = host.nowMs();
+    let lastHeardMs = host.nowMs();
     while (this.#record?.state === 'running') {
       const polled = await host.ask(node.name, 'poll', name);
       const { reply } =
@@ -200,14 +212,14 @@ export class Migration {
               sources: [...sources],
             })
           : polled;
-      if (reply !== undefined) heardMs = host.nowMs();
+      if (reply !== undefined) lastHeardMs = host.nowMs();
       if (reply?.status === 'done' || reply?.status === 'failed') return reply;
       if (reply?.status === 'rejected' && reply.code !== 'lease-expired')
         return { status: 'failed', reason: reply.message, isInterrupted: true };
-      if (reply === undefined && (node.isGone || host.nowMs() - heardMs > pluginSilenceMs))
+      if (reply === undefined && (node.isGone || host.nowMs() - lastHeardMs > pluginSilenceMs))
         return {
           status: 'failed',
-          reason: 'it stopped answering during the migration',
+          reason: 'it stopped responding during the migration',
           isInterrupted: true,
         };
       if (reply?.status === 'running') this.#phase = reply.phase && clipReason(reply.phase);
@@ -219,12 +231,15 @@ export class Migration {
     return undefined;
   }
 
-  /** All participants remember the success, so that it outlives this rollout and the node that had it. */
+  /**
+   * Records the success on all participants, so that it outlives this rollout and the node that ran
+   * the migration.
+   */
   async #announce(): Promise<void> {
     const { host, spec, key, roster, migrations } = this.#context;
     const input = { envelope: spec.envelope, proof: key.prove(spec.id, { type: 'migrated' }) };
     await migrations.add(spec);
-    await roster.tell((name) => host.ask(name, 'migrated', input), {
+    await roster.broadcast((name) => host.ask(name, 'migrated', input), {
       needsQuorum: false,
       nodes: roster.all,
     });

@@ -17,16 +17,19 @@ import type { Spec } from '../protocol/spec.js';
 import type { Availability, NodeStep, PlanNode } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 
-/** How old a report may be when a step relies on it. */
+/** Maximum age of a report that a step may rely on. */
 const recentMs = 3_000;
 
-/** Interval between requests to a node whose state is about to change, or that is silent or busy. */
+/** Polling interval for a node that is unresponsive, busy, or about to change state. */
 export const retryMs = 500;
 
-/** A node that has left may only be restarting its agent. */
+/** Grace period for a node that has left, since it may just be restarting its agent. */
 const restartMs = 10_000;
 
-/** How long the plugin may be absent on a node that keeps its lease. The agent renews that, even if the plugin has stopped. */
+/**
+ * How long the plugin may be unresponsive on a node whose lease is still valid. The agent renews
+ * leases even if the plugin has stopped.
+ */
 export const pluginSilenceMs = 2 * leaseTtlMs;
 
 const runningStates = {
@@ -43,44 +46,50 @@ const finishedStates = {
   undo: { done: 'undone', failed: 'undo-failed' },
 } as const satisfies Record<NodeStep, Record<StepOutcome['status'], NodeState>>;
 
-/** The steps that take a service out, with the state from which they start. */
+/** Maps each step that takes a service down to the state in which it starts. */
 const statesBefore: Partial<Record<NodeStep, NodeState>> = { apply: 'waiting', undo: 'done' };
 
-/** What the coordinator knows of a node, also after a restart. */
+/** The coordinator's record of a node, which persists across restarts. */
 export const participantSchema = z.object({
   name: z.string(),
-  /** Missing for a bystander. */
+  /** Undefined for a bystander. */
   state: z.enum(nodeStates).optional(),
   service: z.string().optional(),
   reason: z.string().optional(),
   isCanary: z.boolean().default(false),
   isConfirmed: z.boolean().default(false),
-  /** Its service was down before this rollout changed it. */
+  /** Whether the node's service was already down before this rollout changed it. */
   wasDown: z.boolean().default(false),
   wasGone: z.boolean().default(false),
-  /** It was down when the rollout began, but other nodes remember that it runs the service. */
+  /**
+   * Whether the node was down when the rollout started, but other nodes remember that it runs the
+   * service.
+   */
   isLostPeer: z.boolean().default(false),
   token: z.string().optional(),
 });
 
 export type ParticipantRecord = z.output<typeof participantSchema>;
 
-/** What the participants of a rollout share. */
+/** State shared by all participants of a rollout. */
 export interface RolloutContext {
   readonly host: RolloutHost;
   readonly spec: Spec;
   readonly key: RolloutKey;
   readonly scope: LeaseScope;
   readonly holder: LeaseHolder;
-  /** Whether the availability rule allows this node to go out now. */
+  /** Whether the availability rule allows this node to be taken out of service now. */
   canSpare(node: Participant): Promise<boolean>;
-  /** Something has happened that may change the next decision. */
+  /** Signals a change that may affect the next decision. */
   changed(): void;
-  /** The rollout cannot continue. */
+  /** Stops the rollout because it cannot continue. */
   interrupt(error: RolloutError): void;
 }
 
-/** One node in a rollout, as its coordinator sees it. It keeps the node's lease alive, and drives one step at a time. */
+/**
+ * The coordinator's view of one node in a rollout. It keeps the node's lease alive and drives one
+ * step at a time.
+ */
 export class Participant implements PlanNode {
   readonly name: string;
   readonly service: string | undefined;
@@ -90,7 +99,7 @@ export class Participant implements PlanNode {
   isCanary: boolean;
   isConfirmed: boolean;
   wasGone: boolean;
-  /** Why it has rejected the spec. */
+  /** Why the node rejected the spec. */
   rejection: Rejection | undefined;
   readonly #context: RolloutContext;
   readonly #wakeup: Wakeup;
@@ -98,12 +107,14 @@ export class Participant implements PlanNode {
   #phase: string | undefined;
   #reason: string | undefined;
   #output: string | undefined;
-  #heardMs: number;
-  /** A coordinator that has just started takes all other members for failed ones, until it has met them. */
+  #lastHeardMs: number;
+  /**
+   * A freshly started coordinator considers all other members failed until it has heard from them.
+   */
   #wasSeenAlive = false;
-  /** Its agent has reported the service of this target at least once. */
+  /** Whether this target's agent has ever reported its service. */
   #hasReported = false;
-  /** Since when it no longer does. */
+  /** When the agent stopped reporting the service. */
   #unreportedMs: number | undefined;
   #isStopped = false;
 
@@ -122,7 +133,7 @@ export class Participant implements PlanNode {
     this.#wakeup = new Wakeup(host);
     this.#wasDown = record.wasDown;
     this.#reason = record.reason;
-    this.#heardMs = host.nowMs();
+    this.#lastHeardMs = host.nowMs();
   }
 
   get record(): ParticipantRecord {
@@ -137,7 +148,7 @@ export class Participant implements PlanNode {
     return state && { name, state, phase: this.#phase, reason: this.#reason, output: this.#output };
   }
 
-  /** The step that it is in. */
+  /** The step that the node is currently running. */
   get step(): NodeStep | undefined {
     return (Object.keys(runningStates) as NodeStep[]).find(
       (step) => runningStates[step] === this.state,
@@ -148,15 +159,17 @@ export class Participant implements PlanNode {
     return this.#context.host.nowMs() - this.lease.confirmedMs < recentMs;
   }
 
-  /** Whether it has died, left, or been silent for as long as a lease lasts. It may come back. */
+  /**
+   * Whether the node has failed, left, or been unresponsive for a full lease TTL. It may come back.
+   */
   get isGone(): boolean {
     if (this.wasGone) return true;
     if (this.lease.isFresh) return false;
     const { host } = this.#context;
-    const silentMs = host.nowMs() - this.#heardMs;
+    const silentMs = host.nowMs() - this.#lastHeardMs;
     const status = this.#wasSeenAlive ? host.member(this.name)?.status : 'alive';
     if (status === 'failed') return true;
-    // A step may restart the agent, which then leaves for a while.
+    // A step may restart the agent, which then leaves the cluster temporarily.
     const mayReturn = status === 'alive' || this.state === 'applying' || this.state === 'undoing';
     return silentMs > (mayReturn ? leaseTtlMs : restartMs);
   }
@@ -184,16 +197,16 @@ export class Participant implements PlanNode {
       this.#hasReported = true;
       this.#unreportedMs = undefined;
     } else if (this.#hasReported) this.#unreportedMs ??= host.nowMs();
-    if (result.status !== 'silent') this.#heardMs = host.nowMs();
+    if (result.status !== 'silent') this.#lastHeardMs = host.nowMs();
     return result;
   }
 
-  /** Keeps the lease in the background until `stop`. */
+  /** Renews the lease in the background until `stop` is called. */
   startRenewing(): void {
     if (!this.wasGone) inBackground(this.#context.host, this.#renewContinuously());
   }
 
-  /** Asks for a new report soon. */
+  /** Schedules an early refresh of the node's report. */
   refresh(): void {
     this.#wakeup.notify();
   }
@@ -203,14 +216,14 @@ export class Participant implements PlanNode {
     this.#wakeup.notify();
   }
 
-  /** Binds a message to the node's present lease. */
+  /** Returns the fencing token and proof that bind a message to the node's current lease. */
   grant(type: 'admit' | StepName) {
     const { key, spec } = this.#context;
     const fencingToken = this.lease.token ?? 'none';
     return { fencingToken, proof: key.prove(spec.id, { type, node: this.name, fencingToken }) };
   }
 
-  /** Has a target verify the spec, and notes whether it has to change. */
+  /** Asks a target to verify the spec, and records whether it needs to change. */
   async admit(): Promise<'answered' | 'verifying' | 'silent'> {
     const { host, spec } = this.#context;
     const verifies = this.state === 'queued';
@@ -223,24 +236,24 @@ export class Participant implements PlanNode {
       return 'silent';
     }
     if (reply.status === 'rejected') this.#reject(reply);
-    else if (reply.holds === 'nothing') this.#leaveOut('skipped', 'it has no release yet');
+    else if (reply.holds === 'nothing') this.#exclude('skipped', 'it has no release yet');
     else if (this.state === 'queued') {
       // A rollout also repairs drift, and restarts a service that is down.
       if (reply.holds === 'intact' && this.availability(this.service) !== 'down')
         this.state = 'unchanged';
     } else if (reply.holds === 'other' && this.#isSettled && !spec.isRestart)
-      this.#leaveOut('skipped', 'it has lost the version');
+      this.#exclude('skipped', 'it no longer has the version');
     return 'answered';
   }
 
-  /** Gives up on a target that has not started to change. It reconciles when it can. */
+  /** Gives up on a target that has not started changing. It will reconcile later. */
   skip(): void {
     const status = this.#context.host.member(this.name)?.status;
-    if (status === 'alive') this.#leaveOut('unreachable', 'it does not answer');
-    else this.#leaveOut('skipped', status === 'failed' ? 'it has failed' : 'it has left');
+    if (status === 'alive') this.#exclude('unreachable', 'it is not responding');
+    else this.#exclude('skipped', status === 'failed' ? 'it has failed' : 'it has left');
   }
 
-  /** Enters a step. The node is told by `run`, after the coordinator has saved that. */
+  /** Marks a step as started. `run` notifies the node after the coordinator has persisted this. */
   begin(step: NodeStep): void {
     if (step === 'prepare' || step === 'apply')
       this.#wasDown = this.availability(this.service) === 'down';
@@ -248,7 +261,10 @@ export class Participant implements PlanNode {
     this.#phase = undefined;
   }
 
-  /** Drives the step that the node is in, in the background. With `isRepeated`, the node may have been told before. */
+  /**
+   * Drives the current step in the background. `isRepeated` means that the node may already have
+   * received it.
+   */
   run(sources: readonly string[], { isRepeated = false } = {}): void {
     const { step } = this;
     if (step !== undefined)
@@ -256,8 +272,9 @@ export class Participant implements PlanNode {
   }
 
   /**
-   * For a target whose agent does not report its service. That is normal before the first version of a file has arrived. Later, it means
-   * that the plugin is restarting, or that a reload has removed the plugin or the resource, so nothing may rely on the node.
+   * The availability assumed for a target whose agent does not report its service. That is normal
+   * before a file's first version has arrived. Afterward, it means that the plugin is restarting,
+   * or that a reload removed the plugin or the resource, so the node cannot be relied on.
    */
   get #assumedAvailability(): Availability {
     if (this.#unreportedMs === undefined) return 'serving';
@@ -272,11 +289,12 @@ export class Participant implements PlanNode {
     const { host, spec } = this.#context;
     const name = { resource: spec.resource, rollout: spec.id, step };
     const stateBefore = statesBefore[step];
-    // Such a step is not repeated blindly, because the other nodes may have stopped serving since it was decided.
+    // Disruptive steps are not retried blindly, because other nodes may have stopped serving since
+    // the decision was made.
     const isGuarded = stateBefore !== undefined;
     let isPolling = isGuarded && isRepeated;
     let wasStarted = false;
-    let isVoid = false;
+    let isFencedOff = false;
     let silentSinceMs: number | undefined;
     while (!this.#isStopped && this.step === step) {
       const { reply } = isPolling
@@ -288,9 +306,11 @@ export class Participant implements PlanNode {
           });
       if (this.step !== step) break;
       silentSinceMs = reply === undefined ? (silentSinceMs ?? host.nowMs()) : undefined;
-      const isMute = silentSinceMs !== undefined && host.nowMs() - silentSinceMs > pluginSilenceMs;
+      const isUnresponsive =
+        silentSinceMs !== undefined && host.nowMs() - silentSinceMs > pluginSilenceMs;
       if (reply?.status === 'done' || reply?.status === 'failed') {
-        // The next decision needs the state of the service after the step. A request that is in flight may be older.
+        // The next decision needs the service's state after the step. Renew twice, because a
+        // request already in flight may predate it.
         if (step !== 'prepare') await this.keepLease().then(() => this.keepLease());
         this.#finish(step, reply);
       } else if (reply?.status === 'started' || reply?.status === 'running') {
@@ -299,17 +319,17 @@ export class Participant implements PlanNode {
         if (reply.status === 'running') this.#phase = reply.phase && clipReason(reply.phase);
       } else if (reply?.status === 'rejected' && reply.code !== 'lease-expired') {
         this.#reject(reply);
-      } else if (reply === undefined && (this.isGone || isMute)) {
-        // A node that dies in the middle of a change may have been killed by it.
-        const reason = 'it stopped answering during the change';
+      } else if (reply === undefined && (this.isGone || isUnresponsive)) {
+        // If a node dies in the middle of a change, the change may be the cause.
+        const reason = 'it stopped responding during the change';
         if (wasStarted && step !== 'prepare') this.#finish(step, { status: 'failed', reason });
         else this.skip();
       } else if (reply?.status === 'not-started' && isGuarded) {
-        // The step is withdrawn only if it had not started by the time that its proof became void.
+        // Withdraw the step only if it still has not started after its proof was invalidated.
         if (await this.#context.canSpare(this)) {
           isPolling = false;
-          isVoid = false;
-        } else if (!isVoid) isVoid = await this.#replaceLease();
+          isFencedOff = false;
+        } else if (!isFencedOff) isFencedOff = await this.#replaceLease();
         else if (this.step === step) this.state = stateBefore;
       } else {
         isPolling = isGuarded || (isPolling && reply === undefined);
@@ -322,7 +342,10 @@ export class Participant implements PlanNode {
     this.#context.changed();
   }
 
-  /** Gets a new fencing token, so that a delayed or recorded step cannot start anymore. Resolves to whether that has worked. */
+  /**
+   * Acquires a new fencing token, so that a delayed or replayed step can no longer start. Resolves
+   * to whether it succeeded.
+   */
   async #replaceLease(): Promise<boolean> {
     await this.lease.release();
     if (!this.#isStopped) await this.keepLease();
@@ -336,7 +359,8 @@ export class Participant implements PlanNode {
     this.#phase = undefined;
     this.isConfirmed = step === 'check';
     if (outcome.status === 'done') return;
-    // If a restart has cured the node on its previous version, the new one is to blame after all.
+    // If the node recovered once restarted on its previous version, the new version is at fault
+    // after all.
     if (this.state === 'failed' && this.#wasDown && !outcome.isRestored) this.state = 'still-down';
     this.#reason = clipReason(outcome.reason);
     this.#output = outcome.output;
@@ -349,13 +373,13 @@ export class Participant implements PlanNode {
     if (code === 'superseded')
       this.#context.interrupt(new RolloutError('interrupted', code, `${this.name}: ${message}`));
     this.rejection = rejection;
-    // The machine was recreated, or has given up on the rollout while it was cut off.
+    // The machine was recreated, or abandoned the rollout while it was partitioned.
     if (code === 'unknown-rollout' || code === 'finished' || code === 'superseded' || hasChanged)
-      this.#leaveOut('skipped', message);
-    else this.#leaveOut('rejected', message);
+      this.#exclude('skipped', message);
+    else this.#exclude('rejected', message);
   }
 
-  #leaveOut(state: NodeState, reason: string): void {
+  #exclude(state: NodeState, reason: string): void {
     this.state = state;
     this.#phase = undefined;
     this.#reason = clipReason(reason);
@@ -364,20 +388,21 @@ export class Participant implements PlanNode {
   async #renewContinuously(): Promise<void> {
     const { host, scope, changed, interrupt } = this.#context;
     let needsAdmission = false;
-    // The first pause is random, to spread the renewals of many nodes.
+    // Jitter the first delay to spread out the renewals of many nodes.
     for (let pauseMs = renewMs * (0.5 + host.random() / 2); !this.#isStopped; pauseMs = renewMs) {
       const states = [this.service, ...scope.services].map((service) => this.availability(service));
       const isSettling = this.step === undefined && states.some(isUnsettled);
-      const isSoon = isSettling || needsAdmission || !this.lease.isFresh;
-      await this.#wakeup.sleep(isSoon ? (this.isGone ? recentMs : retryMs) : pauseMs);
+      const pollsFast = isSettling || needsAdmission || !this.lease.isFresh;
+      await this.#wakeup.sleep(pollsFast ? (this.isGone ? recentMs : retryMs) : pauseMs);
       if (this.#isStopped) return;
       const result = await this.keepLease();
-      // After a restart of this agent, the node may still count its own earlier lease.
+      // After this agent restarts, the node may still report this rollout's earlier lease as held.
       if (result.status === 'held' && result.by.id !== this.#context.spec.id) {
         const reason = `${this.name} is now leased to ${result.by.description}`;
         interrupt(new RolloutError('interrupted', 'lease-lost', reason));
       }
-      // A new lease means that the node has restarted or was cut off, so it may have changed.
+      // A new lease means that the node restarted or was partitioned, so its state may have
+      // changed.
       needsAdmission ||= result.status === 'granted';
       if (needsAdmission && this.lease.isFresh)
         needsAdmission = this.#isSettled && (await this.admit()) !== 'answered';

@@ -1,10 +1,14 @@
-// The decisions of a coordinator, as pure functions. See docs/internals/protocol/rollouts.md, "Availability" and "Order of the steps".
+// The coordinator's decision logic, as pure functions. See docs/internals/protocol/rollouts.md,
+// "Availability" and "Order of the steps".
 
 import type { ServiceAvailability } from '@tserf/agent/plugin';
 import type { StepName } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';
 
-/** `unknown`: the node has not answered its last renewal. `gone`: it has died, left, or been silent for too long. */
+/**
+ * `unknown` means that the node did not respond to its last renewal. `gone` means that it has
+ * failed, left, or been unresponsive for too long.
+ */
 export type Availability = ServiceAvailability | 'unknown' | 'gone';
 
 export interface PlanNode {
@@ -13,32 +17,38 @@ export interface PlanNode {
   readonly state: NodeState | undefined;
   /** The service that a change interrupts on this target. */
   readonly service: string | undefined;
-  /** It started before the version was proven. */
+  /** Whether the node started changing before the version was proven. */
   readonly isCanary: boolean;
-  /** A canary that has been checked once more. */
+  /** Whether this canary has passed its second health check. */
   readonly isConfirmed: boolean;
-  /** It was already gone when the rollout began, so the batch size does not include it. */
+  /**
+   * Whether the node was already gone when the rollout started. Such nodes don't count toward the
+   * batch size.
+   */
   readonly wasGone: boolean;
-  /** Its last report is new enough to rely on for starting a step. */
+  /** Whether the node's last report is recent enough to base a step on. */
   readonly isRecent: boolean;
-  /** Undefined if it does not run the service. Without a service, a reachable target counts as `serving`. */
+  /**
+   * Returns undefined if the node does not run the service. If there is no service, a reachable
+   * target counts as `serving`.
+   */
   availability(service: string | undefined): Availability | undefined;
 }
 
 export interface Limits {
   readonly canary: number;
-  /** How many nodes may be out of service at the same time. */
+  /** Maximum number of nodes that may be out of service at the same time. */
   readonly batch: number;
   readonly maxFailures: number;
   readonly allowDowntime: boolean;
-  /** Whether to hold after the canaries. */
+  /** Whether to pause after the canaries. */
   readonly pauses: boolean;
 }
 
-/** The steps that each target takes for itself. */
+/** The steps that run on every target. */
 export type NodeStep = Exclude<StepName, 'migrate'>;
 
-/** Start a step on these nodes, ask them for a new report, or wait for something to change. */
+/** Either start a step on these nodes, refresh their reports, or wait for a change. */
 export type Action =
   | { readonly type: NodeStep | 'refresh'; readonly nodes: readonly string[] }
   | { readonly type: 'wait' };
@@ -53,12 +63,12 @@ export type UpdateDecision =
 
 type UndoDecision = Action | { readonly type: 'finish' };
 
-/** How many nodes fetch the content at the same time. */
+/** Maximum number of nodes that fetch the content concurrently. */
 const preparingLimit = 50;
 
 const wait = { type: 'wait' } as const;
 
-/** Decides what an update does next. `nodes` are in the order in which equal candidates change. */
+/** Decides the next action of an update. The order of `nodes` breaks ties between candidates. */
 export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): UpdateDecision {
   const failed = inState(nodes, 'failed');
   const fatal = failed.length > limits.maxFailures ? failed[0] : failed.find((n) => n.isCanary);
@@ -66,7 +76,8 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   const last = limits.allowDowntime ? undefined : irreplaceableNode(nodes);
   if (last !== undefined) return { type: 'fail', code: 'last-serving-node', node: last.name };
 
-  // No node changes before all have accepted the content. One that is busy with an earlier change, or silent, does not hold up the others.
+  // No node changes until all have accepted the content. A node that is unresponsive, or busy with
+  // an earlier change, does not block the others.
   const queued = inState(nodes, 'queued');
   const preparing = inState(nodes, 'preparing').filter(
     (node) => !isIn(node, 'changing', 'unknown'),
@@ -81,8 +92,8 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   const missingCanaries = limits.canary - proven.length;
   const canaries = proven.filter((node) => node.isCanary);
   const unconfirmed = canaries.filter((node) => !node.isConfirmed && !isIn(node, 'gone'));
-  const sick = unconfirmed.filter((node) => node.state === 'done' && isIn(node, 'down'));
-  if (sick.length > 0) return act('check', sick);
+  const unhealthy = unconfirmed.filter((node) => node.state === 'done' && isIn(node, 'down'));
+  if (unhealthy.length > 0) return act('check', unhealthy);
   if (missingCanaries <= 0 || (remaining.length === 0 && !isBusy)) {
     if (limits.pauses && canaries.length > 0) return isBusy ? wait : { type: 'pause' };
     if (unconfirmed.length > 0 && remaining.length > 0)
@@ -93,23 +104,35 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   return nextBatch('apply', inState(nodes, 'waiting'), { ...limits, canaryRoom }, nodes);
 }
 
-/** The nodes that show that the version works. A canary that has died before its second check does not. */
+/**
+ * Returns the nodes that prove that the version works. A canary that died before its second check
+ * does not count.
+ */
 export function provenNodes(nodes: readonly PlanNode[]): PlanNode[] {
   const isLost = (node: PlanNode) => node.isCanary && !node.isConfirmed && isIn(node, 'gone');
   return updatedNodes(nodes).filter((node) => !isLost(node));
 }
 
-/** The nodes that have passed their health check on the version. A file on a node whose app has no release was not checked. */
+/**
+ * Returns the nodes that passed their health check on the new version. A file on a node whose app
+ * has no release is never checked.
+ */
 function updatedNodes(nodes: readonly PlanNode[]): PlanNode[] {
   return inState(nodes, 'done', 'checking').filter((node) => !isIn(node, 'empty'));
 }
 
-/** Decides what a failed restart does next. There is nothing to undo, so it only waits for the steps that are running. */
+/**
+ * Decides the next action of a failed restart. There is nothing to undo, so it only waits for
+ * running steps.
+ */
 export function decideStop(nodes: readonly PlanNode[]): UndoDecision {
   return nodes.some(isChanging) ? wait : { type: 'finish' };
 }
 
-/** Decides what undoing a failed rollout does next. A changed node that is the last one serving stays as it is. */
+/**
+ * Decides the next action when undoing a failed rollout. A changed node is left alone if it is the
+ * last one serving.
+ */
 export function decideUndo(limits: Limits, nodes: readonly PlanNode[]): UndoDecision {
   const changed = inState(nodes, 'done').filter((node) => !isIn(node, 'gone'));
   const canaryRoom = Number.POSITIVE_INFINITY;
@@ -121,7 +144,7 @@ export function decideUndo(limits: Limits, nodes: readonly PlanNode[]): UndoDeci
   return mayChange ? wait : { type: 'finish' };
 }
 
-/** The node that runs a migration: the first of those that are the healthiest. */
+/** Chooses the node to run a migration, preferring the healthiest. */
 export function chooseMigrator<Node extends PlanNode>(
   candidates: readonly Node[],
 ): Node | undefined {
@@ -133,7 +156,7 @@ export function chooseMigrator<Node extends PlanNode>(
   );
 }
 
-/** The node that keeps serving while `node` changes. Recent reports are preferred. */
+/** Returns a node that keeps serving while `node` changes, preferring one with a recent report. */
 export function witnessFor<Node extends PlanNode>(
   node: Node,
   nodes: readonly Node[],
@@ -142,14 +165,19 @@ export function witnessFor<Node extends PlanNode>(
   return nodes.find((each) => each === witness);
 }
 
-/** Whether the service can still do without a node that was chosen earlier, but has not begun its step. */
+/**
+ * Whether the service can still spare a node that was chosen earlier but has not started its step.
+ */
 export function isSpare(node: PlanNode, nodes: readonly PlanNode[]): boolean {
   if (node.service === undefined || serversOf(nodes, node.service).length < 2) return true;
   if (node.isRecent && isIn(node, 'down', 'drained', 'empty')) return true;
   return witnessFor(node, nodes)?.isRecent ?? false;
 }
 
-/** Chooses the nodes that change now. Those that serve nothing go first, because changing them costs no capacity. */
+/**
+ * Chooses the next batch. Nodes that are not serving go first, because changing them costs no
+ * capacity.
+ */
 function nextBatch(
   step: 'apply' | 'undo',
   candidates: readonly PlanNode[],
@@ -175,16 +203,18 @@ function nextBatch(
     taking.add(node);
   }
 
-  // The invariant rests on one report for each service: that of a node that goes on serving, or else those of the nodes that seem not to.
+  // For each service, the invariant relies on the report of a node that keeps serving or, failing
+  // that, on the reports of the nodes that appear not to be serving.
   const services = new Set(starting.map(({ service }) => service));
   const witnesses = new Map([...services].map((each) => [each, servers.witness(each, taking)]));
   const reliedOn = (node: PlanNode) => witnesses.get(node.service) ?? node;
-  // Those that are ready do not wait for the others, because a thousand reports are never all recent at once.
+  // Start the ready nodes without waiting for the rest, because a thousand reports are never all
+  // recent at the same time.
   const ready = starting.filter((node) => node.service === undefined || reliedOn(node).isRecent);
   return ready.length > 0 ? act(step, ready) : act('refresh', [...new Set(starting.map(reliedOn))]);
 }
 
-/** The nodes of each service, by what they do for it. */
+/** Indexes the nodes of each service by whether they are serving. */
 class Servers {
   readonly #nodes: readonly PlanNode[];
   readonly #known = new Map<string | undefined, ServerLists>();
@@ -193,7 +223,10 @@ class Servers {
     this.#nodes = nodes;
   }
 
-  /** A node that keeps serving while `taking` change. Recent reports are preferred. */
+  /**
+   * Returns a node that keeps serving while the nodes in `taking` change, preferring one with a
+   * recent report.
+   */
   witness(service: string | undefined, taking: ReadonlySet<PlanNode>): PlanNode | undefined {
     return this.#of(service).serving.find((node) => !taking.has(node));
   }
@@ -204,7 +237,7 @@ class Servers {
     return !serving.some((other) => other !== node && !taking.has(other));
   }
 
-  /** How many nodes are out for other reasons than the steps of this rollout. */
+  /** Counts the nodes that are unavailable for reasons other than this rollout's steps. */
   outOfService(service: string | undefined, taking: ReadonlySet<PlanNode>): number {
     return this.#of(service).out.filter((node) => !taking.has(node)).length;
   }
@@ -213,12 +246,12 @@ class Servers {
     const known = this.#known.get(service);
     if (known !== undefined) return known;
     const all = serversOf(this.#nodes, service);
-    const resting = all.filter((node) => !isChanging(node));
+    const stable = all.filter((node) => !isChanging(node));
     const isServing = (node: PlanNode) => node.availability(service) === 'serving';
     const lists = {
       all,
-      serving: resting.filter(isServing).sort((a, b) => Number(b.isRecent) - Number(a.isRecent)),
-      out: resting.filter((node) => !isServing(node) && !node.wasGone),
+      serving: stable.filter(isServing).sort((a, b) => Number(b.isRecent) - Number(a.isRecent)),
+      out: stable.filter((node) => !isServing(node) && !node.wasGone),
     };
     this.#known.set(service, lists);
     return lists;
@@ -235,7 +268,10 @@ function serversOf(nodes: readonly PlanNode[], service: string | undefined): Pla
   });
 }
 
-/** A target that still has to change, and that is the only node of its service that serves or might start to. */
+/**
+ * Finds a target that has yet to change and is the only node of its service that is serving or
+ * might start to.
+ */
 function irreplaceableNode(nodes: readonly PlanNode[]): PlanNode | undefined {
   for (const service of new Set(nodes.flatMap((node) => node.service ?? []))) {
     const servers = serversOf(nodes, service);
@@ -250,13 +286,14 @@ function mayServe(node: PlanNode, service: string): boolean {
   const availability = node.availability(service);
   if (availability === 'gone') return false;
   if (availability === 'serving' || isUnsettled(availability) || isChanging(node)) return true;
-  // The new version may fix it. A canary that has gone down is checked first, because that condemns the version.
+  // The new version may fix the node. A canary that has gone down is checked first, because that
+  // would fail the rollout.
   const isUnchecked = node.state === 'done' && node.isCanary && !node.isConfirmed;
   if (isUnchecked) return availability === 'down';
   return availability !== 'drained' && isUnstarted(node);
 }
 
-/** A version is committed only if some node is healthy on it. */
+/** A version is committed only if at least one node is healthy on it. */
 function conclude(nodes: readonly PlanNode[]): UpdateDecision {
   const holders = inState(nodes, 'done', 'unchanged');
   if (holders.some((node) => isIn(node, 'serving', 'drained'))) return { type: 'commit' };
@@ -296,7 +333,7 @@ function isUnstarted({ state }: PlanNode): boolean {
   return state === 'queued' || state === 'preparing' || state === 'waiting';
 }
 
-/** Whether a step of this rollout may have the node out of service. */
+/** Whether one of this rollout's steps may have taken the node out of service. */
 function isChanging({ state }: PlanNode): boolean {
   return state === 'applying' || state === 'checking' || state === 'undoing';
 }

@@ -10,7 +10,7 @@ import {
 import { actionOf, type Spec } from '../protocol/spec.js';
 import type { SavedRollout } from './saved-rollout.js';
 
-/** What the reason of an unsuccessful rollout says about its migration. */
+/** Suffixes that describe the migration's state in the reason of an unsuccessful rollout. */
 const migrationNotes = {
   running: '',
   failed: '',
@@ -18,7 +18,7 @@ const migrationNotes = {
   unknown: '; the outcome of the migration is unknown',
 };
 
-/** A rollout as its coordinator reports it. All targets are listed, however many there are. */
+/** Builds the coordinator's progress report. It lists all targets, without paging. */
 export function progressOf(
   spec: Spec,
   state: Omit<SavedRollout, 'nodes' | 'migration' | 'savedMs'>,
@@ -49,7 +49,7 @@ export function progressOf(
   };
 }
 
-/** The history entry of a rollout that ends with this outcome. */
+/** Builds the history entry for a rollout that finished with this outcome. */
 export function entryOf(
   progress: Progress,
   { result, reason }: Outcome,

@@ -2,7 +2,7 @@ import type { LeaseHolder } from '@tserf/agent/plugin';
 import { clipReason } from '../protocol/limits.js';
 import type { Outcome } from '../protocol/progress.js';
 
-/** Ends a rollout early. The message is for the operator. */
+/** Aborts a rollout. The message is shown to the operator. */
 export class RolloutError extends Error {
   override readonly name = 'RolloutError';
   readonly outcome: Outcome;
@@ -13,7 +13,7 @@ export class RolloutError extends Error {
   }
 }
 
-/** Another rollout holds a lease, so this one has not started. */
+/** Thrown when a rollout cannot start because another one holds a lease. */
 export class LeaseHeldError extends Error {
   override readonly name = 'LeaseHeldError';
   readonly holder: LeaseHolder;

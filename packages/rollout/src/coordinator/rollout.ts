@@ -31,10 +31,13 @@ import { type SavedRollout, saveRollout, saveRolloutOrFail } from './saved-rollo
 /** Maximum interval between two decisions. */
 const decideMs = 500;
 
-/** The minimum interval grows with the number of nodes, because each decision looks at all of them. */
+/** The minimum interval grows with the number of nodes, because each decision scans all of them. */
 const restPerNodeMs = 0.05;
 
-/** Each restart skips this many sequence numbers of the leases, which is more than a rollout uses. */
+/**
+ * Each restart advances the lease sequence numbers by this much, which is more than a rollout ever
+ * uses.
+ */
 const seqPerRestart = 1_000_000;
 
 type State = Omit<SavedRollout, 'nodes' | 'migration' | 'savedMs'>;
@@ -88,7 +91,10 @@ export class Rollout {
     );
   }
 
-  /** Prepares a new rollout for `run`. It keeps the leases only if `confirm` then resolves to true. See `Roster.acquire` for errors. */
+  /**
+   * Acquires the leases for a new rollout, and keeps them only if `confirm` then resolves to true.
+   * See `Roster.acquire` for errors.
+   */
   async acquireLeases(confirm: () => Promise<boolean>): Promise<boolean> {
     await this.#roster.acquire();
     const isConfirmed = await confirm();
@@ -101,7 +107,7 @@ export class Rollout {
     this.#state.restarts += 1;
     await this.#save();
     if (awayMs > leaseTtlMs) {
-      const reason = 'its coordinator was down for longer than its leases last';
+      const reason = 'its coordinator was down until its leases expired';
       this.#stopWith(new RolloutError('interrupted', 'coordinator-restarted', reason));
     }
     for (const node of this.#roster.all) {
@@ -114,7 +120,9 @@ export class Rollout {
     if (this.#stop === undefined) this.#migration.resume(this.#state.sources);
   }
 
-  /** Resolves when the rollout is over, whatever its result. Rejects when the plugin stops. */
+  /**
+   * Resolves when the rollout has finished, regardless of its result. Rejects if the plugin stops.
+   */
   async run(): Promise<HistoryEntry> {
     const state = this.#state;
     try {
@@ -158,19 +166,19 @@ export class Rollout {
     if (this.#state.stage !== 'updating' || this.#state.pausedUntilMs === undefined)
       return rejected('not-paused', 'the rollout is not waiting to be promoted');
     this.#state.isPromoted = true;
-    // However long the pause was, the canaries must be healthy now.
+    // Check the canaries again, because the pause may have been long.
     for (const node of this.#roster.inState('done')) node.isConfirmed = false;
     await this.#save();
     this.#wakeup.notify();
     return { status: 'ok' };
   }
 
-  /** Undoes the rollout, unless it has already been decided. */
+  /** Undoes the rollout, unless it is already committing. */
   cancel(by: string): Acknowledgment {
     return this.#stopUndecided(new RolloutError('canceled', 'canceled', `canceled by ${by}`));
   }
 
-  /** Ends the rollout without any further step, unless it has already been decided. */
+  /** Stops the rollout without running any more steps, unless it is already committing. */
   unlock(by: string): Acknowledgment {
     return this.#stopUndecided(new RolloutError('interrupted', 'unlocked', `unlocked by ${by}`));
   }
@@ -200,7 +208,7 @@ export class Rollout {
     const needsContent = fetching.length > 0 && !this.spec.isRestart;
     const holders = needsContent ? await this.#host.locate(this.spec) : undefined;
     if (holders?.length === 0) {
-      const reason = `no live member has the content of ${this.spec.version}: send it again`;
+      const reason = `no live member has the content of ${this.spec.version}: upload it again`;
       throw new RolloutError('failed', 'content-unavailable', reason);
     }
     if (holders !== undefined)
@@ -239,12 +247,12 @@ export class Rollout {
     }
   }
 
-  /** From here on, the spec is the desired state, and nothing takes that back. */
+  /** This is the point of no return: from here on, the spec is the desired state. */
   async #commit(): Promise<HistoryEntry> {
     const envelope = this.#committed;
     const entry = this.#entryOf({ result: 'succeeded' });
     const [own] = await this.#store.learn([envelope]);
-    const isConfirmed = await this.#roster.tell(
+    const isConfirmed = await this.#roster.broadcast(
       (name) => this.#host.ask(name, 'commit', { envelope, entry }),
       { needsQuorum: true },
     );
@@ -254,7 +262,7 @@ export class Rollout {
       return this.#endUncommitted(new RolloutError('interrupted', 'rejected', reason).outcome);
     }
     const reason =
-      'most targets have not confirmed the commit; they get it when they can be reached';
+      'most targets have not confirmed the commit; they will receive it once they are reachable';
     await this.#finish({
       result: 'succeeded',
       ...(!isConfirmed && { code: 'unconfirmed', reason }),
@@ -266,7 +274,7 @@ export class Rollout {
     const { resource, id: rollout } = this.spec;
     const proof = this.#key.prove(rollout, { type: 'abort' });
     const entry = this.#entryOf(outcome);
-    await this.#roster.tell(
+    await this.#roster.broadcast(
       (name) => this.#host.ask(name, 'abort', { resource, rollout, proof, entry }),
       { needsQuorum: false },
     );
@@ -291,7 +299,8 @@ export class Rollout {
       if (action.type === 'apply') node.isCanary = isUnproven;
       node.begin(action.type);
     }
-    // Saved before the nodes are told, so that a restarted coordinator knows which of them may be out of service.
+    // Persist before notifying the nodes, so that a restarted coordinator knows which of them may
+    // be out of service.
     if (action.type !== 'prepare') await this.#save();
     for (const node of nodes) node.run(this.#state.sources);
   }
@@ -311,13 +320,13 @@ export class Rollout {
       throw new RolloutError('canceled', 'pause-expired', 'it was not promoted in time');
   }
 
-  /** Without a quorum, this coordinator is probably the one that is cut off. */
+  /** Without a quorum, this coordinator is probably on the minority side of a partition. */
   #hasQuorum(): boolean {
     const nowMs = this.#host.nowMs();
     const { hasQuorum } = this.#roster;
     if (hasQuorum) this.#quorumMs = nowMs;
     else if (nowMs - this.#quorumMs > leaseTtlMs)
-      throw new RolloutError('interrupted', 'no-quorum', 'most targets have stopped answering');
+      throw new RolloutError('interrupted', 'no-quorum', 'most targets have stopped responding');
     return hasQuorum;
   }
 
@@ -338,13 +347,13 @@ export class Rollout {
   }
 
   async #sleep(): Promise<void> {
-    // The time of the last save tells a restarted agent how long it was down.
+    // A restarted agent uses the time of the last save to determine how long it was down.
     if (this.#host.nowMs() - this.#savedMs > renewMs) await this.#save();
     await this.#host.pause(this.#roster.all.length * restPerNodeMs);
     await this.#wakeup.sleep(decideMs);
   }
 
-  /** An interruption takes precedence over a cancellation, because it allows no further step. */
+  /** An interruption takes precedence over a cancellation, because it forbids any further steps. */
   #stopWith(error: RolloutError): void {
     if (this.#stop?.outcome.result !== 'interrupted') this.#stop = error;
     this.#wakeup.notify();

@@ -12,13 +12,19 @@ import {
 } from './participant.js';
 import { LeaseHeldError } from './rollout-error.js';
 
-/** A node that takes longer to verify its version gets all steps. `apply` waits for the result, and changes nothing if it is intact. */
+/**
+ * A node that takes longer than this to verify its version goes through all steps. `apply` waits
+ * for the verification, and is a no-op if the version is intact.
+ */
 const verifyLimitMs = 120_000;
 
-/** How often a silent node is asked for its lease, or to admit the spec. */
+/** Number of attempts to acquire a lease from, or be admitted by, an unresponsive node. */
 const tries = 3;
 
-/** Of two rollouts that each got some leases, the one with the lower ID waits this long for the other to give up. */
+/**
+ * If two rollouts each acquired some of the leases, the one with the lower ID waits this long for
+ * the other to back off.
+ */
 const contendMs = 5_000;
 
 /** How long to wait for the first health checks. */
@@ -26,7 +32,10 @@ const settleMs = 10_000;
 
 const retryMs = 250;
 
-/** How long an outcome is repeated to silent nodes. They learn it from other members later. */
+/**
+ * How long to retry sending an outcome to unresponsive nodes. They will learn it from other members
+ * later.
+ */
 const repeatMs = 4_000;
 
 /** All nodes of a rollout: its targets, and the bystanders that run the same services. */
@@ -68,7 +77,10 @@ export class Roster {
     return this.targets.filter(({ state }) => state !== undefined && states.includes(state));
   }
 
-  /** Whether at least half of the targets that the rollout began with still answer. Those that have left on purpose do not count. */
+  /**
+   * Whether at least half of the initial targets still respond, not counting those that left
+   * gracefully.
+   */
   get hasQuorum(): boolean {
     const hasLeft = ({ name }: Participant) => this.#host.member(name)?.status === 'left';
     const expected = this.targets.filter((node) => !node.wasGone && !hasLeft(node));
@@ -76,16 +88,16 @@ export class Roster {
   }
 
   /**
-   * Acquires the lease of every reachable node. If that fails, it holds none.
+   * Acquires a lease on every reachable node. On failure, releases them all.
    *
-   * @throws {LeaseHeldError} If another rollout has one.
-   * @throws {Error} If no more than half of the live targets answer.
+   * @throws {LeaseHeldError} If another rollout holds one of them.
+   * @throws {Error} Unless a majority of the live targets respond.
    */
   async acquire(): Promise<void> {
     try {
       const reachable = this.all.filter(({ wasGone }) => !wasGone);
       let hasLost = false;
-      // Each node's first request below shares this one.
+      // Each node's first `keepLease` call below is deduplicated with this one.
       const holdsAny = Promise.allSettled(reachable.map((node) => node.keepLease())).then(() =>
         reachable.some(({ lease }) => lease.isFresh),
       );
@@ -99,14 +111,14 @@ export class Roster {
       const live = this.targets.filter(({ state }) => state !== 'skipped');
       const leased = live.filter(({ wasGone }) => !wasGone);
       if (2 * leased.length <= live.length)
-        throw new Error(`only ${leased.length} of ${live.length} live targets answer`);
+        throw new Error(`only ${leased.length} of ${live.length} live targets responded`);
     } catch (error) {
       await this.release();
       throw error;
     }
   }
 
-  /** Has the targets verify the spec, once it is known which of them are down. */
+  /** Asks the targets to verify the spec, once it is known which of them are down. */
   async admit(): Promise<void> {
     const host = this.#host;
     const untilMs = host.nowMs() + settleMs;
@@ -122,7 +134,8 @@ export class Roster {
     const host = this.#host;
     const beganMs = host.nowMs();
     let heardMs = beganMs;
-    // Admitting writes to the disk. A node that still renews its lease is only slow, so it gets more time.
+    // Admission writes to disk. A node that still renews its lease is merely slow, so give it more
+    // time.
     const isSlow = () => node.lease.isFresh && host.nowMs() - heardMs < leaseTtlMs;
     for (let count = 0; count < tries || isSlow(); count += 1) {
       if (count > 0) await host.pause(retryMs);
@@ -133,8 +146,11 @@ export class Roster {
     node.skip();
   }
 
-  /** Repeats a message until the targets, or these nodes, have acknowledged it. Resolves to whether most of those still there have. */
-  async tell(
+  /**
+   * Retries a message until `nodes` (by default, the targets) have acknowledged it. Resolves to
+   * whether at least half of those still present did.
+   */
+  async broadcast(
     send: (name: string) => Promise<Answer<Acknowledgment>>,
     {
       needsQuorum,
@@ -149,7 +165,7 @@ export class Roster {
     for (;;) {
       const answers = await Promise.all(left.map(({ name }) => send(name)));
       acknowledged += answers.filter(({ reply }) => reply?.status === 'ok').length;
-      // A bystander need not run the plugin.
+      // A bystander may not be running the plugin.
       left = left.filter(({ state }, index) => {
         const failure = answers[index]?.failure;
         return state === undefined ? failure === 'silent' : failure !== undefined;
@@ -161,7 +177,7 @@ export class Roster {
     }
   }
 
-  /** Releases all leases, and tells each node some of the others that run its services. */
+  /** Releases all leases, and sends each node a list of peers that run the same services. */
   async release(): Promise<void> {
     const { services } = this.#context.scope;
     const runsService = (node: Participant) =>
@@ -185,15 +201,15 @@ export class Roster {
   ): Promise<void> {
     const host = this.#host;
     const untilMs = host.nowMs() + contendMs;
-    for (let silences = 0; silences < tries && !hasLost(); ) {
+    for (let timeouts = 0; timeouts < tries && !hasLost(); ) {
       const result = await node.keepLease();
       if (result.status === 'held') {
-        const isJunior = result.by.id <= this.#context.holder.id;
-        // A rival that has all the leases has started, and will not give up.
-        if (isJunior || host.nowMs() > untilMs || !(await holdsAny))
+        const mustYield = result.by.id <= this.#context.holder.id;
+        // If the rival holds all the leases, it has already started and will not back off.
+        if (mustYield || host.nowMs() > untilMs || !(await holdsAny))
           throw new LeaseHeldError(result.by);
         await host.pause(retryMs);
-      } else if (result.status === 'silent') silences += 1;
+      } else if (result.status === 'silent') timeouts += 1;
       else return node.startRenewing();
     }
     if (hasLost()) return;

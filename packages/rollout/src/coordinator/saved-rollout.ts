@@ -8,45 +8,51 @@ import { participantSchema } from './participant.js';
 
 const savedRolloutSchema = z.object({
   envelope: envelopeSchema,
-  /** Deleted with this record when the rollout ends, so that nobody can sign a step or the commit later. */
+  /**
+   * Deleted along with this record when the rollout finishes, so that no step or commit can be
+   * signed later.
+   */
   privateKey: z.string(),
-  /** The verified signer. The field `by` of the spec is only what the command line claimed. */
+  /** The verified signer. The spec's own `by` field is only what the CLI claimed. */
   by: z.string(),
-  /** The ID of the resource's newest committed spec when the rollout began. */
+  /** The ID of the resource's newest committed spec when the rollout started. */
   follows: z.string().optional(),
   beganMs: z.number(),
   services: z.array(z.string()),
   unknown: nodeSampleSchema,
   nodes: z.array(participantSchema),
   stage: z.enum(['admitting', 'updating', 'undoing', 'committing']),
-  /** Why it is undoing. */
+  /** Why the rollout is being undone. */
   outcome: outcomeSchema.optional(),
-  /** Missing if the version needs none. */
+  /** Undefined if the version needs no migration. */
   migration: migrationRecordSchema.optional(),
-  /** No node served before, so undoing the last one takes nothing away. */
+  /** Whether no node was serving before, in which case even the last one can safely be undone. */
   isFirstRelease: z.boolean(),
   sources: z.array(z.string()),
   isPromoted: z.boolean(),
   pausedUntilMs: z.number().optional(),
-  /** How often the agent has restarted during the rollout. */
+  /** The number of agent restarts during the rollout. */
   restarts: z.int(),
-  /** By the clock of this node. */
+  /** Measured by this node's clock. */
   savedMs: z.number(),
 });
 
-/** Everything that a restarted coordinator needs to continue. See docs/internals/protocol/rollouts.md, "What is on disk". */
+/**
+ * Everything that a restarted coordinator needs to continue. See
+ * docs/internals/protocol/rollouts.md, "What is on disk".
+ */
 export type SavedRollout = z.output<typeof savedRolloutSchema>;
 
 const prefix = 'rollout ';
 
-/** The rollouts that a restart of the agent has interrupted. */
+/** Returns the rollouts that were interrupted by an agent restart. */
 export function savedRollouts(host: RolloutHost): SavedRollout[] {
   return [...host.saved].flatMap(([name, text]) =>
     name.startsWith(prefix) ? (readJson(savedRolloutSchema, text) ?? []) : [],
   );
 }
 
-/** Without a record, deletes it. */
+/** Saves a rollout's record, or deletes it if `record` is undefined. */
 export function saveRollout(host: RolloutHost, id: string, record?: SavedRollout): Promise<void> {
   return tryToWrite(host, prefix + id, record && JSON.stringify(record));
 }

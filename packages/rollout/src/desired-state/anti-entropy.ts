@@ -15,41 +15,50 @@ import type { SpecStore } from './spec-store.js';
 /** Average interval between two rounds. */
 const roundMs = 10_000;
 
-/** The interval while no peer is known, during the first `searchMs` after a start or a join. */
+/** The interval while no peer is known, for the first `searchMs` after startup or a join. */
 const searchRoundMs = 1_000;
 const searchMs = 30_000;
 
-/** How many members a round asks while it searches, and how many peers it tries until one answers. */
+/**
+ * Number of members probed per round while searching, and number of peers tried until one responds.
+ */
 const searchWidth = 20;
 const peerTries = 3;
 
-/** A member without the plugin, or a silent one such as a Serf agent, is left alone for this long. */
-const strangerPauseMs = 600_000;
+/**
+ * A member that lacks the plugin or does not respond, such as a Serf agent, is not asked again for
+ * this long.
+ */
+const nonPeerBackoffMs = 600_000;
 
-/** A spec that was outdated or rejected is not fetched from the same member for this long. The operators file may change meanwhile. */
+/**
+ * An outdated or rejected spec is not refetched from the same member for this long. It is retried
+ * eventually, because the operators file may change.
+ */
 const refetchMs = 30_000;
 
-/** Bounds what a member that makes up IDs can cost. */
+/** Bounds the work that a member can cause by inventing IDs. */
 const idsLimit = 100_000;
 
-/** How many members `catchUp` asks at a time, and for how long its success counts. */
+/** Number of members that `catchUp` asks concurrently, and how long its success is cached. */
 const catchUpWidth = 8;
 const caughtUpMs = 10_000;
 
-/** How long a caller waits for a comparison. It continues in the background. */
-const patienceMs = 5_000;
+/** How long a caller waits for a comparison, which then continues in the background. */
+const pullTimeoutMs = 5_000;
 
 /**
- * Makes the desired state converge. Each round compares digests with one member that is known to run the plugin (a peer) and with one
- * other member, so the cost per node does not depend on the size of the cluster.
+ * Makes the desired state converge. Each round compares digests with one member that is known to
+ * run the plugin (a peer) and with one other member, so the cost per node does not depend on the
+ * size of the cluster.
  */
 export class AntiEntropy {
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
   readonly #peers = new Set<string>();
-  /** When each member that is not a peer was asked last. */
+  /** When each non-peer member was last asked. */
   readonly #askedMs = new Map<string, number>();
-  /** When the specs of a member were fetched last, and both digests afterward. */
+  /** When each member's specs were last fetched, and both digests at that point. */
   readonly #pulled = new Map<string, { readonly digests: string; readonly atMs: number }>();
   readonly #pulling = new Map<string, Promise<void>>();
   /** The last member that reported a different digest. The next round starts with it. */
@@ -71,8 +80,8 @@ export class AntiEntropy {
       const isSearching = this.#livePeers().length === 0 && host.nowMs() < this.#searchUntilMs;
       await host.pause((isSearching ? searchRoundMs : roundMs) * (0.5 + host.random()));
       this.#forgetDeparted();
-      const strangers = this.#strangers().slice(0, isSearching ? searchWidth : 1);
-      await Promise.all([this.sync(), this.compareWith(strangers)]);
+      const nonPeers = this.#nonPeers().slice(0, isSearching ? searchWidth : 1);
+      await Promise.all([this.sync(), this.compareWith(nonPeers)]);
     }
   }
 
@@ -88,15 +97,17 @@ export class AntiEntropy {
   }
 
   /**
-   * Resolves to whether this node has the specs of the cluster: it has just fetched those of some members, or none has the plugin. Unlike
-   * `sync`, it searches all members if it has to.
+   * Resolves to whether this node is up to date with the cluster's specs, meaning that it has just
+   * fetched them from some members, or that no member has the plugin. Unlike `sync`, it searches
+   * all members if necessary.
    */
   catchUp(): Promise<boolean> {
     const host = this.#host;
     const { isComplete, untilMs } = this.#caughtUp;
     if (host.nowMs() < untilMs) return Promise.resolve(isComplete);
     this.#catchingUp ??= this.#search().then((isComplete) => {
-      // A failure is kept for a moment too, so that a caller that has stopped waiting gets an answer when it asks again.
+      // Failures are also cached briefly, so that a caller that timed out gets a result when it
+      // retries.
       this.#caughtUp = {
         isComplete,
         untilMs: host.nowMs() + (isComplete ? caughtUpMs : searchRoundMs),
@@ -113,16 +124,19 @@ export class AntiEntropy {
     await Promise.all(others.map((name) => this.#compare(name)));
   }
 
-  /** Fetches what is missing here from members that have reported their digests. One member is asked for each distinct digest. */
+  /**
+   * Fetches missing specs from members that have reported their digests. Only one member is asked
+   * per distinct digest.
+   */
   async syncWith(digests: ReadonlyMap<string, string>): Promise<void> {
-    for (const name of digests.keys()) this.#meet(name);
+    for (const name of digests.keys()) this.#addPeer(name);
     const byDigest = new Map([...digests].map(([name, digest]) => [digest, name]));
     await Promise.all([...byDigest].map(([digest, name]) => this.#pull(name, digest)));
   }
 
-  /** Another member has started a comparison. Returns the own digest. */
-  answer(from: string, digest: string): string {
-    this.#meet(from);
+  /** Handles a comparison started by another member. Returns this node's digest. */
+  handleDigest(from: string, digest: string): string {
+    this.#addPeer(from);
     if (digest !== this.#store.digest && this.#peers.has(from)) this.#lead = from;
     return this.#store.digest;
   }
@@ -137,7 +151,7 @@ export class AntiEntropy {
     this.#searchUntilMs = this.#host.nowMs() + searchMs;
   }
 
-  #meet(name: string): void {
+  #addPeer(name: string): void {
     if (name !== this.#host.self.name && this.#host.member(name)) this.#peers.add(name);
   }
 
@@ -145,12 +159,15 @@ export class AntiEntropy {
     return [...this.#peers].filter((name) => this.#host.member(name)?.status === 'alive');
   }
 
-  /** The members to try next. Those with the same tags as this node probably run the plugin, too. */
-  #strangers(): string[] {
+  /**
+   * Returns the members to try next. Those with the same tags as this node are the most likely to
+   * run the plugin.
+   */
+  #nonPeers(): string[] {
     const host = this.#host;
-    const pauseMs = this.#livePeers().length === 0 ? roundMs : strangerPauseMs;
+    const backoffMs = this.#livePeers().length === 0 ? roundMs : nonPeerBackoffMs;
     const isDue = (name: string) =>
-      host.nowMs() - (this.#askedMs.get(name) ?? Number.NEGATIVE_INFINITY) > pauseMs;
+      host.nowMs() - (this.#askedMs.get(name) ?? Number.NEGATIVE_INFINITY) > backoffMs;
     const names = liveNames(host).filter(
       (name) => name !== host.self.name && !this.#peers.has(name) && isDue(name),
     );
@@ -167,26 +184,27 @@ export class AntiEntropy {
 
   async #search(): Promise<boolean> {
     const host = this.#host;
-    // A member that is drained may be as new as this one.
+    // Try drained members last, because they may be as new as this one.
     const rank = (name: string) =>
       2 * Number(host.member(name)?.tags['drain'] !== undefined) + Number(!this.#peers.has(name));
     const others = shuffled(host, liveNames(host)).filter((name) => name !== host.self.name);
     others.sort((one, other) => rank(one) - rank(other));
-    let isSure = true;
+    let isConclusive = true;
     for (let start = 0; start < others.length; start += catchUpWidth) {
       const page = others.slice(start, start + catchUpWidth);
       const results = await Promise.all(page.map((name) => this.#compare(name)));
       if (results.includes('incomplete')) return false;
       if (results.includes('complete')) return true;
-      // A Serf agent never answers, so a silent stranger is waited for only while the search for peers lasts.
+      // A Serf agent never responds, so wait for an unresponsive non-peer only during the initial
+      // search for peers.
       const isExpected = (name: string) =>
         this.#peers.has(name) || host.nowMs() < this.#searchUntilMs;
-      isSure &&= !page.some((name, index) => results[index] === 'silent' && isExpected(name));
+      isConclusive &&= !page.some((name, index) => results[index] === 'silent' && isExpected(name));
     }
-    return isSure;
+    return isConclusive;
   }
 
-  /** `complete`: this node has fetched all specs of the member. */
+  /** `complete` means that this node has fetched all of the member's specs. */
   async #compare(name: string): Promise<'complete' | 'incomplete' | NoReply> {
     const { reply, failure } = await this.#host.ask(name, 'digest', { digest: this.#store.digest });
     if (reply === undefined) {
@@ -194,7 +212,7 @@ export class AntiEntropy {
       this.#askedMs.set(name, this.#host.nowMs());
       return failure;
     }
-    this.#meet(name);
+    this.#addPeer(name);
     if (reply.digest === this.#store.digest) return 'complete';
     await this.#pull(name, reply.digest);
     const isPulled = this.#pulled.get(name)?.digests.startsWith(`${reply.digest} `);
@@ -216,10 +234,10 @@ export class AntiEntropy {
     };
     const pulling = this.#pulling.get(name) ?? pull();
     this.#pulling.set(name, pulling);
-    await orTimeout(this.#host, patienceMs, pulling);
+    await orTimeout(this.#host, pullTimeoutMs, pulling);
   }
 
-  /** Resolves to whether the member has answered every question. */
+  /** Resolves to whether the member responded to every request. */
   async #fetchMissing(name: string): Promise<boolean> {
     for (let offset = 0; offset < idsLimit; offset += pageSizes.specIds) {
       const { reply: ids } = await this.#host.ask(name, 'specIds', { offset });

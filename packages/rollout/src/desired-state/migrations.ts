@@ -7,13 +7,16 @@ import type { Spec } from '../protocol/spec.js';
 
 const recordSchema = z.object({
   migrated: migratedSchema,
-  /** The last migration that this node has started. */
+  /** The last migration that this node started. */
   last: z.object({ rollout: z.string(), hasExited: z.boolean() }).optional(),
 });
 
 type MigrationRecord = Readonly<z.output<typeof recordSchema>>;
 
-/** The migrations that this node has run or was told of, whether or not their rollouts have succeeded. */
+/**
+ * Tracks the migrations that this node has run or been notified of, whether or not their rollouts
+ * succeeded.
+ */
 export class Migrations {
   readonly #host: RolloutHost;
   readonly #records = new Map<string, MigrationRecord>();
@@ -31,14 +34,17 @@ export class Migrations {
     return this.of(spec.resource).migrated.includes(versionKey(spec));
   }
 
-  /** Notes that the spec's version has migrated, here or elsewhere. */
+  /** Records that the spec's version has been migrated, on this node or another. */
   async add(spec: Spec): Promise<void> {
     if (this.has(spec)) return;
     const migrated = [...this.of(spec.resource).migrated, versionKey(spec)].slice(-migratedLimit);
     await this.#update(spec.resource, { migrated });
   }
 
-  /** Rejects if the record cannot be written. The migration must not start then, because it could run again after a crash. */
+  /**
+   * Records the start of a migration. If this rejects, the migration must not start, because it
+   * could run again after a crash.
+   */
   async begin({ id, resource }: Spec): Promise<void> {
     const before = this.of(resource);
     const record = { ...before, last: { rollout: id, hasExited: false } };
@@ -49,12 +55,12 @@ export class Migrations {
     });
   }
 
-  /** Notes that the migration has exited by itself, with or without success. */
+  /** Records that the migration exited on its own, successfully or not. */
   exited({ id, resource }: Spec): Promise<void> {
     return this.#update(resource, { last: { rollout: id, hasExited: true } });
   }
 
-  /** A resource that is no longer managed may lose its data, so each version migrates again. */
+  /** An unmanaged resource may lose its data, so every version must be migrated again. */
   async forget(resource: string): Promise<void> {
     if (this.of(resource).migrated.length > 0) await this.#update(resource, { migrated: [] });
   }
@@ -66,7 +72,10 @@ export class Migrations {
   }
 }
 
-/** The keys of the versions that these committed specs lead to or list, oldest first. */
+/**
+ * Returns the keys of the versions that these committed specs deploy or list as migrated, oldest
+ * first.
+ */
 export function migratedIn(specs: readonly Spec[]): string[] {
   const keys = specs.flatMap((spec) =>
     spec.content === undefined ? [] : [...(spec.migrated ?? []), versionKey(spec)],

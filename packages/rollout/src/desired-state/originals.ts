@@ -2,13 +2,16 @@ import { readJson, z } from '@tserf/agent/plugin';
 import { type RolloutHost, tryToWrite } from '../host/host.js';
 import { readSpec, type Signed, type Spec, signedSchema } from '../protocol/spec.js';
 
-/** How many originals are kept for each resource. */
+/** Number of originals retained per resource. */
 const keptLimit = 50;
 
-/** The signed specs in which operators have vouched for the content of recent versions. Rolling out a kept version needs one. */
+/**
+ * Stores the signed specs in which operators vouched for the content of recent versions. One is
+ * required to roll out a kept version again.
+ */
 export class Originals {
   readonly #host: RolloutHost;
-  /** By resource, oldest first. */
+  /** Keyed by resource, oldest first. */
   readonly #kept = new Map<string, readonly Signed[]>();
 
   constructor(host: RolloutHost) {
@@ -26,7 +29,7 @@ export class Originals {
     return this.#all(resource).some(({ command }) => command === envelope.spec.command);
   }
 
-  /** Remembers the original in a verified spec. */
+  /** Stores the original from a verified spec. */
   async add({ resource, isKept, isRestart, envelope }: Spec): Promise<void> {
     const original = isKept ? envelope.original : envelope.spec;
     const known = this.#all(resource);

@@ -2,20 +2,25 @@ import { readJson, reasonOf, z } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import type { Period } from './expiry.js';
 
-/** Interval between two writes. */
+/** Interval between writes. */
 const heartbeatMs = 60_000;
 
-/** Each write claims the time until after the next one, so a crash cannot make the node forget that it was present. */
+/**
+ * Each write covers the time until after the next one, so that a crash cannot make the node forget
+ * that it was present.
+ */
 const claimedMs = heartbeatMs + 10_000;
 
-/** Beyond this many periods, the oldest absence counts as presence. */
+/**
+ * Beyond this many periods, the oldest two are merged, so the gap between them counts as presence.
+ */
 const periodsLimit = 100;
 
 const savedName = 'presence';
 
 const periodsSchema = z.array(z.object({ fromMs: z.number(), toMs: z.number() }));
 
-/** A durable record of when the plugin ran on this node, by the node's own clock. */
+/** A durable record of when the plugin was running on this node, according to the local clock. */
 export class Presence {
   readonly #host: RolloutHost;
   #periods: readonly Period[];
@@ -45,11 +50,11 @@ export class Presence {
     this.#periods = extended(this.#periods, host.clockMs(), aheadMs);
     await host
       .write(savedName, JSON.stringify(this.#periods))
-      .catch((error) => host.log.debug(`cannot record that this node runs: ${reasonOf(error)}`));
+      .catch((error) => host.log.debug(`cannot record this node's presence: ${reasonOf(error)}`));
   }
 }
 
-/** After a restart, a suspend or a jump of the clock, a new period begins. */
+/** A restart, a suspend or a clock jump starts a new period. */
 function extended(periods: readonly Period[], nowMs: number, aheadMs: number): readonly Period[] {
   const toMs = nowMs + aheadMs;
   const last = periods.at(-1);

@@ -12,37 +12,44 @@ import {
   remember,
   type Spec,
 } from '../protocol/spec.js';
-import { stillCounts } from './expiry.js';
+import { isStillValid } from './expiry.js';
 import { Migrations } from './migrations.js';
 import { Originals } from './originals.js';
 import { Presence } from './presence.js';
 import type { Verifier } from './verifier.js';
 
-/** Far more than a cluster needs. Further resources with the same action are rejected. */
+/** Far more than any cluster needs. Additional resources with the same action are rejected. */
 const resourcesLimit = 10_000;
 
-/** How many rejected specs are remembered, so that each is written to the audit log only once. */
+/** Number of rejected specs remembered to deduplicate audit log entries. */
 const auditedLimit = 1_000;
 
-/** For how many resources a spec with an expired signer is remembered, for `status`. */
+/**
+ * Maximum number of resources for which a spec with an expired signer is remembered, for `status`.
+ */
 const expiredLimit = 1_000;
 
 const fileName = 'specs';
 
-/** A committed spec that this node does not accept, because a signer has expired. */
+/** A committed spec that this node rejects because a signer has expired. */
 export interface ExpiredSpec {
   readonly spec: Spec;
   readonly message: string;
 }
 
-/** The desired state: the committed specs, by resource. Anti-entropy replicates it to all members. */
+/**
+ * The desired state: the committed specs, by resource. Anti-entropy replicates it to all members.
+ */
 export class SpecStore {
   readonly originals: Originals;
   readonly migrations: Migrations;
   readonly presence: Presence;
-  /** Whether this node still takes part in the spec's rollout, which began while its signer was valid. */
+  /**
+   * Whether this node is still participating in the spec's rollout, which started while the signer
+   * was valid.
+   */
   hasJoined: (spec: Spec) => boolean = () => false;
-  /** Called after a new spec was stored. */
+  /** Called after a new spec has been stored. */
   onChange: () => void = () => {};
   readonly #host: RolloutHost;
   readonly #verifier: Verifier;
@@ -50,15 +57,19 @@ export class SpecStore {
   readonly #specs = new Map<string, readonly Spec[]>();
   readonly #selectors = new WeakMap<Spec, MemberSelector>();
   readonly #audited = new Set<string>();
-  /** The newest one for this node, by resource. After a restart, anti-entropy offers them again. */
+  /**
+   * The newest expired spec for this node, by resource. Not persisted, because anti-entropy
+   * delivers them again after a restart.
+   */
   readonly #expired = new Map<string, ExpiredSpec>();
   #digest: string | undefined;
 
   static async open(host: RolloutHost, verifier: Verifier): Promise<SpecStore> {
     const store = new SpecStore(host, verifier);
-    // Without a readable file, the specs come from the other members.
+    // If the file is unreadable, the specs are recovered from other members.
     const saved = readJson(z.array(envelopeSchema), host.saved.get(fileName) ?? '[]') ?? [];
-    // A spec whose key was revoked stays, so that an older one cannot take its place. It is not applied.
+    // A spec whose key was revoked is kept but not applied, so that an older one cannot take its
+    // place.
     for (const spec of saved.flatMap((envelope) => readSpec(envelope) ?? []))
       await store.#add(spec);
     return store;
@@ -80,7 +91,7 @@ export class SpecStore {
     return [...this.#specs.values()].flat();
   }
 
-  /** Equal on members that store the same specs. */
+  /** A hash that is equal on members that store the same specs. */
   get digest(): string {
     if (this.#digest === undefined) {
       const ids = this.all.map(({ id }) => id);
@@ -93,7 +104,7 @@ export class SpecStore {
     return this.#specs.get(resource) ?? [];
   }
 
-  /** The error for a command that needs a version of a resource that has none. */
+  /** Returns the error for a command that needs a version when the resource has none. */
   noVersionError(resource: string): Error {
     return new Error(
       `${resource} has no version yet${similarResourceHint(resource, this.resources)}`,
@@ -114,7 +125,7 @@ export class SpecStore {
     return this.of(resource).findLast((spec) => members.some((each) => this.selects(spec, each)));
   }
 
-  /** For a spec of this store. */
+  /** Whether a spec selects a member. The spec must come from this store. */
   selects(spec: Spec, member: Member): boolean {
     return this.#selectors.get(spec)?.(member) ?? false;
   }
@@ -135,16 +146,23 @@ export class SpecStore {
     return undefined;
   }
 
-  /** Why a verified spec must not begin a rollout: its signer has expired, or that of evidence that this node cannot confirm. */
+  /**
+   * Rejects a verified spec that must not start a rollout because its signer has expired, or
+   * because the signer of evidence that this node cannot confirm has.
+   */
   expiryRejection(spec: Spec): Promise<Rejection | undefined> {
     return this.#expiryRejection(spec, 'new', this.resources);
   }
 
-  /** Stores untrusted specs that have a valid signature and commit. Resolves after the write, with a reply for each envelope. */
+  /**
+   * Stores those untrusted specs that have a valid signature and commit. Resolves once they are
+   * written, with one reply per envelope.
+   */
   async learn(envelopes: readonly Envelope[]): Promise<Acknowledgment[]> {
     const before = this.digest;
     const replies: Acknowledgment[] = [];
-    // A resource can have several specs, for different targets. Their order in the list must not matter.
+    // A resource can have several specs, for different targets. Their order in the list must not
+    // matter.
     const { resources } = this;
     for (const envelope of envelopes)
       replies.push(await this.#learn(readSpec(envelope), resources));
@@ -155,8 +173,8 @@ export class SpecStore {
   }
 
   async #learn(spec: Spec | undefined, resources: readonly string[]): Promise<Acknowledgment> {
-    if (spec === undefined) return rejected('malformed', 'the spec cannot be read');
-    if (spec.isRestart) return rejected('malformed', 'a restart is no desired state');
+    if (spec === undefined) return rejected('malformed', 'the spec is malformed');
+    if (spec.isRestart) return rejected('malformed', 'a restart cannot be stored as desired state');
     const known = this.of(spec.resource);
     if (remember(known, spec) === known) return { status: 'ok' };
     const verdict = await this.#verifier.rejection(spec);
@@ -179,7 +197,8 @@ export class SpecStore {
 
   #hasRoomFor(resource: string): boolean {
     if (this.#specs.has(resource) || this.#specs.size < resourcesLimit) return true;
-    // With one limit for all actions, a stolen key could fill the store, and so keep its own revocation from nodes that are away.
+    // The limit is per action. Otherwise a stolen key could fill the store and block its own
+    // revocation from reaching nodes that are offline.
     const action = this.#host.action(resource);
     const alike = this.resources.filter((name) => this.#host.action(name) === action);
     return alike.length < resourcesLimit;
@@ -195,11 +214,11 @@ export class SpecStore {
     return rejection;
   }
 
-  /** @param resources Those for which this node had a spec before. */
+  /** @param resources The resources for which this node already had a spec. */
   async #expiryRejection(spec: Spec, use: 'new' | 'committed', resources: readonly string[]) {
     for (const { signed, expiry } of await this.#verifier.expiring(spec)) {
       const isEvidence = signed !== spec;
-      const counts = stillCounts({
+      const counts = isStillValid({
         use: isEvidence ? 'evidence' : use,
         signedMs: signed.atMs,
         expiresMs: expiry.atMs,

@@ -14,12 +14,16 @@ import {
   type Version,
 } from '../protocol/spec.js';
 
-/** Without signatures, nothing else limits the time of a spec, and one at the end of time could never be replaced. */
+/**
+ * Without signatures, nothing else bounds a spec's timestamp, and one in the far future could never
+ * be replaced.
+ */
 const unsignedLeadLimitMs = 365 * 86_400_000;
 
 /**
- * Checks operators' signatures. Coordinators and other members are not trusted. Without `host.operators`, or with `signatures: log`,
- * everything passes. See docs/internals/protocol/rollouts.md, "Specs".
+ * Checks operators' signatures. Coordinators and other members are not trusted. Without
+ * `host.operators`, or with `signatures: log`, everything passes. See
+ * docs/internals/protocol/rollouts.md, "Specs".
  */
 export class Verifier {
   readonly #host: RolloutHost;
@@ -28,7 +32,10 @@ export class Verifier {
     this.#host = host;
   }
 
-  /** What is wrong with the signatures of a spec of any age, as of their own times. See also `expiring`. Records nothing. */
+  /**
+   * Checks the signatures of a spec of any age, each as of its own timestamp, without auditing. See
+   * also `expiring`.
+   */
   async rejection(spec: Spec): Promise<Rejection | undefined> {
     if (spec.atMs > this.#host.clockMs() + unsignedLeadLimitMs)
       return rejectionOf({ refusal: 'the spec is over a year in the future', isTooEarly: true });
@@ -36,7 +43,10 @@ export class Verifier {
     return isRequired ? rejectionOf(await this.#verify(spec)) : undefined;
   }
 
-  /** Those of a verified spec and the evidence that it needs whose signers expire, or have. */
+  /**
+   * Returns the verified spec and its required evidence, filtered to those whose signers have an
+   * expiry time.
+   */
   async expiring(spec: Spec): Promise<{ readonly signed: Spec; readonly expiry: SignerExpiry }[]> {
     const { operators } = this.#host;
     if (operators?.policy.signatures !== 'require') return [];
@@ -55,33 +65,39 @@ export class Verifier {
     return found;
   }
 
-  /** The verified name of the operator, or else the name that the spec claims. */
+  /** Returns the operator's verified name, falling back to the name that the spec claims. */
   async signerOf(spec: Spec): Promise<string> {
     return (await this.#verify(spec)).signer ?? spec.by;
   }
 
-  /** Uses up the signature of a spec that begins here now: it must be fresh, unused and for this node. Writes to the audit log. */
+  /**
+   * Consumes the signature of a spec that is starting on this node. It must be fresh, unused and
+   * addressed to this node. Writes to the audit log.
+   */
   async accept(spec: Spec): Promise<Rejection | undefined> {
     const text = signedText(spec.envelope.spec);
     return rejectionOf(await this.#host.operators?.accept(text, this.#expected(spec)));
   }
 
-  /** Like `accept`, for `promote`, `cancel` and `unlock`. In the result, `by` is the verified signer if there is one. */
+  /**
+   * Like `accept`, for `promote`, `cancel` and `unlock`. In the result, `by` is the verified signer
+   * if there is one.
+   */
   async acceptControl(verb: ControlVerb, signed: Signed): Promise<Control | Rejection> {
     const control = readJson(controlSchema, signed.command);
     if (control?.verb !== verb || signed.command.includes('\n'))
-      return { status: 'rejected', code: 'malformed', message: 'the command cannot be read' };
+      return { status: 'rejected', code: 'malformed', message: 'the command is malformed' };
     const verdict = await this.#host.operators?.accept(signedText(signed), this.#subject(control));
     return rejectionOf(verdict) ?? { ...control, by: verdict?.signer ?? control.by };
   }
 
-  /** Writes to the audit log that this node is about to reconcile to a committed spec. */
+  /** Records in the audit log that this node is about to reconcile to a committed spec. */
   async recordReconciliation(spec: Spec): Promise<void> {
     const { refusal } = await this.#verify(spec);
     await this.record(spec, refusal ? 'tolerated' : 'accepted', refusal ?? 'reconcile');
   }
 
-  /** Writes to the audit log. Never rejects, because what it records has already happened. */
+  /** Writes to the audit log. Never rejects, because the event has already happened. */
   async record(spec: Spec, result: AuditEntry['result'], reason?: string): Promise<void> {
     try {
       const { signer, key } = await this.#verify(spec);
@@ -93,7 +109,10 @@ export class Verifier {
     }
   }
 
-  /** The first of these untrusted specs in which a current operator who had the content has signed this version. */
+  /**
+   * Returns the first of these untrusted specs in which a current operator, who had the content at
+   * hand, signed this version.
+   */
   originalOf(
     resource: string,
     version: Version,
@@ -115,11 +134,11 @@ export class Verifier {
     return (await this.#host.operators?.verify(text, this.#expected(spec))) ?? {};
   }
 
-  /** What the signer had to take from an agent must have been signed before. */
+  /** Anything that the signer had to take from an agent must be backed by an earlier signature. */
   async #missingEvidence(spec: Spec): Promise<string | undefined> {
     const { resource, version, envelope } = spec;
     if (spec.isKept && !(await this.originalOf(resource, spec, [envelope.original])))
-      return `no current operator has signed the content of ${version}: send it again`;
+      return `no current operator has signed the content of ${version}: upload it again`;
     const isForSameNodes = (undone: Spec) => hasSameTargets(undone, spec);
     if (spec.isRollback && !(await this.#firstSigned(resource, [envelope.undoes], isForSameNodes)))
       return `no current operator has signed this version for these nodes: roll out ${version} explicitly`;

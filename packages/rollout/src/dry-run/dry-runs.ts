@@ -6,24 +6,30 @@ import { isMigrationDue } from '../coordinator/migration.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
 import { bareResult, type DryRun, dryRunLimits, type NodePreview } from '../protocol/dry-run.js';
-import { clipReason, fitting, sampleOf } from '../protocol/limits.js';
+import { clipReason, sampleOf, takeFitting } from '../protocol/limits.js';
 import type { NodeState } from '../protocol/progress.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
 import { batchSize, type Envelope, readDryRun, type Spec } from '../protocol/spec.js';
 import { predictBatches } from './prediction.js';
 
-/** How many targets fetch and validate at the same time, as in a rollout. */
+/** Maximum number of targets that fetch and validate concurrently, as in a rollout. */
 const parallelLimit = 50;
 
-/** How often a silent target is asked. */
+/** Number of attempts for an unresponsive target. */
 const tries = 3;
 
-/** How long a target may take. A command that validates has five minutes by default. */
+/**
+ * Timeout per target. It exceeds the default timeout of a validation command, which is five
+ * minutes.
+ */
 const previewLimitMs = 6 * 60_000;
 
 const retryMs = 100;
 
-/** The state in which a rollout would have a target after preparing, in the order in which the results are listed. */
+/**
+ * Maps each result to the target's state after `prepare` in a real rollout. Results are listed in
+ * this order.
+ */
 const statesByResult: Readonly<Record<NodePreview['result'], NodeState>> = {
   failed: 'waiting',
   rejected: 'rejected',
@@ -34,7 +40,7 @@ const statesByResult: Readonly<Record<NodePreview['result'], NodeState>> = {
   skipped: 'skipped',
 };
 
-/** A coordinator's side of dry runs. Errors are meant for the operator. */
+/** The coordinator's side of dry runs. Error messages are shown to the operator. */
 export class DryRuns {
   readonly #host: RolloutHost;
   readonly #verifier: Verifier;
@@ -54,7 +60,7 @@ export class DryRuns {
 
   async run(envelope: Envelope, privateKey: string): Promise<DryRun> {
     const spec = readDryRun(envelope);
-    if (spec?.content === undefined) throw new Error('the command cannot be read');
+    if (spec?.content === undefined) throw new Error('the command is malformed');
     const rejection = await this.#verifier.rejection(spec);
     if (rejection !== undefined) throw new Error(rejection.message);
     this.#running.add(spec);
@@ -71,7 +77,7 @@ export class DryRuns {
   async #previewAll(spec: Spec, key: RolloutKey, { nodes }: Census) {
     const sources = await this.#host.locate(spec);
     if (sources?.length === 0)
-      throw new Error(`no live member has the content of ${spec.version}: send it again`);
+      throw new Error(`no live member has the content of ${spec.version}: upload it again`);
     const previewOf = async ({
       name,
       role,
@@ -107,7 +113,7 @@ export class DryRuns {
       if (reply?.status === 'done') return reply.preview;
       misses = reply === undefined ? misses + 1 : 0;
     }
-    return bareResult('unreachable', 'it does not answer in time');
+    return bareResult('unreachable', 'it did not respond in time');
   }
 }
 
@@ -124,7 +130,7 @@ function groupsOf(previews: ReadonlyMap<string, NodePreview>) {
     ...preview,
     nodes: sampleOf(names.sort()),
   }));
-  const groups = fitting(all.sort((one, other) => rank(one) - rank(other)));
+  const groups = takeFitting(all.sort((one, other) => rank(one) - rank(other)));
   const listedCount = groups.reduce((sum, { nodes }) => sum + nodes.count, 0);
   return { targetCount: previews.size, groups, omittedCount: previews.size - listedCount };
 }

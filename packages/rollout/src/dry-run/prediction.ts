@@ -6,20 +6,23 @@ import {
 } from '../coordinator/plan.js';
 import type { NodeState } from '../protocol/progress.js';
 
-/** A participant as a dry run finds it. */
+/** A participant's state at the time of a dry run. */
 export interface PredictedNode extends Pick<PlanNode, 'name' | 'state' | 'service'> {
-  /** By service. Undefined for a node that is down or silent. */
+  /** Keyed by service. Undefined for a node that is down or unresponsive. */
   readonly reports: ReadonlyMap<string, Availability> | undefined;
 }
 
 export interface Prediction {
   readonly batches: readonly { readonly nodes: readonly string[]; readonly isCanary: boolean }[];
-  /** How many targets would change after the last of these batches. */
+  /** The number of targets that would change after the last listed batch. */
   readonly laterCount: number;
   readonly lastServingNode: string | undefined;
 }
 
-/** Runs the coordinator's own decisions on a cluster in which every step succeeds at once. Targets that would change are `waiting`. */
+/**
+ * Runs the coordinator's real decision logic on a model in which every step succeeds instantly.
+ * Targets that would change start out as `waiting`.
+ */
 export function predictBatches(
   limits: Limits,
   found: readonly PredictedNode[],
@@ -70,7 +73,7 @@ class IdealNode implements PlanNode {
     if (reported === 'drained') return reported;
     if (reported === 'down' || reported === 'empty')
       return this.state === 'done' ? 'serving' : reported;
-    // The rollout would wait for a check that is pending, or a change that is running.
+    // The rollout would wait for a pending check or a running change to finish.
     return reported !== undefined || isOwn ? 'serving' : undefined;
   }
 }

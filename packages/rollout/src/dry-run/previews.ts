@@ -13,10 +13,10 @@ import { readDryRun, type Spec } from '../protocol/spec.js';
 import type { Preview } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 
-/** How long a reply waits for a running preview. */
+/** How long to delay a reply while a preview is running. */
 const replyWaitMs = 500;
 
-/** How many previews are kept for their coordinators to collect. */
+/** Number of previews retained for their coordinators to collect. */
 const keptLimit = 10;
 
 export interface PreviewsParts {
@@ -25,16 +25,16 @@ export interface PreviewsParts {
   readonly executors: Executors;
 }
 
-/** A target's side of dry runs. It takes no lease, and leaves no trace apart from the audit log. */
+/** The target's side of dry runs. It takes no lease and leaves no trace except in the audit log. */
 export class Previews {
   readonly #parts: PreviewsParts;
-  /** By the ID of the spec. */
+  /** Keyed by spec ID. */
   readonly #kept = new Map<
     string,
     { readonly spec: Spec; readonly result: Promise<NodePreview> }
   >();
   readonly #running = new Set<Spec>();
-  readonly #inTurn = oneAtATime();
+  readonly #serialize = oneAtATime();
 
   constructor(parts: PreviewsParts) {
     this.#parts = parts;
@@ -45,11 +45,14 @@ export class Previews {
     return [...this.#running];
   }
 
-  /** Starts a preview, or returns its result. The result may show lines of files, so only the holder of the spec's key gets it. */
-  async answer(message: MessageInput<'preview'>): Promise<MessageReply<'preview'>> {
+  /**
+   * Starts a preview, or returns its result. The result may reveal file contents, so only the
+   * holder of the spec's key receives it.
+   */
+  async handle(message: MessageInput<'preview'>): Promise<MessageReply<'preview'>> {
     const { host, verifier } = this.#parts;
     const spec = readDryRun(message.envelope);
-    if (spec === undefined) return refusal('the spec cannot be read');
+    if (spec === undefined) return refusal('the spec is malformed');
     if (!isProven(spec, { type: 'preview', node: host.self.name }, message.proof))
       return refusal('the message is not signed with the key of the dry run');
     const rejection = await verifier.rejection(spec);
@@ -62,7 +65,7 @@ export class Previews {
 
   #start(spec: Spec, sources: readonly string[]) {
     this.#running.add(spec);
-    const result = this.#inTurn(() => this.#preview(spec, sources))
+    const result = this.#serialize(() => this.#preview(spec, sources))
       .catch((error) => ({ ...bareResult('failed'), ...problemOf(error) }))
       .finally(() => this.#running.delete(spec));
     const entry = { spec, result };
@@ -119,7 +122,10 @@ function clipChanges(changes: Preview['changes']): NodePreview['changes'] {
   });
 }
 
-/** Keeps the order. Without this, the depths of `node_modules` would crowd out the app's own files. */
+/**
+ * Returns the changes with the shortest paths, in their original order. Otherwise, deeply nested
+ * `node_modules` files would crowd out the app's own.
+ */
 function shallowest(changes: Preview['changes'], limit: number): Preview['changes'] {
   const ranked = changes.map((change) => ({ change, depth: change.path.split('/').length }));
   const kept = new Set(ranked.toSorted((one, other) => one.depth - other.depth).slice(0, limit));

@@ -18,14 +18,15 @@ import type { EngineParts } from './parts.js';
 import { requestHandlers } from './requests.js';
 
 /**
- * The engine on one node. It stores the desired state, changes this node, and coordinates the rollouts that start here. It knows nothing
- * about content: see `Resource`. The protocol is specified in docs/internals/protocol/rollouts.md.
+ * The rollout engine on one node. It stores the desired state, applies changes to this node, and
+ * coordinates the rollouts that start here. It is agnostic of content, which is left to `Resource`.
+ * The protocol is specified in docs/internals/protocol/rollouts.md.
  */
 export class Engine {
   readonly parts: EngineParts;
-  /** Answers other members, and this one. */
+  /** Handlers for messages from members, including this one. */
   readonly messages: MessageHandlers;
-  /** Answers the clients of this agent. */
+  /** Handlers for requests from this agent's clients. */
   readonly requests: EngineRequests;
   readonly #reconciler: Reconciler;
 
@@ -62,7 +63,10 @@ export class Engine {
     store.onChange = () => this.#reconciler.wake();
   }
 
-  /** Resumes what a restart has interrupted, and starts anti-entropy and reconciliation. Resolves when the services are declared. */
+  /**
+   * Resumes work that a restart interrupted, and starts anti-entropy and reconciliation. Resolves
+   * once the services are declared.
+   */
   async start(): Promise<void> {
     const { host, store, executors, coordinator, antiEntropy } = this.parts;
     inBackground(host, store.presence.run());
@@ -72,7 +76,10 @@ export class Engine {
     inBackground(host, this.#reconciler.run());
   }
 
-  /** All specs that this node knows: the committed ones, and those that it has recently applied or coordinated. */
+  /**
+   * All specs that this node knows: the committed ones, and those that it has recently applied or
+   * coordinated.
+   */
   get specs(): readonly Spec[] {
     const { store, executors, coordinator } = this.parts;
     return [...store.all, ...executors.all.flatMap(({ specs }) => specs), ...coordinator.specs];
@@ -93,7 +100,10 @@ export class Engine {
     this.parts.coordinator.census.membersJoined(names);
   }
 
-  /** The configuration of this node has changed: it may have other resources, and what failed may work now. */
+  /**
+   * Called when this node's configuration has changed. Its resources may differ, and earlier
+   * failures are worth retrying.
+   */
   async configured(): Promise<void> {
     const { executors } = this.parts;
     executors.openExpected();
@@ -104,17 +114,23 @@ export class Engine {
     this.#reconciler.wake();
   }
 
-  /** What this plugin has yet to provide on this node before the service first starts. Never rejects. */
+  /**
+   * Describes what this plugin must still provide on this node before the service can first start.
+   * Never rejects.
+   */
   missingFor(service: string): Promise<string | undefined> {
     return missingFor(this.parts, service).catch(reasonOf);
   }
 
-  /** Applies the current specs again where they are stale. */
+  /** Reapplies the current specs of stale resources. */
   refresh(): void {
     this.#reconciler.refresh();
   }
 
-  /** Call it after the signal of the host was aborted. Resolves when no step runs, and the shutdown is on record as clean. */
+  /**
+   * Call this after aborting the host's signal. Resolves once no step is running and a clean
+   * shutdown has been recorded.
+   */
   async stop(): Promise<void> {
     await Promise.all(this.parts.executors.all.map((executor) => executor.stop()));
     await this.parts.store.presence.stop();

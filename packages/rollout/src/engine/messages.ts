@@ -1,7 +1,7 @@
 import type { Rollout } from '../coordinator/rollout.js';
 import { rejected } from '../protocol/authorize.js';
 import type { Control } from '../protocol/control.js';
-import { fitting } from '../protocol/limits.js';
+import { takeFitting } from '../protocol/limits.js';
 import {
   type Acknowledgment,
   type MessageInput,
@@ -22,11 +22,11 @@ export type MessageHandlers = {
   ) => MessageReply<Name> | Promise<MessageReply<Name>>;
 };
 
-/** Routes the messages of other members to the parts of the engine. */
+/** Routes messages from other members to the engine's components. */
 export function messageHandlers(parts: EngineParts): MessageHandlers {
   const { host, store, verifier, history, antiEntropy, target, coordinator } = parts;
 
-  async function steer(
+  async function applyControl(
     verb: 'promote' | 'cancel',
     command: Signed,
     apply: (rollout: Rollout, control: Control) => Acknowledgment | Promise<Acknowledgment>,
@@ -58,7 +58,7 @@ export function messageHandlers(parts: EngineParts): MessageHandlers {
     commit: (message) => target.commit(message),
     migrated: (message) => target.migrated(message),
     abort: (message) => target.abort(message),
-    preview: (message) => parts.previews.answer(message),
+    preview: (message) => parts.previews.handle(message),
     verify: (message) => verifyLocally(parts, message),
 
     progress({ rollout, offset }) {
@@ -66,17 +66,20 @@ export function messageHandlers(parts: EngineParts): MessageHandlers {
       if (progress === undefined) return null;
       return { ...progress, nodes: progress.nodes.slice(offset, offset + progressPageSize) };
     },
-    promote: ({ command }) => steer('promote', command, (rollout) => rollout.promote()),
-    cancel: ({ command }) => steer('cancel', command, (rollout, { by }) => rollout.cancel(by)),
+    promote: ({ command }) => applyControl('promote', command, (rollout) => rollout.promote()),
+    cancel: ({ command }) =>
+      applyControl('cancel', command, (rollout, { by }) => rollout.cancel(by)),
     unlock: ({ command }) => unlock(command),
 
-    digest: ({ digest }, { from }) => ({ digest: antiEntropy.answer(from, digest) }),
+    digest: ({ digest }, { from }) => ({ digest: antiEntropy.handleDigest(from, digest) }),
     specIds: ({ offset }) =>
       store.all.slice(offset, offset + pageSizes.specIds).map(({ id }) => id),
     specs: ({ ids }) => store.all.flatMap(({ id, envelope }) => (ids.includes(id) ? envelope : [])),
     async find({ resource: name, version }) {
       const resource = host.resource(name);
-      const originals = fitting(store.originals.of(name, version).slice(0, pageSizes.originals));
+      const originals = takeFitting(
+        store.originals.of(name, version).slice(0, pageSizes.originals),
+      );
       if (typeof resource === 'string') return { originals };
       return { originals, content: await resource.find(version).catch(() => undefined) };
     },
@@ -84,6 +87,6 @@ export function messageHandlers(parts: EngineParts): MessageHandlers {
     status: (message) => localStatus(parts, message),
     historyDigests: ({ sinceMs }) => history.digests(sinceMs),
     historyIds: ({ log, sinceMs }) => history.idsOf(log, sinceMs),
-    historyEntries: ({ ids }) => fitting(history.withIds(ids)),
+    historyEntries: ({ ids }) => takeFitting(history.withIds(ids)),
   };
 }

@@ -11,7 +11,10 @@ import type { EngineParts } from './parts.js';
 import { clusterStatus } from './status.js';
 import { verifyEverywhere } from './verify.js';
 
-/** Answers the clients of this agent. Errors are meant for the operator. */
+/**
+ * Creates the handlers for requests from this agent's clients. Error messages are shown to the
+ * operator.
+ */
 export function requestHandlers(parts: EngineParts): EngineRequests {
   const { host, store, coordinator } = parts;
   return {
@@ -43,7 +46,10 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
   };
 }
 
-/** Any member can pose as the coordinator of a spec that it has recorded, but only the rollout key can prove a success. */
+/**
+ * Any member can impersonate the coordinator of a spec that it has seen, but only the rollout key
+ * can prove success.
+ */
 function withProvenEnd(progress: Progress, { rollout, coordinator }: RolloutRef): Progress {
   const { end } = progress;
   if (end?.result !== 'succeeded') return progress;
@@ -51,14 +57,14 @@ function withProvenEnd(progress: Progress, { rollout, coordinator }: RolloutRef)
   if (spec?.id === rollout && isProven(spec, { type: 'commit' }, spec.envelope.commit))
     return progress;
   const reason = clipReason(
-    `${coordinator} reports a success, but has no valid commit: repeat the command`,
+    `${coordinator} reported success without a valid commit: repeat the command`,
   );
   return { ...progress, end: { result: 'interrupted', code: 'rejected', reason, atMs: end.atMs } };
 }
 
 async function control({ host }: EngineParts, command: Signed, coordinator: string) {
   const verb = readJson(controlSchema, command.command)?.verb;
-  if (verb === undefined) throw new Error('the command cannot be read');
+  if (verb === undefined) throw new Error('the command is malformed');
   if (verb !== 'unlock') {
     const { reply, failure } = await host.ask(coordinator, verb, { command });
     if (failure !== undefined) throw noReply(coordinator, failure);
@@ -72,16 +78,16 @@ async function control({ host }: EngineParts, command: Signed, coordinator: stri
       ? `${name} says: ${reply.message}`.slice(0, 500)
       : [],
   );
-  if (applied.length === 0) throw new Error(refusal ?? 'the rollout holds no lease anymore');
+  if (applied.length === 0) throw new Error(refusal ?? 'the rollout no longer holds any leases');
   return { nodes: sampleOf(applied.sort()), refusal };
 }
 
-/** Stops managing a resource on all nodes. What they have stays as it is. */
+/** Stops managing a resource on all nodes. Installed versions are left in place. */
 async function forget(parts: EngineParts, envelopes: readonly Envelope[]): Promise<null> {
   const { host, store, verifier, coordinator } = parts;
   const specs = await Promise.all(envelopes.map((envelope) => coordinator.verified(envelope)));
   if (specs.some(({ content }) => content !== undefined))
-    throw new Error('a spec with content needs a rollout');
+    throw new Error('a spec with content requires a rollout');
   for (const spec of specs) {
     const [reply] = await store.learn([spec.envelope]);
     if (reply?.status === 'rejected') throw new Error(reply.message);
@@ -95,9 +101,9 @@ async function forget(parts: EngineParts, envelopes: readonly Envelope[]): Promi
 
 function noReply(coordinator: string, failure: NoReply): Error {
   const what = {
-    silent: 'does not answer',
+    silent: 'is not responding',
     'no-plugin': 'does not run the plugin',
-    incompatible: 'speaks another protocol version',
+    incompatible: 'uses a different protocol version',
   }[failure];
   return new Error(`${coordinator}, which coordinates the rollout, ${what}`);
 }

@@ -7,14 +7,14 @@ import {
   type RolloutHost,
 } from '../host/host.js';
 import { ownerOf } from '../protocol/auxiliary.js';
-import { clipReason, fitting } from '../protocol/limits.js';
+import { clipReason, takeFitting } from '../protocol/limits.js';
 import { type MessageInput, type MessageReply, pageSizes } from '../protocol/messages.js';
 import { outputsLimit } from '../protocol/progress.js';
 import type { Spec } from '../protocol/spec.js';
 import type { ResourceState, Status } from '../protocol/status.js';
 import type { EngineParts } from './parts.js';
 
-/** A page for a client has about this many lines, each for one resource on one node. */
+/** Approximate number of rows per page. Each row is one resource on one node. */
 const linesLimit = 10_000;
 
 type NodeStatus = Status[number]['nodes'][number];
@@ -44,14 +44,15 @@ export async function localStatus(
     );
     states.push(...page.flatMap((state) => state ?? []));
   }
-  const sent = fitting(states.slice(0, limit));
+  const sent = takeFitting(states.slice(0, limit));
   const hasMore = sent.length < states.length || next < names.length;
   return { states: sent, hasMore, digest: store.digest };
 }
 
 /**
- * A page of the state of resources on all nodes. The desired state is the one that this node knows after comparing with the others: a
- * member that is down does not answer, and one that has just returned may not know it.
+ * Returns one page of resource states across all nodes. The desired state comes from this node,
+ * after syncing with the others, because a member that is down cannot report it and one that has
+ * just returned may not know it.
  */
 export async function clusterStatus(
   parts: EngineParts,
@@ -104,7 +105,10 @@ export async function clusterStatus(
   };
 }
 
-/** The members that the live nodes of a resource remember. Undefined if that may not be all that have it. */
+/**
+ * Returns the peers that a resource's live nodes remember, or undefined if that list may be
+ * incomplete.
+ */
 function knownServers(states: readonly ResourceState[]): ReadonlySet<string> | undefined {
   const installed = states.filter(({ version }) => version !== undefined);
   if (installed.length === 0 || installed.some(({ peers }) => peers === undefined))
@@ -112,7 +116,7 @@ function knownServers(states: readonly ResourceState[]): ReadonlySet<string> | u
   return new Set(states.flatMap(({ peers }) => peers ?? []));
 }
 
-/** Undefined if the member neither has the resource nor should have it. */
+/** Returns undefined if the member neither has the resource nor should have it. */
 function lineOf(
   { host, store, antiEntropy }: EngineParts,
   {
@@ -133,23 +137,27 @@ function lineOf(
     return { name, ...reported, desired: desired ?? state.desired, isCurrent };
   }
   if (spec === undefined || desired === undefined) return undefined;
-  // Without patterns, a spec selects all members, also those that have nothing to do with the resource.
+  // Without patterns, a spec selects all members, including those that have nothing to do with the
+  // resource.
   const isExplicit = Object.keys(spec.to).length > 0;
   const mayHaveIt = isExplicit || servers === undefined || servers.has(name);
   if (member.status !== 'alive' && mayHaveIt && isInMaintenance(host, name))
-    return { name, desired, isCurrent: false, problem: 'it is off' };
+    return { name, desired, isCurrent: false, problem: 'it is offline' };
   if (member.status === 'failed' && mayHaveIt)
     return { name, desired, isCurrent: false, problem: 'this member has failed' };
   if (member.status === 'left' && mayHaveIt && stopped.has(name))
     return { name, desired, isCurrent: false, problem: 'it has shut down' };
   if (answer?.failure === 'incompatible')
-    return { name, desired, isCurrent: false, problem: 'it speaks another protocol version' };
+    return { name, desired, isCurrent: false, problem: 'it uses a different protocol version' };
   if (answer?.failure === 'silent' && (isExplicit || antiEntropy.isPeer(name)))
-    return { name, desired, isCurrent: false, problem: 'it does not answer' };
+    return { name, desired, isCurrent: false, problem: 'it is not responding' };
   return undefined;
 }
 
-/** A node does not store a spec whose signer was removed or revoked, so it cannot say why it lacks that version. */
+/**
+ * A node does not store a spec whose signer was removed or revoked, so it cannot explain why it
+ * lacks that version. This fills in the reason.
+ */
 async function withRemovedSigners(
   { host, store, verifier }: EngineParts,
   resource: string,

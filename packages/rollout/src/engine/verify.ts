@@ -5,7 +5,7 @@ import { type NodeSample, sampleOf } from '../protocol/limits.js';
 import type { MessageInput, MessageReply } from '../protocol/messages.js';
 import type { EngineParts } from './parts.js';
 
-/** How long a reply waits for a running verification. */
+/** How long to delay a reply while a verification is running. */
 const replyWaitMs = 1_000;
 
 /** This node's part of `status -verify`. */
@@ -18,7 +18,7 @@ export async function verifyLocally(
   return { status: (await orTimeout(host, replyWaitMs, all)) === undefined ? 'running' : 'done' };
 }
 
-/** Asks all live members. `silent` has only those that are known to run the plugin. */
+/** Asks all live members to verify. `silent` lists only those that are known to run the plugin. */
 export async function verifyEverywhere(
   { host, antiEntropy }: EngineParts,
   input: MessageInput<'verify'>,

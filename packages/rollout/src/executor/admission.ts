@@ -12,7 +12,10 @@ import { envelopeSchema, readSpec, type Spec } from '../protocol/spec.js';
 import { InterruptedStepError, type StepError } from '../resource/resource.js';
 import { RestoredError } from './resource-changer.js';
 
-/** How long a node waits for its coordinator to acquire the lease again, after the lease has expired or the agent has restarted. */
+/**
+ * How long a node waits for its coordinator to reacquire the lease after it expires or the agent
+ * restarts.
+ */
 const graceMs = 20_000;
 
 const savedSchema = z.object({
@@ -24,16 +27,19 @@ const savedSchema = z.object({
 
 const savedPrefix = 'admission ';
 
-/** The resources for which this node had admitted a rollout at its last start. */
+/** Returns the resources that had an admitted rollout when this node last started. */
 export function admittedResources({ saved }: RolloutHost): readonly string[] {
   const names = [...saved.keys()].filter((name) => name.startsWith(savedPrefix));
   return names.map((name) => name.slice(savedPrefix.length));
 }
 
-/** The last rollout that this node has admitted for a resource, with the outcomes of its steps. It survives restarts. */
+/**
+ * The last rollout that this node admitted for a resource, with the outcomes of its steps. Persists
+ * across restarts.
+ */
 export class Admission {
   readonly spec: Spec;
-  /** The last update or rollback that the node has admitted: `spec`, unless that is a restart. */
+  /** The last admitted update or rollback. Same as `spec`, unless that is a restart. */
   readonly lastChange: Spec | undefined;
   readonly #host: RolloutHost;
   #outcomes: Partial<Record<StepName, StepOutcome>> = {};
@@ -57,7 +63,7 @@ export class Admission {
     this.#leasedMs = host.nowMs();
   }
 
-  /** The node does no further step for a finished rollout. */
+  /** Once a rollout is finished, the node runs no more of its steps. */
   get isFinished(): boolean {
     return this.#isFinished;
   }
@@ -66,10 +72,10 @@ export class Admission {
     return this.#outcomes[step];
   }
 
-  /** The outcome is visible at once. Resolves when it has been saved. */
+  /** Records a step's outcome, which is visible immediately. Resolves once it has been saved. */
   record(step: StepName, outcome: StepOutcome): Promise<void> {
     this.#outcomes = { ...this.#outcomes, [step]: outcome };
-    // Preparing again after a restart does no harm, so this one is not worth a write.
+    // `prepare` is idempotent, so its success is not worth a disk write.
     return step === 'prepare' && outcome.status === 'done' ? Promise.resolve() : this.save();
   }
 
@@ -79,7 +85,10 @@ export class Admission {
     await this.save();
   }
 
-  /** Whether the rollout has been without this node's lease for too long. Call it every few seconds. */
+  /**
+   * Whether the rollout has gone too long without holding this node's lease. Must be called every
+   * few seconds.
+   */
   isAbandoned(): boolean {
     const host = this.#host;
     const holder = host.leases.holderOf([resourceKey(host, this.spec.resource)]);
@@ -95,7 +104,7 @@ export class Admission {
   }
 }
 
-/** What the coordinator learns of a step that has ended with this error, or without one. */
+/** Converts a step's error, if any, to the outcome reported to the coordinator. */
 export function outcomeOf(error: StepError | undefined): StepOutcome {
   if (error === undefined) return { status: 'done' };
   return {

@@ -2,27 +2,33 @@ import { ContentUnavailableError, type StepError } from '../resource/resource.js
 
 const backoffMs = { first: 60_000, longest: 3_600_000 };
 
-/** Missing content says nothing about the version, and a member that has it may return at any time. */
+/**
+ * A short, fixed retry delay, because missing content does not mean that the version is bad, and a
+ * member that has it may return at any time.
+ */
 const missingContentMs = 20_000;
 
-/** Right after a start, a node may not know the members that have the content yet. */
+/** Right after startup, a node may not yet know the members that have the content. */
 const missesBeforeAlert = 3;
 
 /** Why a spec could not be applied on this node, and when to try again. */
 export interface Failure {
   readonly specId: string;
-  /** How often the version itself has failed. */
+  /** The number of times that the version itself has failed. */
   readonly failures: number;
-  /** How often in a row no member had its content. */
+  /** The number of consecutive attempts in which no member had the content. */
   readonly misses: number;
-  /** By the monotonic clock. */
+  /** Monotonic time. */
   readonly retryAtMs: number;
   readonly error: StepError;
-  /** The failure of a rollout's step is reported by its coordinator instead. */
+  /** False for a step of a rollout, whose failure is reported by the coordinator instead. */
   readonly isFromReconciliation: boolean;
 }
 
-/** The state after one more failure: exponential backoff, unless only the content was missing. */
+/**
+ * Returns the state after another failure. Uses exponential backoff, unless the content was merely
+ * missing.
+ */
 export function afterFailure(
   before: Omit<Failure, 'retryAtMs' | 'error'>,
   error: StepError,
@@ -38,6 +44,6 @@ export function backoffMsAfter(earlierFailures: number): number {
   return Math.min(backoffMs.longest, backoffMs.first * 2 ** earlierFailures);
 }
 
-export function deservesAlert({ isFromReconciliation, misses }: Failure): boolean {
+export function shouldAlert({ isFromReconciliation, misses }: Failure): boolean {
   return isFromReconciliation && (misses === 0 || misses >= missesBeforeAlert);
 }

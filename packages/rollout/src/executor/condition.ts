@@ -5,23 +5,32 @@ import type { ResourceHealth } from '../resource/resource.js';
 import type { Integrity } from './integrity.js';
 import type { ResourceChanger } from './resource-changer.js';
 
-/** How long a reply to another member waits for a health check. A slower check counts for the next reply. */
+/**
+ * How long to delay a reply to another member for a health check. The result of a slower check is
+ * used in the next reply.
+ */
 const checkWaitMs = 1_500;
 
-/** `switching` is the part of a change in which the service is out: from the drain until the first successful check. */
+/**
+ * `switching` is the part of a change during which the service is unavailable, from the drain until
+ * the first successful check.
+ */
 export type Activity = 'idle' | 'changing' | 'switching';
 
-/** The state of one resource's service on this node. The tag `drain` is derived from it, and is never set directly. */
+/**
+ * The state of one resource's service on this node. The `drain` tag is derived from it and never
+ * set directly.
+ */
 export class Condition {
   activity: Activity = 'idle';
-  /** There is nothing to serve, as of the last `update`. */
+  /** Whether there was nothing to serve as of the last `update`. */
   isEmpty = false;
   readonly #name: string;
   readonly #host: RolloutHost;
   readonly #changer: Pick<ResourceChanger, 'actual' | 'isUnhealthy'>;
   readonly #integrity: Integrity;
   #checking: Promise<void> | undefined;
-  /** The result of the last check that was run here. */
+  /** The result of the last local check. */
   #problem: string | undefined;
 
   constructor(name: string, host: RolloutHost, changer: ResourceChanger, integrity: Integrity) {
@@ -31,7 +40,10 @@ export class Condition {
     this.#integrity = integrity;
   }
 
-  /** What the agent knows about the service, from all plugins. Undefined if there is no service. */
+  /**
+   * The service's availability according to the agent, across all plugins. Undefined if there is no
+   * service.
+   */
   get availability(): ServiceAvailability | undefined {
     const service = this.#resource?.service;
     return service === undefined
@@ -39,12 +51,18 @@ export class Condition {
       : this.#host.leases.availability(service)?.availability;
   }
 
-  /** Whether another resource has left the service empty, as an app without a release does for its files. No check can pass then. */
+  /**
+   * Whether the service is empty because of another resource, such as the app for these files
+   * having no release. No check can pass in that case.
+   */
   get awaitsRelease(): boolean {
     return this.#resource?.isEmpty === undefined && this.availability === 'empty';
   }
 
-  /** What this resource contributes to its service. See docs/internals/protocol/rollouts.md, "Availability". */
+  /**
+   * What this resource contributes to its service. See docs/internals/protocol/rollouts.md,
+   * "Availability".
+   */
   get service(): LocalService | undefined {
     const resource = this.#resource;
     if (resource?.service === undefined) return undefined;
@@ -56,13 +74,17 @@ export class Condition {
       name: resource.service,
       condition: this.activity === 'idle' ? idle : 'changing',
       isDrained: this.isEmpty || isSwitching || isBroken,
-      // Files that a service only reads have versions of their own.
+      // Only a release sets the service's version. Files that the service merely reads are
+      // versioned separately.
       version: resource.isEmpty && !this.isEmpty ? this.#changer.actual?.version : undefined,
       checks: health?.watch === undefined ? [] : [health],
     };
   }
 
-  /** What other plugins have yet to provide before the first release starts. Undefined once there is a release. */
+  /**
+   * Describes what other plugins must still provide before the first release can start. Undefined
+   * once there is a release.
+   */
   async missingPrerequisite(): Promise<string | undefined> {
     const service = this.#resource?.service;
     if (!this.isEmpty || service === undefined) return undefined;
@@ -74,20 +96,24 @@ export class Condition {
     const resource = this.#resource;
     this.isEmpty = (await resource?.isEmpty?.().catch(() => this.isEmpty)) ?? false;
     if (!this.#changer.isUnhealthy || this.activity !== 'idle') return;
-    // After a failed rollback, the service stays drained until it recovers or the tag `down` takes over.
+    // After a failed rollback, the service stays drained until it recovers or the `down` tag takes
+    // over.
     if (this.availability === 'down') this.#changer.isUnhealthy = false;
     else void this.#runCheck();
   }
 
-  /** How the installed version has drifted, or why its service is down. It takes 1.5 seconds at most, apart from `difference`. */
+  /**
+   * Describes how the installed version has drifted, or why its service is down. Takes at most 1.5
+   * seconds, plus the time for `difference`.
+   */
   async damage(): Promise<string | undefined> {
     const drift = await this.#drift();
     if (drift !== undefined || this.activity !== 'idle') return drift;
     const service = this.#resource?.service;
-    // Nothing watches a resource without a service, so it is checked on demand.
+    // A resource without a service is not monitored, so check it on demand.
     if (service === undefined) {
       const problem = await this.#check();
-      return problem && `its health check fails: ${problem}`;
+      return problem && `its health check is failing: ${problem}`;
     }
     const report = this.#host.leases.availability(service);
     return report?.availability === 'down' ? `its service is down: ${report.reason}` : undefined;
@@ -136,7 +162,10 @@ export class Condition {
   }
 }
 
-/** Merges the contributions of resources that share a service. Resources that share `watch` are checked once. */
+/**
+ * Merges the contributions of resources that share a service. Resources that share `watch` are
+ * checked once.
+ */
 export function mergeServices(parts: readonly LocalService[]): LocalService[] {
   const byName = new Map<string, LocalService>();
   for (const part of parts) {

@@ -15,38 +15,41 @@ import { Integrity } from './integrity.js';
 import { migrate, recoveredOutcome } from './migrate.js';
 import { type Attempt, type ChangeContext, ResourceChanger } from './resource-changer.js';
 
-/** How long the reply to `poll` waits for a running step. */
+/** How long to delay the reply to `poll` while a step is running. */
 const pollWaitMs = 500;
 
 export interface ExecutorParts {
   readonly host: RolloutHost;
   readonly verifier: Verifier;
   readonly migrations: Migrations;
-  /** The newest committed spec for this node. */
+  /** Returns the newest committed spec for this node. */
   desired(resource: string): Spec | undefined;
-  /** Derives this plugin's services and the tag `drain` from the state of all executors. */
+  /** Derives this plugin's services and the `drain` tag from the state of all executors. */
   publish(): Promise<void>;
 }
 
 interface TaskOptions {
   readonly spec?: Spec | undefined;
   readonly attempt?: Attempt | undefined;
-  /** It changes nothing that is in use, so it can be aborted. */
+  /** A preparing task changes nothing that is in use, so it can be aborted. */
   readonly isPreparing?: boolean;
   readonly sources?: readonly string[];
 }
 
 /** The state of the service before a task. */
-type Outset = Pick<ChangeContext, 'awaitsRelease'>;
+type InitialState = Pick<ChangeContext, 'awaitsRelease'>;
 
 interface Task extends TaskOptions {
   phase: string | undefined;
   readonly aborter: AbortController;
-  /** Resolves to whether it has succeeded. */
+  /** Resolves to whether the task succeeded. */
   readonly finished: Promise<boolean>;
 }
 
-/** Performs the steps of rollouts and reconciliations for one resource on this node, one at a time. It finishes what it has started. */
+/**
+ * Runs the steps of rollouts and reconciliations for one resource on this node, one at a time. Once
+ * started, a change always runs to completion.
+ */
 export class Executor {
   readonly name: string;
   readonly condition: Condition;
@@ -58,7 +61,7 @@ export class Executor {
   readonly #changer: ResourceChanger;
   #admission: Admission | undefined;
   #task: Task | undefined;
-  /** Those of the desired spec and of the last rollout. */
+  /** The failures of the desired spec and of the last rollout. */
   #failures: readonly Failure[] = [];
   /** The last task, including its cleanup. */
   #last: Promise<void> = Promise.resolve();
@@ -75,14 +78,17 @@ export class Executor {
     this.condition = new Condition(name, parts.host, this.#changer, this.integrity);
   }
 
-  /** Continues a change that a restart of the agent has interrupted. After an unclean shutdown, it then verifies what is installed. */
+  /**
+   * Resumes a change that was interrupted by an agent restart. After an unclean shutdown, it then
+   * verifies the installed version.
+   */
   start(): void {
     this.#recoverMigration();
     this.#resume();
     void this.#last.then(() => this.integrity.open());
   }
 
-  /** Unlike a change, a migration is never continued or repeated. */
+  /** Unlike a change, a migration is never resumed or retried. */
   #recoverMigration(): void {
     const admission = this.#admission;
     if (admission === undefined || admission.outcomeOf('migrate') !== undefined) return;
@@ -109,7 +115,10 @@ export class Executor {
     return this.#changer.actual;
   }
 
-  /** What a restart activates. Undefined if there is no version, or its files are gone. */
+  /**
+   * The spec that a restart would activate. Undefined if there is no version, or its files are
+   * gone.
+   */
   get installed(): Spec | undefined {
     return this.condition.isEmpty ? undefined : this.actual;
   }
@@ -122,7 +131,7 @@ export class Executor {
     return this.#admission;
   }
 
-  /** The specs whose content this node needs, apart from the desired state. */
+  /** The specs whose content this node needs, in addition to the desired state. */
   get specs(): readonly Spec[] {
     const admitted = this.#admission?.lastChange;
     return [...this.#changer.specs, ...(admitted ? [admitted] : [])];
@@ -141,37 +150,40 @@ export class Executor {
     return this.#task && (this.#task.phase ?? 'changing');
   }
 
-  /** Whether this node has the version. One whose files were deleted, or damaged by an unclean shutdown, does not count. */
+  /**
+   * Whether this node has the version. It does not count if its files were deleted, or damaged by
+   * an unclean shutdown.
+   */
   has(spec: Spec | undefined): boolean {
     const needsRepair = this.integrity.findingFor(this.actual)?.needsRepair ?? false;
     return isSame(this.actual, spec) && !this.condition.isEmpty && !needsRepair;
   }
 
-  /** Why the desired version has failed here, as long as this node lacks it. */
+  /** Why the desired version failed on this node. Undefined once the node has it. */
   get failure(): Failure | undefined {
     const { desired } = this;
     return this.has(desired) ? undefined : this.#failureOf(desired?.id);
   }
 
-  /** Resets the backoff, because the configuration has changed. */
+  /** Resets the backoff after a configuration change. */
   forgetFailures(): void {
     this.#failures = [];
   }
 
-  /** Remembers a rollout whose spec this node has accepted. It replaces the previous one. */
+  /** Records a rollout whose spec this node has accepted, replacing the previous one. */
   async admit(spec: Spec): Promise<void> {
     this.#abortPreparation();
     this.#admission = new Admission(this.#host, spec, this.#admission?.lastChange);
     await this.#admission.save();
   }
 
-  /** Ends the admitted rollout on this node. A change that has begun is completed. */
+  /** Finishes the admitted rollout on this node. A change in progress runs to completion. */
   async finishRollout(): Promise<void> {
     if (this.#task?.attempt?.step !== undefined) this.#abortPreparation();
     await this.#admission?.finish();
   }
 
-  /** Starts an authorized step of the admitted rollout, unless it has run before. */
+  /** Starts an authorized step of the admitted rollout, unless it has already run. */
   startStep(spec: Spec, step: StepName, sources: readonly string[]): 'started' | 'busy' {
     if (this.#admission?.outcomeOf(step) || this.#taskOf(spec.id, step)) return 'started';
     const isPreparing = step === 'prepare';
@@ -193,13 +205,19 @@ export class Executor {
     return outcome || { status: 'not-started' };
   }
 
-  /** Performs a step toward a committed spec. Resolves to whether it has succeeded. Only call it while nothing runs. */
+  /**
+   * Runs a step toward a committed spec, and resolves to whether it succeeded. The executor must be
+   * idle.
+   */
   reconcile(spec: Spec, step: 'prepare' | 'apply'): Promise<boolean> {
     const options = { spec, attempt: this.#attempt(spec), isPreparing: step === 'prepare' };
     return this.#run(options, (change) => this.#perform(step, spec, change));
   }
 
-  /** Applies the current spec again, because it would have another result now. Resolves to its error. Only call it while nothing runs. */
+  /**
+   * Reapplies the current spec because its result would now differ. Resolves to the error, if any.
+   * The executor must be idle.
+   */
   async refresh(actual: Spec): Promise<StepError | undefined> {
     let error: StepError | undefined;
     await this.#run({}, (change) =>
@@ -211,7 +229,9 @@ export class Executor {
     return error;
   }
 
-  /** The resource is no longer managed. What is here stays as it is. Only call it while nothing runs. */
+  /**
+   * Stops managing the resource, leaving the installed version in place. The executor must be idle.
+   */
   forget(spec: Spec): Promise<boolean> {
     return this.#run({}, async () => {
       this.#admission = undefined;
@@ -220,7 +240,10 @@ export class Executor {
     });
   }
 
-  /** Drains the service, and has `work` delete what is here. Only call it while nothing runs. */
+  /**
+   * Drains the service, then calls `work` to delete the installed version. The executor must be
+   * idle.
+   */
   async uninstall(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
     let failure: unknown = new Error('the plugin was stopped');
     const isDone = await this.#run({}, (change) => {
@@ -233,7 +256,7 @@ export class Executor {
     if (!isDone) throw failure;
   }
 
-  /** Resolves when nothing runs, after the signal of the host was aborted. */
+  /** Call this after aborting the host's signal. Resolves once the executor is idle. */
   async stop(): Promise<void> {
     await this.#last;
     await this.integrity.close();
@@ -243,18 +266,19 @@ export class Executor {
     const { verifier } = this.#parts;
     const version = spec.isRestart ? this.installed : spec;
     if (version === undefined) throw new StepError('it has no release');
-    // A restart, or a rollout that only repaired the version that was already here, has no other version to return to.
+    // A restart, or a rollout that only repaired the installed version, has no other version to
+    // roll back to.
     const isFromSpec = this.actual?.id === spec.id;
     switch (step) {
       case 'prepare':
-        await refuseUnacceptable(change.resource, version);
+        await throwIfRefused(change.resource, version);
         return change.resource.prepare(version, change);
       case 'migrate':
-        // The agent may have restarted since the step `prepare`.
+        // The agent may have restarted since the `prepare` step.
         await this.#perform('prepare', spec, change);
         return migrate(spec, change, this.#parts.migrations);
       case 'apply':
-        await refuseUnacceptable(change.resource, version);
+        await throwIfRefused(change.resource, version);
         if (spec.isRestart || !this.has(spec) || !(await this.condition.isIntact())) {
           await this.#changer.apply(version, change);
           await this.integrity.markIntact();
@@ -271,12 +295,12 @@ export class Executor {
   }
 
   #run(options: TaskOptions, work: (change: ChangeContext) => Promise<void>): Promise<boolean> {
-    const outset = { awaitsRelease: this.condition.awaitsRelease };
-    const finished = this.#last.then(() => this.#execute(task, outset, work));
+    const initial = { awaitsRelease: this.condition.awaitsRelease };
+    const finished = this.#last.then(() => this.#execute(task, initial, work));
     const task: Task = { ...options, phase: undefined, aborter: new AbortController(), finished };
     this.#task = task;
     if (!task.isPreparing && !this.isMigrating) this.condition.activity = 'changing';
-    // The next task waits for the cleanup, because a resource does one thing at a time.
+    // The next task waits for the cleanup, because operations on a resource are serialized.
     this.#last = finished.then((isDone) => (isDone ? this.#prune() : undefined));
     return finished;
   }
@@ -284,7 +308,7 @@ export class Executor {
   /** Never rejects. */
   async #execute(
     task: Task,
-    outset: Outset,
+    initial: InitialState,
     work: (change: ChangeContext) => Promise<void>,
   ): Promise<boolean> {
     const host = this.#host;
@@ -295,12 +319,12 @@ export class Executor {
     try {
       host.signal.throwIfAborted();
       await this.#parts.publish();
-      await work(this.#contextOf(task, outset));
+      await work(this.#contextOf(task, initial));
     } catch (cause) {
       error = stepError(cause);
     }
     host.signal.removeEventListener('abort', stop);
-    // The next start of the plugin resumes the change, and the node stays drained until then.
+    // The plugin resumes the change when it next starts, and the node stays drained until then.
     if (host.signal.aborted) return false;
 
     if (!isSame(before, this.actual))
@@ -313,12 +337,12 @@ export class Executor {
     return error === undefined && !task.aborter.signal.aborted;
   }
 
-  #contextOf(task: Task, outset: Outset): ChangeContext {
+  #contextOf(task: Task, initial: InitialState): ChangeContext {
     const resource = this.#host.resource(this.name);
     if (typeof resource === 'string') throw new StepError(resource);
     return {
       resource,
-      ...outset,
+      ...initial,
       attempt: task.attempt,
       signal: task.aborter.signal,
       sources: task.sources ?? [],
@@ -335,7 +359,7 @@ export class Executor {
     };
   }
 
-  /** Records the outcome of a task for the coordinator, the backoff and the logs. */
+  /** Records a task's outcome for the coordinator, the backoff and the logs. */
   async #settle({ spec, attempt }: Task, error: StepError | undefined): Promise<void> {
     const { log } = this.#host;
     if (error !== undefined) {
@@ -386,7 +410,7 @@ export class Executor {
   }
 }
 
-async function refuseUnacceptable(resource: ManagedResource, spec: Spec): Promise<void> {
+async function throwIfRefused(resource: ManagedResource, spec: Spec): Promise<void> {
   const refusal = await resource.refuses(spec);
   if (refusal !== undefined) throw new StepError(refusal);
 }

@@ -12,7 +12,10 @@ import { mergeServices } from './condition.js';
 import { Executor, type ExecutorParts } from './executor.js';
 import { savedResources } from './resource-changer.js';
 
-/** The executors of this node. One exists only for a resource that the configuration or a verified spec names, never for a made-up name. */
+/**
+ * This node's executors. They are only created for resources named by the configuration or a
+ * verified spec, never for arbitrary names.
+ */
 export class Executors {
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
@@ -45,7 +48,10 @@ export class Executors {
     return executor;
   }
 
-  /** Resumes interrupted changes. Resolves when the services are declared, so an empty one is drained before the node joins. */
+  /**
+   * Resumes interrupted changes. Resolves once the services are declared, so that an empty one is
+   * drained before the node joins.
+   */
   async start(): Promise<void> {
     const saved = [...savedResources(this.#host), ...admittedResources(this.#host)];
     const executors = [...new Set(saved)].map((resource) => this.open(resource));
@@ -75,7 +81,9 @@ export class Executors {
       .catch((error) => this.#host.log.error(`cannot declare services: ${reasonOf(error)}`));
   }
 
-  /** Undefined if this node does not have the resource, or if it is no longer managed. */
+  /**
+   * Resolves to undefined if this node does not have the resource, or if it is no longer managed.
+   */
   async stateOf(name: string): Promise<ResourceState | undefined> {
     const host = this.#host;
     const executor = this.find(name);
@@ -126,7 +134,10 @@ export class Executors {
     return { problem: first('problem'), warning: first('warning') };
   }
 
-  /** This node keeps what it has, but a new one would refuse it. */
+  /**
+   * Warns if the desired spec's signature is no longer valid. This node keeps its version, but a
+   * new node would reject it.
+   */
   async #signatureWarning(desired: Spec | undefined): Promise<string | undefined> {
     const rejection = desired && (await this.#parts.verifier.rejection(desired));
     return rejection && `new nodes will not get it until it is signed again: ${rejection.message}`;
@@ -142,7 +153,7 @@ export class Executors {
     return reasons.filter((reason) => reason !== undefined).join('; ') || undefined;
   }
 
-  /** Why this node does not accept the desired spec, for example because its operator's key has been revoked. */
+  /** Returns the reason that this node rejects the desired spec, such as a revoked key. */
   async refusal({ name, desired }: Executor): Promise<string | undefined> {
     const resource = this.#host.resource(name);
     if (typeof resource === 'string') return resource;
@@ -155,5 +166,5 @@ export class Executors {
 /** The spec may be a forgery, so the operator must not sign it blindly. */
 function expiredText({ spec, message }: ExpiredSpec): string {
   const what = spec.content === undefined ? '"forget"' : spec.version;
-  return `${what} must be signed again: ${message} (if its signer confirms the command, repeat it; otherwise revoke the key)`;
+  return `${what} must be signed again: ${message} (if the signer confirms issuing it, repeat the command; otherwise revoke the key)`;
 }

@@ -6,36 +6,47 @@ import { clipReason } from '../protocol/limits.js';
 import type { Spec } from '../protocol/spec.js';
 
 const findingSchema = z.object({
-  /** The spec that was installed. */
+  /** The spec that was installed at the time. */
   specId: z.string(),
   damage: z.string(),
-  /** It was found after an unclean shutdown, so the node repairs it by itself. */
+  /**
+   * Whether the damage was found after an unclean shutdown, in which case the node repairs it
+   * automatically.
+   */
   needsRepair: z.boolean(),
 });
 
 const recordSchema = z.object({
   finding: findingSchema.optional(),
-  /** Written when the plugin stops in an orderly way, and reset when it starts. */
+  /** Set when the plugin stops gracefully, and cleared when it starts. */
   isClean: z.boolean(),
 });
 
-/** How many verifications are remembered, so that several askers can poll for theirs. */
+/**
+ * Number of verification requests remembered, so that several clients can each poll for their own.
+ */
 const requestsLimit = 20;
 
-/** What the last thorough verification has found in the installed version of one resource. It survives restarts. */
+/**
+ * Tracks the result of the last full verification of a resource's installed version. Persists
+ * across restarts.
+ */
 export class Integrity {
   readonly #name: string;
   readonly #host: RolloutHost;
-  /** The installed spec; undefined while a change is running. */
+  /** Returns the installed spec, or undefined while a change is running. */
   readonly #installed: () => Spec | undefined;
   #finding: z.output<typeof findingSchema> | undefined;
-  /** The last shutdown was unclean, and no verification has completed since. */
+  /** Whether the last shutdown was unclean and no verification has completed since. */
   #isSuspect: boolean;
   readonly #requests = new Map<string, Promise<void>>();
   #running: Promise<void> = Promise.resolve();
-  /** The verification that starts when the running one has finished. All requests until then share it. */
+  /**
+   * The verification that will start after the running one. Requests that arrive in the meantime
+   * are coalesced into it.
+   */
   #queued: Promise<void> | undefined;
-  /** Counts changes, so that a verification that has overlapped with one is discarded. */
+  /** Counts changes, so that a verification that overlapped with one can be discarded. */
   #changes = 0;
 
   constructor(name: string, host: RolloutHost, installed: () => Spec | undefined) {
@@ -57,18 +68,18 @@ export class Integrity {
     return this.#finding?.specId === spec?.id ? this.#finding : undefined;
   }
 
-  /** Call it when the plugin starts, after an interrupted change has been completed. */
+  /** Call this when the plugin starts, after any interrupted change has completed. */
   async open(): Promise<void> {
     if (!this.isVerifiable) return;
     await (this.#isSuspect ? this.verify('start') : this.#save({ isClean: false }));
   }
 
-  /** Call it when the plugin stops, and nothing is being written. */
+  /** Call this when the plugin stops, after all writes have finished. */
   async close(): Promise<void> {
     if (this.isVerifiable && !this.#isSuspect) await this.#save({ isClean: true });
   }
 
-  /** Verifies the installed version, once for each ID. Never rejects. */
+  /** Verifies the installed version, at most once per ID. Never rejects. */
   verify(id: string): Promise<void> {
     const request = this.#requests.get(id) ?? this.#enqueue();
     this.#requests.set(id, request);
@@ -77,7 +88,7 @@ export class Integrity {
     return request;
   }
 
-  /** Resolves when the verifications that have been requested so far are complete. */
+  /** Resolves when all verifications requested so far have completed. */
   settled(): Promise<void> {
     return this.#running;
   }
@@ -86,7 +97,7 @@ export class Integrity {
     this.#changes += 1;
   }
 
-  /** A version has been applied, which repairs it. */
+  /** Clears any damage, because applying a version repairs it. */
   async markIntact(): Promise<void> {
     this.#finding = undefined;
     this.#isSuspect = false;

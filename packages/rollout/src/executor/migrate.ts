@@ -7,14 +7,15 @@ import { InterruptedStepError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import type { ChangeContext } from './resource-changer.js';
 
-/** Runs the migration of a prepared version, unless this node knows that it has succeeded before. */
+/** Runs a prepared version's migration, unless this node knows that it has already succeeded. */
 export async function migrate(
   spec: Spec,
   change: ChangeContext,
   migrations: Migrations,
 ): Promise<void> {
   const { resource } = change;
-  if (actionOf(spec) !== 'update') throw new StepError(`a ${actionOf(spec)} does not migrate`);
+  if (actionOf(spec) !== 'update')
+    throw new StepError(`a ${actionOf(spec)} does not run migrations`);
   if (resource.migrate === undefined) throw new StepError('it no longer has a migration');
   if (migrations.has(spec)) return;
   await migrations.begin(spec);
@@ -29,7 +30,9 @@ export async function migrate(
   await Promise.all([migrations.add(spec), migrations.exited(spec)]);
 }
 
-/** After a restart of the agent: the outcome of the spec's migration, if this node had started it. */
+/**
+ * After an agent restart, returns the outcome of the spec's migration if this node had started it.
+ */
 export function recoveredOutcome(spec: Spec, migrations: Migrations): StepOutcome | undefined {
   if (migrations.of(spec.resource).last?.rollout !== spec.id) return undefined;
   if (migrations.has(spec)) return { status: 'done' };

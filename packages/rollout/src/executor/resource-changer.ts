@@ -6,35 +6,38 @@ import { envelopeSchema, isSame, readSpec, type Spec } from '../protocol/spec.js
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 
-/** Between two health checks. A service that was healthy has failed after two failed checks in a row. */
+/**
+ * Interval between health checks. A healthy service is considered failed after two consecutive
+ * failed checks.
+ */
 const checkMs = 1_000;
 
-/** What a change is for. */
+/** Identifies the spec and step that a change belongs to. */
 const attemptSchema = z.object({
   specId: z.string(),
-  /** The step of the spec's rollout. Missing in a reconciliation. */
+  /** The rollout step. Undefined during reconciliation. */
   step: z.enum(stepNames).optional(),
-  /** How often this spec has failed here before. */
+  /** The number of times that this spec has already failed on this node. */
   failures: z.int(),
 });
 
 export type Attempt = Readonly<z.output<typeof attemptSchema>>;
 
-/** A change that has begun, so that it can go on after a crash. */
+/** A change in progress, persisted so that it can resume after a crash. */
 const pendingChangeSchema = z.object({
   phase: z.enum(['activate', 'start', 'check']),
-  /** How often this phase has begun. */
+  /** The number of times that this phase has started. */
   times: z.int(),
   isRollingBack: z.boolean(),
-  /** The change that has failed had the same version, as a restart does. */
+  /** Whether the failed change had the same version, as in a restart. */
   keepsVersion: z.boolean().optional(),
   attempt: attemptSchema.optional(),
-  /** Why the node rolls back by itself. */
+  /** The failure that triggered an automatic rollback. */
   failure: z.object({ message: z.string(), output: z.string().optional() }).optional(),
 });
 
 interface PendingChange extends Readonly<z.output<typeof pendingChangeSchema>> {
-  /** Undefined: back to the state before the first spec. */
+  /** Undefined when reverting to the state before the first spec. */
   readonly spec: Spec | undefined;
 }
 
@@ -51,17 +54,22 @@ const recordSchema = z.object({
   pending: pendingChangeSchema.extend({ spec: envelopeSchema.optional() }).optional(),
 });
 
-/** The resource that changes, and what its functions get. */
+/** The resource being changed, and the context passed to its functions. */
 export interface ChangeContext extends EngineStep {
   readonly resource: ManagedResource;
   readonly attempt?: Attempt | undefined;
-  /** The service has no release yet, so its health is not checked. See `Condition.awaitsRelease`. */
+  /**
+   * The service has no release yet, so its health is not checked. See `Condition.awaitsRelease`.
+   */
   readonly awaitsRelease: boolean;
-  /** Takes the service out for a switch, or brings it back. Resolves when the cluster has been told. */
+  /**
+   * Takes the service out of rotation for a switch, or puts it back. Resolves once the cluster has
+   * been notified.
+   */
   setSwitching(isSwitching: boolean): Promise<void>;
 }
 
-/** A change has failed, and the previous version is healthy again. */
+/** Thrown when a change failed and the previous version is healthy again. */
 export class RestoredError extends StepError {
   override readonly name = 'RestoredError';
 }
@@ -71,20 +79,23 @@ const savedPrefix = 'resource ';
 /** The key under which the state of a resource is saved. */
 const savedName = (resource: string) => `${savedPrefix}${resource}`;
 
-/** The resources of which this node had something at its last start. */
+/** Returns the resources that had saved state when this node last started. */
 export function savedResources({ saved }: Pick<RolloutHost, 'saved'>): readonly string[] {
   const names = [...saved.keys()].filter((name) => name.startsWith(savedPrefix));
   return names.map((name) => name.slice(savedPrefix.length));
 }
 
-/** Changes the version of a resource on this node. After any failure, the previous version runs again. One function runs at a time. */
+/**
+ * Changes a resource's version on this node, and restores the previous version after any failure.
+ * Calls must not overlap.
+ */
 export class ResourceChanger {
   readonly #name: string;
   readonly #host: RolloutHost;
   #actual: Spec | undefined;
   #before: Spec | undefined;
   #pending: PendingChange | undefined;
-  /** The last change has ended without a healthy version. */
+  /** Whether the last change left the resource without a healthy version. */
   isUnhealthy = false;
 
   constructor(name: string, host: RolloutHost) {
@@ -96,17 +107,17 @@ export class ResourceChanger {
     this.#pending = record?.pending && { ...record.pending, spec: readSpec(record.pending.spec) };
   }
 
-  /** The spec that has brought the present version. */
+  /** The spec that installed the current version. */
   get actual(): Spec | undefined {
     return this.#actual;
   }
 
-  /** The change that has begun, and not ended. */
+  /** The change in progress, if any. */
   get unfinished(): Pick<PendingChange, 'attempt'> | undefined {
     return this.#pending;
   }
 
-  /** The specs whose content must stay. */
+  /** The specs whose content must be retained. */
   get specs(): readonly Spec[] {
     const specs = [this.#actual, this.#before, this.#pending?.spec];
     return specs.filter((spec) => spec?.content !== undefined) as Spec[];
@@ -134,17 +145,20 @@ export class ResourceChanger {
 
   async apply(spec: Spec, change: ChangeContext): Promise<void> {
     await change.resource.prepare(spec, change);
-    // Fail now if the disk is full. A later failure would restart the service for nothing.
+    // Fail early if the disk is full. Failing later would restart the service needlessly.
     await this.#host.write(savedName(this.#name), this.#record);
     await this.#change(firstTry(spec), change);
   }
 
-  /** Returns to the previous version. */
+  /** Rolls back to the previous version. */
   async undo(change: ChangeContext): Promise<void> {
     await this.#change(firstTry(this.#before, true), change);
   }
 
-  /** Checks the service once more. With `keepsVersion`, a failure restores the present version instead of the previous one. */
+  /**
+   * Rechecks the service. With `keepsVersion`, a failure restores the current version instead of
+   * the previous one.
+   */
   async check(
     change: ChangeContext,
     { keepsVersion }: { readonly keepsVersion: boolean },
@@ -158,8 +172,8 @@ export class ResourceChanger {
   }
 
   /**
-   * Resumes after a crash. An interrupted command runs once more, never a third time. After a graceful stop of the agent, which the
-   * command itself may have caused, it is not repeated.
+   * Resumes after a crash. An interrupted command is retried at most once. It is not retried after
+   * a graceful agent shutdown, which the command itself may have caused.
    */
   async resume(change: ChangeContext): Promise<void> {
     const pending = this.#pending;
@@ -181,26 +195,26 @@ export class ResourceChanger {
     await this.#change(next, { ...change, isResuming: true });
   }
 
-  async #change(begun: PendingChange, change: ChangeContext): Promise<void> {
+  async #change(pending: PendingChange, change: ChangeContext): Promise<void> {
     try {
-      await this.#switchTo(begun, change);
+      await this.#switchTo(pending, change);
     } catch (error) {
-      throw await this.#rollBack(this.#backFrom(begun), error, change);
+      throw await this.#rollBack(this.#backFrom(pending), error, change);
     }
-    await this.#confirm(begun.spec);
+    await this.#confirm(pending.spec);
   }
 
   #backFrom({ spec }: PendingChange): PendingChange {
     return { ...firstTry(this.#actual), keepsVersion: isSame(spec, this.#actual) };
   }
 
-  async #switchTo(begun: PendingChange, change: ChangeContext): Promise<void> {
-    const { spec, phase, times, isRollingBack } = begun;
+  async #switchTo(pending: PendingChange, change: ChangeContext): Promise<void> {
+    const { spec, phase, times, isRollingBack } = pending;
     const { resource } = change;
     const version = spec?.content === undefined ? undefined : spec;
     const step = { ...change, isRollingBack };
     const enter = (next: PendingChange['phase'], count: number) =>
-      this.#try({ ...begun, phase: next, times: count, attempt: change.attempt });
+      this.#try({ ...pending, phase: next, times: count, attempt: change.attempt });
     await change.setSwitching(true);
     if (resource.drainMs !== undefined && phase !== 'check') {
       change.enter('draining');
@@ -215,31 +229,36 @@ export class ResourceChanger {
       try {
         await resource.start(version, step);
       } catch (error) {
-        // A service without a release may have nothing to reload, and its first release waits for this change.
+        // A service without a release may have nothing to reload, and its first release waits for
+        // this change.
         if (!change.awaitsRelease || this.#host.signal.aborted) throw error;
         const { message } = stepError(error);
         this.#host.log.warn(
           `${this.#name}: ${message} (ignored until ${resource.service} has a release)`,
         );
       } finally {
-        // A command that stops the agent, such as 'tserf unit restart tserf', has done its work.
+        // A command that stops the agent, such as 'tserf unit restart tserf', has completed and
+        // must not be retried.
         if (this.#host.signal.aborted) await enter('check', 0);
       }
     }
     await enter('check', 0);
-    // Undoing the first version may leave nothing that could pass a check.
+    // Undoing the first version may leave nothing to check.
     const isChecked = version !== undefined || !(await resource.isEmpty?.());
     const { timeoutMs = 0, healthyForMs = 0 } = resource.health ?? {};
-    if (isChecked) await this.#awaitHealth(change, { patienceMs: timeoutMs, isStarting: true });
+    if (isChecked) await this.#awaitHealth(change, { timeoutMs, isStarting: true });
     this.isUnhealthy = false;
     await change.setSwitching(false);
     if (isChecked) await this.#awaitHealth(change, { forMs: healthyForMs });
   }
 
-  /** Resolves when the service has been healthy for `forMs`. Rejects when it has not been for `patienceMs`. */
+  /**
+   * Resolves once the service has been healthy for `forMs`. Rejects once it has been unhealthy for
+   * `timeoutMs`.
+   */
   async #awaitHealth(
     { resource: { health }, awaitsRelease, enter }: ChangeContext,
-    { forMs = 0, patienceMs = checkMs, isStarting = false },
+    { forMs = 0, timeoutMs = checkMs, isStarting = false },
   ): Promise<void> {
     const { signal } = this.#host;
     let wasHealthy = false;
@@ -253,12 +272,12 @@ export class ResourceChanger {
       wasHealthy = isHealthy;
       const passedMs = this.#host.nowMs() - sinceMs;
       if (isHealthy && passedMs >= forMs) return;
-      if (!isHealthy && passedMs >= patienceMs) {
+      if (!isHealthy && passedMs >= timeoutMs) {
         const output = problem.output || (await health.output(signal));
-        const complaint = isStarting
-          ? `not healthy after ${patienceMs / 1_000} s`
+        const summary = isStarting
+          ? `not healthy after ${timeoutMs / 1_000} s`
           : `became unhealthy after ${Math.round((sinceMs - beganMs) / 1_000)} s`;
-        throw new StepError(`${complaint}: ${problem.message}`, output);
+        throw new StepError(`${summary}: ${problem.message}`, output);
       }
       const seconds = `${Math.floor(passedMs / 1_000)} of ${forMs / 1_000} s`;
       enter(isHealthy ? `healthy for ${seconds}` : `not healthy yet: ${problem.message}`);
@@ -266,13 +285,13 @@ export class ResourceChanger {
     }
   }
 
-  /** Returns the error to report, which says what runs now. */
+  /** Rolls back and returns the error to report, which states what is running now. */
   async #rollBack(back: PendingChange, cause: unknown, change: ChangeContext): Promise<StepError> {
     const { spec, keepsVersion } = back;
     const failure = stepError(cause);
     const { message, output } = failure;
     const { signal } = this.#host;
-    // A plugin that stops has no time for it. The next start does it.
+    // The plugin is stopping, so leave the rollback to the next start.
     if (signal.aborted) return failure;
     const enter = (phase: string) => change.enter(`rolling back: ${phase}`);
     try {
@@ -285,12 +304,12 @@ export class ResourceChanger {
       this.isUnhealthy = true;
       await this.#confirm(spec);
       const what = spec === undefined || keepsVersion ? 'undoing it' : 'the previous version';
-      return new StepError(`${message} (${what} fails, too: ${stepError(error).message})`, output);
+      return new StepError(`${message} (${what} also failed: ${stepError(error).message})`, output);
     }
     await this.#confirm(spec);
     if (spec !== undefined) {
       const now = keepsVersion
-        ? `${spec.version} runs as before`
+        ? `${spec.version} is running as before`
         : `rolled back to ${spec.version}`;
       return new RestoredError(`${message} (${now})`, output);
     }
@@ -312,7 +331,10 @@ export class ResourceChanger {
     await this.#save();
   }
 
-  /** No new version is tried without a record, because nothing would take it back after a crash. */
+  /**
+   * A new version is never tried unless the record was saved, because it could not be rolled back
+   * after a crash.
+   */
   #save(): Promise<void> {
     const name = savedName(this.#name);
     if (this.#pending?.isRollingBack === false) return this.#host.write(name, this.#record);

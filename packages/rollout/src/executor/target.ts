@@ -30,16 +30,21 @@ export interface TargetParts {
   readonly executors: Executors;
 }
 
-/** How long the reply to `admit` waits for a verification, or for other plugins. */
+/** How long to delay the reply to `admit` for a verification or for other plugins. */
 const verifyWaitMs = 1_000;
 
 const unknownRollout = rejected('unknown-rollout', 'this node has not admitted the rollout');
 
-/** A node's side of the rollouts that others coordinate. It trusts no message: see `authorize`. */
+/**
+ * A node's side of rollouts that others coordinate. Every message is untrusted; see `authorize`.
+ */
 export class Target {
   readonly #parts: TargetParts;
-  /** A repeated admission must not overtake the first one, which uses up the operator's signature. */
-  readonly #inTurn = oneAtATime();
+  /**
+   * Serializes admissions. A retry must not overtake the first attempt, which consumes the
+   * operator's signature.
+   */
+  readonly #serialize = oneAtATime();
 
   constructor(parts: TargetParts) {
     this.#parts = parts;
@@ -65,10 +70,10 @@ export class Target {
 
   async admit(message: MessageInput<'admit'>): Promise<MessageReply<'admit'>> {
     const spec = readSpec(message.envelope);
-    if (spec === undefined) return rejected('malformed', 'the spec cannot be read');
+    if (spec === undefined) return rejected('malformed', 'the spec is malformed');
     const resource = this.#parts.host.resource(spec.resource);
     if (typeof resource === 'string') return rejected('not-a-target', resource);
-    const rejection = await this.#inTurn(() => this.#accept(spec, message));
+    const rejection = await this.#serialize(() => this.#accept(spec, message));
     if (rejection !== undefined) return rejection;
     const executor = this.#parts.executors.open(spec.resource);
     const version = spec.isRestart ? executor.installed : spec;
@@ -77,7 +82,8 @@ export class Target {
     if (refusal !== undefined) return rejected('refused', refusal);
     if (spec.isRestart) return { status: 'admitted', holds: 'other' };
 
-    // The node cannot fetch what it lacks while this rollout holds its lease, so it is left out and reconciles afterward.
+    // The node cannot fetch a missing prerequisite while this rollout holds its lease, so it is
+    // excluded and reconciles afterward.
     const asked = executor.condition.missingPrerequisite().then((missing) => ({ missing }));
     const prerequisite = await orTimeout(this.#parts.host, verifyWaitMs, asked);
     if (prerequisite === undefined) return { status: 'verifying' };
@@ -89,7 +95,7 @@ export class Target {
         return { status: 'verifying' };
     }
     const damage = executor.has(spec) ? await executor.condition.damage() : undefined;
-    // A change that is running may be on its way to another version.
+    // A running change may be switching to another version.
     if (!executor.has(spec) || executor.condition.activity !== 'idle')
       return { status: 'admitted', holds: 'other' };
     return { status: 'admitted', holds: damage === undefined ? 'intact' : 'damaged' };
@@ -99,7 +105,8 @@ export class Target {
     const spec = this.#executorOf(message)?.admission?.spec;
     if (spec === undefined) return unknownRollout;
     const verdict = await this.#parts.verifier.rejection(spec);
-    // Nothing is awaited from here on, so the step starts under the facts that allowed it.
+    // Nothing is awaited from here on, so the state cannot change between authorizing the step and
+    // starting it.
     const executor = this.#executorOf(message);
     if (executor === undefined) return unknownRollout;
     const rejection =
@@ -123,7 +130,7 @@ export class Target {
   async migrated({ envelope, proof }: MessageInput<'migrated'>): Promise<Acknowledgment> {
     const { store, verifier } = this.#parts;
     const spec = readSpec(envelope);
-    if (spec === undefined) return rejected('malformed', 'the spec cannot be read');
+    if (spec === undefined) return rejected('malformed', 'the spec is malformed');
     const verdict = await verifier.rejection(spec);
     const rejection = authorize({ type: 'migrated', proof }, { spec, verdict });
     if (rejection !== undefined) return rejection;
@@ -142,7 +149,10 @@ export class Target {
     return { status: 'ok' };
   }
 
-  /** Carries out an operator's verified `unlock`. Resolves to whether the rollout held this node's lease. */
+  /**
+   * Executes an operator's verified `unlock`. Resolves to whether the rollout held this node's
+   * lease.
+   */
   async unlock(control: Control): Promise<boolean> {
     const { host } = this.#parts;
     const wasLeased = host.leases.revoke(control.rollout, resourceKey(host, control.resource));
@@ -167,7 +177,10 @@ export class Target {
     } as const;
   }
 
-  /** A reload may have moved the resource to another service, whose availability the coordinator does not watch. */
+  /**
+   * A reload may have moved the resource to another service, whose availability the coordinator is
+   * not tracking.
+   */
   #unleasedService(message: MessageInput<'step'>): Rejection | undefined {
     const { resource: name, step, fencingToken } = message;
     const { host } = this.#parts;
@@ -179,7 +192,10 @@ export class Target {
     return rejected('refused', `${name} now belongs to the service ${service}: repeat the command`);
   }
 
-  /** A rollout whose coordinator has died leaves no history. Unless it is committed, it counts as interrupted. */
+  /**
+   * A rollout whose coordinator died leaves no history entry. Unless it was committed, treat it as
+   * interrupted.
+   */
   #lastRollout(resource: string): HistoryEntry | undefined {
     const { store, history, executors } = this.#parts;
     const last = history.lastRollout(resource);
@@ -246,7 +262,7 @@ export class Target {
     );
   }
 
-  /** Undefined unless this is the last rollout that the node has admitted for the resource. */
+  /** Returns undefined unless this is the last rollout that the node admitted for the resource. */
   #executorOf(name: { readonly resource: string; readonly rollout: string }): Executor | undefined {
     const executor = this.#parts.executors.find(name.resource);
     return executor?.admission?.spec.id === name.rollout ? executor : undefined;

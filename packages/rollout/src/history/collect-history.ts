@@ -2,10 +2,13 @@ import { askAll, type RolloutHost } from '../host/host.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { type AskForHistory, distinctLogs, fetchEntries } from './fetch-entries.js';
 
-/** How many entries a client gets at most. */
+/** Maximum number of entries returned to a client. */
 const resultLimit = 3_000;
 
-/** Merges the histories of all live members, oldest first. Each member sends only a digest, unless it is asked for more. */
+/**
+ * Merges the histories of all live members, oldest first. Members send only a digest, unless their
+ * entries are needed.
+ */
 export async function collectHistory(
   host: RolloutHost,
   sinceMs: number,

@@ -6,10 +6,10 @@ import {
 } from '../protocol/history.js';
 import { type MessageInput, type MessageReply, pageSizes } from '../protocol/messages.js';
 
-/** Bounds the memory that members with made-up histories can take. */
+/** Bounds the memory that members can consume by sending fabricated histories. */
 const fetchedLimit = 50_000;
 
-/** How many members that have the same log are tried, if the first does not answer. */
+/** Maximum number of members to try for each distinct log. */
 const triesLimit = 3;
 
 /** One version of a history log, and the members that have it. */
@@ -19,7 +19,7 @@ export interface DistinctLog {
   readonly members: readonly string[];
 }
 
-/** Asks one member. Resolves to undefined if it sends no valid reply. */
+/** Queries one member. Resolves to undefined if there is no valid reply. */
 export type AskForHistory = <Name extends 'historyIds' | 'historyEntries'>(
   member: string,
   name: Name,
@@ -27,13 +27,13 @@ export type AskForHistory = <Name extends 'historyIds' | 'historyEntries'>(
 ) => Promise<MessageReply<Name> | undefined>;
 
 export interface FetchOptions {
-  /** Entries that ended earlier are left out. Milliseconds since the epoch. */
+  /** Entries that finished before this time (in milliseconds since the epoch) are omitted. */
   readonly sinceMs: number;
   /** The IDs of the entries that the caller already has. */
   readonly known?: Iterable<string>;
 }
 
-/** Groups members by the digests of their logs. The logs of rollouts come first. */
+/** Groups members by the digests of their logs. Rollout logs come before reconciliation logs. */
 export function distinctLogs(
   digests: readonly (readonly [member: string, digests: HistoryDigests])[],
 ): DistinctLog[] {
@@ -50,10 +50,11 @@ export function distinctLogs(
 }
 
 /**
- * Fetches the entries of history logs. The IDs of each log are listed by one of its members, and each entry is transferred once, however
- * many logs contain it. It never rejects unless `ask` does.
+ * Fetches the entries of history logs. One member lists the IDs in each log, and each entry is
+ * transferred only once, even if several logs contain it. Never rejects unless `ask` does.
  *
- * @returns The new entries in no particular order, and the logs that none of the members tried has sent completely.
+ * @returns The new entries in no particular order, and the logs that could not be fetched
+ *   completely.
  */
 export async function fetchEntries(
   ask: AskForHistory,

@@ -14,10 +14,13 @@ const fileName = 'history';
 
 const entriesLimit = 500;
 
-/** The rollouts in which this node took part, as coordinator or target, and its own reconciliations. */
+/**
+ * Stores the rollouts that this node took part in, as coordinator or target, and its own
+ * reconciliations.
+ */
 export class HistoryStore {
   readonly #host: RolloutHost;
-  /** The latest comes last. */
+  /** Oldest first. */
   #entries: readonly HistoryEntry[];
 
   constructor(host: RolloutHost) {

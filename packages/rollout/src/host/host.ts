@@ -18,7 +18,10 @@ import type { ManagedResource } from './managed-resource.js';
 
 export type Member = Pick<SerfMember, 'name' | 'tags' | 'status'>;
 
-/** `silent`: no reply in time. `no-plugin`: the member does not run the plugin. `incompatible`: it speaks another protocol version. */
+/**
+ * `silent` means that there was no reply in time, `no-plugin` that the member does not run the
+ * plugin, and `incompatible` that it uses a different protocol version.
+ */
 export type NoReply = 'silent' | 'no-plugin' | 'incompatible';
 
 export type Answer<Reply> =
@@ -27,13 +30,13 @@ export type Answer<Reply> =
 
 type LeaseQueries = (typeof leaseProtocol)['queries'];
 
-/** A service of this plugin's resources on this node. */
+/** A service that this plugin's resources provide on this node. */
 export interface LocalService extends ServiceDeclaration {
   /** The checks to run between rollouts. The service is up if all of them pass. */
   readonly checks: readonly ResourceHealth[];
 }
 
-/** All I/O of the engine, so that whole clusters of it can run in virtual time. */
+/** Abstracts all of the engine's I/O, so that whole clusters can be simulated in virtual time. */
 export interface RolloutHost {
   readonly kind: {
     readonly plugin: string;
@@ -43,31 +46,40 @@ export interface RolloutHost {
   };
   readonly log: HandlerLog;
   readonly self: Member;
-  /** Undefined if commands need no signature. */
+  /** Undefined if signatures are not required. */
   readonly operators: Operators | undefined;
-  /** What the signed commands for a resource must name as their action. */
+  /** Returns the action that signed commands for a resource must specify. */
   action(resource: string): string;
-  /** Whether a spec could give somebody access, so that it must not outlive its signer. Its content has not been validated. */
+  /**
+   * Whether a spec could grant someone access, and so must not outlive its signer. Its content has
+   * not been validated.
+   */
   isSensitive(spec: Spec): boolean;
-  /** Whether two resources are the same, or can change the same thing. */
+  /** Whether two resources are identical or can modify the same thing. */
   overlaps(one: string, other: string): boolean;
-  /** All members of any status, this node included. */
+  /** Returns all members, of any status, including this node. */
   members(): readonly Member[];
-  /** A member of any status, in constant time. */
+  /** Looks up a member of any status in constant time. */
   member(name: string): Member | undefined;
-  /** The members that have shut down and are expected back, unlike those that were removed or are ephemeral. */
+  /**
+   * Returns the members that have shut down and are expected back, as opposed to removed or
+   * ephemeral ones.
+   */
   stoppedMembers(): Promise<ReadonlySet<string>>;
-  /** The resources that the configuration of this node names. There may be others. */
+  /** Returns the resources listed in this node's configuration. There may be others. */
   resources(): readonly string[];
-  /** A resource of this node, or the reason why it has none of this name. */
+  /** Returns a resource, or the reason why this node has none by that name. */
   resource(name: string): ManagedResource | string;
-  /** Asks the engine of a member, which may be this node. The host bounds how many are asked at once. Rejects only when the plugin stops. */
+  /**
+   * Sends a message to the engine of a member, which may be this node. The host limits concurrency.
+   * Rejects only when the plugin stops.
+   */
   ask<Name extends MessageName>(
     member: string,
     name: Name,
     input: MessageInput<Name>,
   ): Promise<Answer<MessageReply<Name>>>;
-  /** Like `ask`, for the lease table of the member's agent. */
+  /** Like `ask`, but sends the message to the lease table of the member's agent. */
   askAgent<Name extends keyof LeaseQueries>(
     member: string,
     name: Name,
@@ -75,34 +87,45 @@ export interface RolloutHost {
   ): Promise<Answer<OutputOf<LeaseQueries[Name]>>>;
   /** The lease table of this node's agent. */
   readonly leases: LocalLeases;
-  /** Replaces this plugin's services. Resolves when the tag `drain` has been sent. */
+  /**
+   * Replaces this plugin's service declarations. Resolves once the `drain` tag has been broadcast.
+   */
   declare(services: readonly LocalService[]): Promise<void>;
-  /** Some live members that have the files of a version, or just this node if it has them. Undefined if the version has no manifest. */
+  /**
+   * Returns some live members that have a version's files, or just this node if it has them.
+   * Undefined if the version has no manifest.
+   */
   locate(version: Version): Promise<readonly string[] | undefined>;
   /** Fetches the files of a version, if it has a manifest and this node lacks them. */
   prefetch(version: Version): Promise<void>;
-  /** Tells the operators how a rollout or a reconciliation has ended. */
+  /** Announces the result of a rollout or reconciliation to operators. */
   announce(entry: HistoryEntry): void;
-  /** Why resources of this node are not what they should be. */
+  /** Reports why resources on this node are not in their desired state. */
   report(problems: readonly string[]): void;
-  /** The clock of this node, in milliseconds since the epoch. It may be wrong. */
+  /** This node's wall clock, in milliseconds since the epoch. It may be skewed. */
   clockMs(): number;
   /** A monotonic clock, in milliseconds. */
   nowMs(): number;
-  /** Rejects when the plugin stops. Once `work` has settled, nobody waits for it anymore, and it may resolve early. */
+  /**
+   * Waits for `ms`, and rejects if the plugin stops. It may resolve early once `work` has settled,
+   * because the timer is then no longer needed.
+   */
   pause(ms: number, work?: Promise<unknown>): Promise<void>;
   /** Aborted when the plugin stops. */
   readonly signal: AbortSignal;
-  /** From 0 to 1. */
+  /** Returns a random number from 0 to 1. */
   random(): number;
   newId(): string;
-  /** What `write` has written before the last start of this node, by name. */
+  /** The values that `write` stored before this node last started, by name. */
   readonly saved: ReadonlyMap<string, string>;
-  /** Resolves when the text would survive a power cut. Without a text, deletes it. */
+  /** Stores a value durably, or deletes it if `text` is undefined. */
   write(name: string, text: string | undefined): Promise<void>;
 }
 
-/** Writes, and only logs a failure. A node with a full disk must still answer, coordinate, and roll back to the previous version. */
+/**
+ * Like `host.write`, but only logs a failure. A node with a full disk must still be able to
+ * respond, coordinate and roll back.
+ */
 export function tryToWrite(
   host: RolloutHost,
   name: string,
@@ -110,10 +133,10 @@ export function tryToWrite(
 ): Promise<void> {
   return host
     .write(name, text)
-    .catch((error) => host.log.error(`cannot save the state of rollouts: ${reasonOf(error)}`));
+    .catch((error) => host.log.error(`cannot save the rollout state: ${reasonOf(error)}`));
 }
 
-/** Logs the failure of work that nobody awaits, unless the plugin has stopped. */
+/** Logs the failure of background work, unless the plugin has stopped. */
 export function inBackground(host: RolloutHost, work: Promise<unknown>): void {
   work.catch((error) => {
     if (!host.signal.aborted) host.log.error(reasonOf(error));
@@ -137,7 +160,7 @@ export function liveNames(host: RolloutHost): string[] {
   return host.members().flatMap(({ name, status }) => (status === 'alive' ? name : []));
 }
 
-/** Asks all live members. Resolves to the replies that came in time, by member. */
+/** Sends a message to all live members. Resolves to the replies that arrived in time, by member. */
 export async function askAll<Name extends MessageName>(
   host: RolloutHost,
   name: Name,

@@ -1,12 +1,15 @@
 import type { Spec } from '../protocol/spec.js';
 import type { Preview, ResourceHealth, StepContext } from '../resource/resource.js';
 
-/** What the engine passes to a step. */
+/** The context that the engine passes to a step. */
 export type EngineStep = Omit<StepContext, 'fetchFiles'>;
 
-/** A `Resource` as the engine sees it, with the defaults filled in. The steps get only specs that `refuses` has accepted. */
+/**
+ * The engine's view of a `Resource`, with defaults filled in. Steps only receive specs that
+ * `refuses` has accepted.
+ */
 export interface ManagedResource {
-  /** The content may have any form: it comes from another member. */
+  /** The content is untrusted, because it comes from another member. */
   refuses(spec: Spec): Promise<string | undefined>;
   prepare(spec: Spec, step: EngineStep): Promise<void>;
   readonly migrate?: ((spec: Spec, step: EngineStep) => Promise<void>) | undefined;

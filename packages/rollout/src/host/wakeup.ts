@@ -1,6 +1,9 @@
 import { orTimeout, type RolloutHost } from './host.js';
 
-/** Lets one loop sleep until something has changed. A `notify` while the loop is awake ends its next sleep at once. */
+/**
+ * Lets a single loop sleep until something changes. If `notify` is called while the loop is awake,
+ * its next sleep returns immediately.
+ */
 export class Wakeup {
   readonly #host: RolloutHost;
   #isNotified = false;

@@ -6,21 +6,30 @@ import { type Chunk, chunkBytes } from './manifest.js';
 /** Maximum number of chunks in a batch. */
 export const batchChunksLimit = 1_000;
 
-/** Maximum size of a compressed batch. Brotli adds only a few bytes to data that it cannot compress. */
+/**
+ * Maximum size of a compressed batch. Brotli adds only a few bytes to data that it cannot compress.
+ */
 export const batchLimitBytes = chunkBytes + 10_000;
 
-/** Chunks that travel together, by their position in a manifest's list: the root, the pages, and then the chunks of the files. */
+/**
+ * Chunks that are transferred together, as indexes into a manifest's chunk list (the root, then the
+ * pages, then the file chunks).
+ */
 export type Batch = readonly number[];
 
-/** At this quality, Brotli makes source code smaller than gzip does, in less than half the time, and skips what is already compressed. */
+/**
+ * At this quality, Brotli compresses source code better than gzip in less than half the time, and
+ * skips already compressed data.
+ */
 export const brotliOptions: BrotliOptions = {
   chunkSize: batchLimitBytes,
   params: { [constants.BROTLI_PARAM_QUALITY]: 3, [constants.BROTLI_PARAM_LGWIN]: 20 },
 };
 
 /**
- * Groups the missing chunks into batches of at most `chunkBytes`. Members that lack the same chunks form the same batches, so a batch is
- * usually compressed once, by the command line, and then passed on as it is.
+ * Groups the missing chunks into batches of at most `chunkBytes`. Members that lack the same chunks
+ * form the same batches, so a batch is usually compressed only once, by the CLI, and then forwarded
+ * unchanged.
  */
 export function batchesOf(chunks: readonly Chunk[], isMissing: (chunk: Chunk) => boolean): Batch[] {
   const batches: number[][] = [];
@@ -39,7 +48,10 @@ export function batchesOf(chunks: readonly Chunk[], isMissing: (chunk: Chunk) =>
   return batches;
 }
 
-/** Undefined if the batch, which may come from anyone, names a chunk that is not in the list, or is too large. */
+/**
+ * Resolves an untrusted batch to its chunks. Returns undefined if an index is out of range or the
+ * batch is too large.
+ */
 export function chunksIn(batch: Batch, chunks: readonly Chunk[]): Chunk[] | undefined {
   const found = batch.flatMap((index) => chunks[index] ?? []);
   const sizeBytes = found.reduce((sum, { size }) => sum + size, 0);

@@ -8,7 +8,10 @@ export interface FileChange {
 
 export type ChangeCounts = Readonly<Record<FileChange['type'], number>>;
 
-/** The files and links that differ between two manifests, sorted by path. Directories are not listed. */
+/**
+ * The files and links that differ between two manifests, sorted by path. Directories are not
+ * listed.
+ */
 export function changesBetween(before: readonly Entry[], after: readonly Entry[]): FileChange[] {
   const removed = new Map(withoutDirectories(before).map((entry) => [entry.path, entry]));
   const changes: FileChange[] = [];

@@ -2,13 +2,13 @@
 
 import { type Entry, type LinkEntry, ManifestError } from './manifest.js';
 
-/** Linux gives up on a path after following this many links, and other systems sooner. */
+/** Linux fails with ELOOP after following this many links. Other systems have lower limits. */
 const followLimit = 40;
 
-/** A link that ends outside the tree. Only the node can decide whether to allow it. */
+/** A symbolic link that points outside the tree. Only the node can decide whether to allow it. */
 export interface ExternalLink {
   readonly path: string;
-  /** Absolute, or relative to the top of the tree. It has `..` only at its start. */
+  /** Absolute, or relative to the root of the tree. `..` occurs only at the start. */
   readonly destination: string;
 }
 
@@ -18,10 +18,12 @@ interface Directory {
 }
 
 /**
- * Resolves each link as the kernel would: a component at a time, following other links before applying `..`.
+ * Resolves each link as the kernel would: a component at a time, following other links before
+ * applying `..`.
  *
  * @param entries Sorted, with a directory entry for every parent.
- * @throws {ManifestError} If the destination of a link depends on something that the manifest does not describe.
+ * @throws {ManifestError} If the destination of a link depends on something that the manifest does
+ *   not describe.
  */
 export function externalLinks(entries: readonly Entry[]): ExternalLink[] {
   const top: Directory = { parent: undefined, children: new Map() };
@@ -42,10 +44,10 @@ export function externalLinks(entries: readonly Entry[]): ExternalLink[] {
   });
 }
 
-/** Undefined if the link ends inside the tree, or in a loop. */
+/** Returns undefined if the link resolves inside the tree, or loops. */
 function resolve(link: LinkEntry, start: Directory): string | undefined {
   let directory = start;
-  // The components that remain, with the next one last.
+  // The remaining components, as a stack.
   const pending: string[] = [];
   const remaining = () => pending.toReversed();
   let next: Directory | LinkEntry | undefined = link;
@@ -70,11 +72,14 @@ function resolve(link: LinkEntry, start: Directory): string | undefined {
   return undefined;
 }
 
-/** Behind a name that is not a directory of the manifest, `..` could lead anywhere: that name may be, or become, a link. */
+/**
+ * After a name that is not a directory in the manifest, `..` could lead anywhere, because that name
+ * may be or become a link.
+ */
 function descending({ path, target }: LinkEntry, names: readonly string[]): readonly string[] {
   if (!names.includes('..')) return names;
   throw new ManifestError(
-    `the link ${path} → ${target} cannot be checked, because '..' follows something that is not one of the directories sent`,
+    `the link ${path} → ${target} cannot be checked, because '..' follows a path that is not an uploaded directory`,
   );
 }
 

@@ -2,20 +2,30 @@
 
 import { hash } from 'node:crypto';
 
-/** Files are hashed, stored and sent in chunks of this size; the last one is shorter. A reply to a query may have 1 MiB. */
+/**
+ * The size of the chunks in which files are hashed, stored and sent. A file's last chunk may be
+ * shorter. It must fit in a query reply, which is limited to 1 MiB.
+ */
 export const chunkBytes = 1_000_000;
 
-/** Only the agent may write: it runs the scripts of a release, and archives from Windows make all files writable for everybody. */
+/**
+ * Only the agent gets write access, because it runs a release's scripts, and archives from Windows
+ * mark all files as world-writable.
+ */
 const allowedModes = 0o755;
 
+/** A regular file in a manifest. */
 export interface FileEntry {
-  /** Relative, with slashes. */
+  /** A relative path with forward slashes. */
   readonly path: string;
   readonly type: 'file';
   /** Permission bits: at most 755, and readable by the owner. */
   readonly mode: number;
   readonly size: number;
-  /** The SHA-256 of each chunk, in hexadecimal. A file of up to 1 MB has one, which is that of the file; an empty file has none. */
+  /**
+   * The hex SHA-256 of each chunk. For a file of up to 1 MB, this is just the file's hash. An empty
+   * file has none.
+   */
   readonly sha256: readonly string[];
 }
 
@@ -32,31 +42,31 @@ export interface LinkEntry {
   readonly target: string;
 }
 
-/** One line of a manifest. */
+/** One entry of a manifest: a file, a directory or a symbolic link. */
 export type Entry = FileEntry | DirectoryEntry | LinkEntry;
 
-/** How much one manifest may contain. */
+/** Size limits for a manifest. */
 export interface ManifestLimits {
-  /** The number of files, directories and links. */
+  /** Maximum number of files, directories and links. */
   readonly maxEntries: number;
-  /** The size of all files together. */
+  /** Maximum total size of all files. */
   readonly maxBytes: number;
-  /** Added to the error when a limit is exceeded, such as `see the option 'limits'`. */
+  /** Appended to the error when a limit is exceeded, such as `see the option 'limits'`. */
   readonly hint?: string | undefined;
 }
 
-/** Up to `chunkBytes` of a file or of a manifest, identified by its hash. */
+/** Up to `chunkBytes` of a file or manifest, identified by its hash. */
 export interface Chunk {
   readonly sha256: string;
   readonly size: number;
 }
 
-/** A manifest is invalid or too large. The message names the file. */
+/** Thrown when a manifest is invalid or too large. The message names the offending file. */
 export class ManifestError extends Error {
   override readonly name = 'ManifestError';
 }
 
-/** In hexadecimal digits. */
+/** Returns the SHA-256 hash of `content` as a hex string. */
 export function sha256Of(content: string | Uint8Array): string {
   return hash('sha256', content);
 }
@@ -72,7 +82,10 @@ export function chunksOf({ sha256, size }: FileEntry): Chunk[] {
   }));
 }
 
-/** The order of a manifest. The slash sorts first, so the entries of a directory directly follow it. */
+/**
+ * The sort order of a manifest. Slashes sort first, so a directory is immediately followed by its
+ * contents.
+ */
 export function comparePaths(one: string, other: string): number {
   const length = Math.min(one.length, other.length);
   for (let at = 0; at < length; at += 1)
@@ -80,12 +93,15 @@ export function comparePaths(one: string, other: string): number {
   return one.length - other.length;
 }
 
-/** Empty for an entry at the top. */
+/** Returns an empty string for a top-level entry. */
 export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')));
 }
 
-/** The mode that a manifest records for a file or directory with these permission bits. The agent must be able to read and delete it. */
+/**
+ * Returns the mode that a manifest records for these permission bits. It removes group and world
+ * write access, and ensures that the agent can read and delete the entry.
+ */
 export function manifestMode(type: 'file' | 'directory', mode: number): number {
   return (mode & allowedModes) | (type === 'file' ? 0o400 : 0o700);
 }

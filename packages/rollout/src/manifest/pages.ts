@@ -10,21 +10,24 @@ import {
   sha256Of,
 } from './manifest.js';
 
-/** A page ends after a path whose hash is a multiple of this. So adding or removing a file changes no other page. */
+/**
+ * A page ends after each path whose hash is a multiple of this, so adding or removing a file leaves
+ * the other pages unchanged.
+ */
 const averagePageEntries = 64;
 
-/** Maximum size of all pages together. It bounds the memory of the thread that reads them. */
+/** Maximum total size of all pages. It bounds the memory of the thread that reads them. */
 const pagesLimitBytes = 96 * 1_024 ** 2;
 
-/** A manifest as it is stored and sent. Its ID is the SHA-256 of the root. */
+/** A manifest in its storage and wire format. Its ID is the SHA-256 of the root. */
 export interface EncodedManifest {
   /** Lists the hashes of the pages. */
   readonly root: Buffer;
-  /** Each lists some entries. */
+  /** Each page lists a range of entries. */
   readonly pages: readonly Buffer[];
 }
 
-/** @throws {ManifestError} If the manifest, or the entry of one file, is too large. */
+/** @throws {ManifestError} If the manifest or a single file's entry is too large. */
 export function encodeManifest(entries: readonly Entry[]): EncodedManifest {
   const pages: Buffer[] = [];
   let lines: string[] = [];
@@ -53,7 +56,7 @@ export function chunkOf(bytes: Uint8Array): Chunk {
   return { sha256: sha256Of(bytes), size: bytes.length };
 }
 
-/** @throws {ManifestError} */
+/** @throws {ManifestError} If the root is malformed or its pages are too large. */
 export function decodeRoot(root: Uint8Array): Chunk[] {
   const { pages } = Object(parseJson(root)) as { readonly pages?: unknown };
   if (!Array.isArray(pages) || !pages.every(isChunk)) throw unreadable();
@@ -63,9 +66,9 @@ export function decodeRoot(root: Uint8Array): Chunk[] {
 }
 
 /**
- * The entries of a page, for `validateManifest`.
+ * Returns the unvalidated entries of a page, for `validateManifest`.
  *
- * @throws {ManifestError}
+ * @throws {ManifestError} If the page is malformed.
  */
 export function decodePage(page: Uint8Array): unknown[] {
   const entries = parseJson(page);
@@ -73,7 +76,7 @@ export function decodePage(page: Uint8Array): unknown[] {
   return entries;
 }
 
-/** The distinct chunks of all files, in the order of the manifest. */
+/** Returns the distinct chunks of all files, in manifest order. */
 export function fileChunks(entries: readonly Entry[]): Chunk[] {
   const chunks = new Map<string, Chunk>();
   for (const entry of entries) {
@@ -102,5 +105,5 @@ function parseJson(bytes: Uint8Array): unknown {
 }
 
 function unreadable(): ManifestError {
-  return new ManifestError('the manifest cannot be read');
+  return new ManifestError('the manifest is malformed');
 }

@@ -13,15 +13,15 @@ import {
 /** The longest name that common file systems accept. */
 const nameLimitBytes = 255;
 
-/** Leaves room, within the 4,096 bytes of Linux, for the directory that the files are installed in. */
+/** Leaves room for the installation directory within Linux's 4,096-byte path limit. */
 const pathLimitBytes = 3_072;
 
-/** XFS and macOS accept no longer link. */
+/** The longest link target that XFS and macOS accept. */
 const targetLimitBytes = 1_023;
 
-/** What a valid manifest contains. */
+/** A summary of a valid manifest. */
 export interface ManifestSummary {
-  /** Files and links. */
+  /** The number of files and links. */
   readonly fileCount: number;
   readonly sizeBytes: number;
   readonly externalLinks: readonly ExternalLink[];
@@ -32,10 +32,11 @@ export interface ValidManifest extends ManifestSummary {
 }
 
 /**
- * Checks the entries of a manifest, which may come from anyone. The command line and every node run this same function. If it passes,
- * creating the entries in order in an empty directory writes nothing outside it, and only `externalLinks` lead out of it.
+ * Validates the entries of an untrusted manifest. The CLI and every node run this same function. If
+ * it passes, creating the entries in order in an empty directory writes nothing outside that
+ * directory, and only `externalLinks` point out of it.
  *
- * @throws {ManifestError} Naming the first entry that is wrong.
+ * @throws {ManifestError} Naming the first invalid entry.
  */
 export function validateManifest(
   values: readonly unknown[],
@@ -62,7 +63,7 @@ export function validateManifest(
   return { entries, fileCount, sizeBytes: budget.sizeBytes, externalLinks: externalLinks(entries) };
 }
 
-/** Counts entries against the limits, so that a reader can stop before it has read everything. */
+/** Counts entries against a manifest's limits, so that a reader can stop early. */
 export class Budget {
   sizeBytes = 0;
   readonly #limits: ManifestLimits;
@@ -72,7 +73,11 @@ export class Budget {
     this.#limits = limits;
   }
 
-  /** @throws {ManifestError} If this entry exceeds a limit. */
+  /**
+   * Counts one entry of `size` bytes.
+   *
+   * @throws {ManifestError} If it exceeds a limit.
+   */
   spend(path: string, size: number): void {
     const { maxEntries, maxBytes, hint } = this.#limits;
     this.#entries += 1;
@@ -87,9 +92,9 @@ export class Budget {
 }
 
 /**
- * Checks one entry on its own.
+ * Validates a single entry in isolation.
  *
- * @throws {ManifestError}
+ * @throws {ManifestError} If it is invalid.
  */
 export function readEntry(value: unknown): Entry {
   const { path, type, mode, size, sha256, target } = Object(value) as Record<string, unknown>;
@@ -116,7 +121,7 @@ export function readEntry(value: unknown): Entry {
 }
 
 function pathProblem(path: string): string | undefined {
-  // Windows also splits at backslashes.
+  // Windows also treats backslashes as separators.
   if (/^\/|(^|[/\\])\.\.([/\\]|$)/.test(path)) return 'is a path outside the directory';
   if (/(^|\/)\.?(\/|$)/.test(path)) return 'is not a normalized path';
   const isValid =
@@ -126,7 +131,10 @@ function pathProblem(path: string): string | undefined {
   return isValid ? undefined : 'is too long, or is not valid UTF-8';
 }
 
-/** Unpaired surrogates would all be written as U+FFFD, which is also what bytes that are not UTF-8 are read as. */
+/**
+ * Unpaired surrogates are all written as U+FFFD, and invalid UTF-8 is read as U+FFFD, so such names
+ * would be ambiguous.
+ */
 function isStorable(text: string, limitBytes: number): boolean {
   return Buffer.byteLength(text) <= limitBytes && !/[\0\ufffd\p{Surrogate}]/u.test(text);
 }

@@ -10,10 +10,10 @@ import type { Network } from './network.js';
 import { pausesUntil } from './pauses.js';
 import { StateFiles } from './state-files.js';
 
-/** Maximum length of the text of an event, which has little room. */
+/** Maximum length of an event's text. Event payloads are small. */
 const eventTextLimit = 300;
 
-/** Implements the engine's host with a real agent: its clock, disk, tags and network. */
+/** Implements the engine's host on top of a real agent's clock, disk, tags and network. */
 export async function openHost(
   context: RolloutContext,
   kind: RolloutKind,
@@ -29,13 +29,16 @@ export async function openHost(
   const state = await StateFiles.open(dir);
   const services = new DeclaredServices(context.services);
 
-  // A reload that removes the setting must not leave this node unprotected until the plugin has stopped.
+  // A reload that removes the setting must not leave this node unprotected while the plugin is
+  // still running.
   let operators = context.operators;
   function currentOperators() {
     operators ??= context.operators;
     if (context.options.unsigned) return undefined;
     if (operators !== undefined) return operators;
-    throw new Error("the agent needs the setting 'operators', or this plugin 'unsigned: true'");
+    throw new Error(
+      "set 'operators' in the agent's configuration, or 'unsigned: true' for this plugin",
+    );
   }
   currentOperators();
 
@@ -72,7 +75,10 @@ export async function openHost(
   };
 }
 
-/** Logs the result of a rollout or reconciliation, and sends the event `COMMAND-succeeded` or `COMMAND-failed`. */
+/**
+ * Logs the result of a rollout or reconciliation, and sends the event `COMMAND-succeeded` or
+ * `COMMAND-failed`.
+ */
 function announceResult(context: HandlerContext, kind: RolloutKind, entry: HistoryEntry) {
   const { log } = context;
   const { action, resource, version, result, nodes, by } = entry;
@@ -92,10 +98,10 @@ function announceResult(context: HandlerContext, kind: RolloutKind, entry: Histo
   const outcome = result === 'succeeded' ? 'succeeded' : 'failed';
   context.count(outcome);
   const isInMaintenance = context.leases?.recordOf(context.self.name)?.type === 'maintenance';
-  // The event would become an alert.
+  // Don't trigger an alert for a node in maintenance.
   if (action === 'reconcile' && outcome === 'failed' && isInMaintenance) return;
   const event = `${commandOf(entry, kind)}-${outcome}`;
   context
     .event(event, text.slice(0, eventTextLimit))
-    .catch((error) => log.warn(`cannot send the event ${event}: ${reasonOf(error)}`));
+    .catch((error) => log.warn(`cannot send event ${event}: ${reasonOf(error)}`));
 }

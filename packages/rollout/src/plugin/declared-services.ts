@@ -2,14 +2,20 @@ import { type CheckResult, checkResultOf, type Services } from '@tserf/agent/plu
 import type { LocalService } from '../host/host.js';
 import type { ResourceHealth } from '../resource/resource.js';
 
-/** A backstop only: each check has a time limit of its own. */
+/** Only a backstop, since each check has its own timeout. */
 const checkLimitMs = 3_600_000;
 
-/** Tells the agent about the services of this plugin's resources, and has it watch their health between rollouts. */
+/**
+ * Declares the services of this plugin's resources to the agent, which monitors their health
+ * between rollouts.
+ */
 export class DeclaredServices {
   readonly #services: Services;
   #watched: ReadonlySet<string> = new Set();
-  /** What has just been installed was healthy. After a start of the agent, the first check decides. */
+  /**
+   * A freshly installed version has just passed its check, so it is assumed to be up. After an
+   * agent restart, the first check decides.
+   */
   #assumesUp = false;
 
   constructor(services: Services) {

@@ -30,7 +30,10 @@ import { queryFunctions, transferHost } from './queries.js';
 import { findContent, requestFunctions } from './requests.js';
 import { withUnsigned } from './validate.js';
 
-/** A plugin without state has its functions beside `kind`; the others return them from `setup`. */
+/**
+ * The argument of {@link defineRolloutPlugin}. A stateless plugin defines its functions next to
+ * `kind`. A stateful one returns them from `setup`.
+ */
 export type RolloutPluginDefinition<
   Options,
   C extends Content,
@@ -42,9 +45,15 @@ export type RolloutPluginDefinition<
         readonly protocol?: undefined;
       })
     | {
-        /** Requests and queries of the plugin's own. It must name the same plugin as `kind`; `setup` returns their functions. */
+        /**
+         * The plugin's own requests and queries. The protocol must name the same plugin as `kind`,
+         * and `setup` must return their handlers.
+         */
         readonly protocol?: Own;
-        /** Runs once, before interrupted rollouts resume. The functions that it returns share its variables. */
+        /**
+         * Runs once, before interrupted rollouts resume. The functions that it returns can share
+         * state through its closure.
+         */
         setup(
           context: RolloutContext<Options>,
           rollouts: Rollouts,
@@ -64,19 +73,22 @@ type FunctionsOf<Own extends Protocol, Part extends 'requests' | 'queries'> = [
   ? unknown
   : { readonly [_ in Part]: CallFunctions<Own[Part]> };
 
-/** A handler plugin that `defineRolloutPlugin` has created. */
+/** A handler plugin created by {@link defineRolloutPlugin}. */
 export interface RolloutPlugin extends HandlerDefinition {}
 
 type NoProtocol = Protocol<Record<never, never>, Record<never, never>>;
 
 /**
- * Defines the plugin of a rollout kind. From one `Resource`, it gets signed commands, canaries, batches, health checks, rollback,
- * reconciliation, file transfer, status, history and the dashboard's view. The module of a plugin exports it as its default.
+ * Defines the plugin for a rollout kind. Given a {@link Resource}, it provides signed commands,
+ * canaries, batches, health checks, rollback, reconciliation, file transfer, status, history and a
+ * dashboard view. Use the result as the module's default export.
  *
- * The agent needs the setting `operators`, unless the plugin's entry has the option `unsigned: true`.
+ * The agent needs the `operators` setting, unless the plugin is configured with `unsigned: true`.
  *
- * @throws {TypeError} If `protocol` names another plugin, or reuses the name of a built-in request or query.
+ * @throws {TypeError} If `protocol` names another plugin, or reuses the name of a built-in request
+ *   or query.
  * @example
+ * ```ts
  * export default defineRolloutPlugin({
  *   kind,
  *   options: z.strictObject({ dir: z.string() }),
@@ -85,13 +97,15 @@ type NoProtocol = Protocol<Record<never, never>, Record<never, never>>;
  *       ? { activate: (spec) => replaceFile(join(options.dir, name), spec?.version ?? '', 0o644) }
  *       : 'invalid name',
  * });
+ * ```
  */
 export function defineRolloutPlugin<
   C extends Content,
   Options extends object = Record<never, never>,
   Own extends Protocol = NoProtocol,
 >(definition: RolloutPluginDefinition<Options, C, Own>): RolloutPlugin {
-  // The types guide the author. The engine validates content at run time, and treats all kinds alike.
+  // The type parameters only help the author. The engine validates content at run time and treats
+  // all kinds alike.
   const untyped = definition as unknown as RolloutPluginDefinition<object, Content, Protocol>;
   const { kind, options = z.strictObject({}) } = untyped;
   const auxiliaryRoles = kind.auxiliaries ? [`${kind.auxiliaries.command}.*/*`] : [];
@@ -116,7 +130,7 @@ async function start(
 ) {
   const { kind, files } = definition;
   const limits = () => (typeof files === 'function' ? files(context.options) : files);
-  // This comes first, because the other plugins do not wait for this one to start.
+  // Register this first, because other plugins do not wait for this one to start.
   let started: Engine | undefined;
   context.leases?.prerequisites.add(async (service) => {
     if (!definition.neededBy?.(context.options).includes(service)) return undefined;
@@ -129,7 +143,8 @@ async function start(
         const resource = functions.resource(name, context);
         return typeof resource === 'string' ? resource : manageResource(resource, kind, content);
       } catch (error) {
-        // The engine asks in its bookkeeping too, where an error would stop the steps and the reconciliation of every resource.
+        // The engine also calls this during bookkeeping, where an exception would halt steps and
+        // reconciliation for every resource.
         return reasonOf(error);
       }
     },
@@ -139,7 +154,7 @@ async function start(
       try {
         return functions.isSensitive?.(spec) ?? false;
       } catch {
-        // The content may have any form.
+        // The content has not been validated, so fail closed.
         return true;
       }
     },
@@ -214,12 +229,12 @@ function mergedProtocol({ protocol }: RolloutKind, own: Protocol | undefined): P
   if (own === undefined) return protocol;
   if (own.plugin !== protocol.plugin)
     throw new TypeError(
-      `the protocol is for '${own.plugin}', and the kind for '${protocol.plugin}'`,
+      `the protocol is for '${own.plugin}', but the kind is for '${protocol.plugin}'`,
     );
   for (const part of ['requests', 'queries'] as const) {
     const taken = Object.keys(own[part]).find((name) => name in protocol[part]);
     if (taken !== undefined)
-      throw new TypeError(`'${taken}' is one of the ${part} of every rollout plugin`);
+      throw new TypeError(`'${taken}' is reserved for the built-in ${part} of rollout plugins`);
   }
   return {
     plugin: protocol.plugin,
@@ -229,7 +244,7 @@ function mergedProtocol({ protocol }: RolloutKind, own: Protocol | undefined): P
   };
 }
 
-/** A coordinator also remembers finished rollouts, but must not keep their files. */
+/** Excludes the coordinator's finished rollouts, whose files need not be retained. */
 function neededSpecs({ parts }: Engine): Spec[] {
   const { store, executors, coordinator, previews, dryRuns } = parts;
   const running = coordinator.specs.filter(({ id }) => coordinator.running(id) !== undefined);
@@ -248,7 +263,10 @@ function manifestsOf(specs: readonly Spec[]): string[] {
   return versions.flatMap((version) => manifestOf(version) ?? []);
 }
 
-/** A member may read files only if it is a target of a spec that references them, as its version or as the previous one. */
+/**
+ * A member may read files only if it is a target of a spec that references them, as its version or
+ * as the previous one.
+ */
 async function isTargetOf(specs: readonly Spec[], manifest: string, member: SerfMember) {
   for (const spec of specs)
     if (manifestsOf([spec]).includes(manifest) && (await memberSelector(spec.to))(member))

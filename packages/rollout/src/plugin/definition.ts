@@ -9,101 +9,146 @@ import type { Resource } from '../resource/resource.js';
 
 type MaybePromise<T> = T | Promise<T>;
 
-/** The context of a rollout plugin. Its options include `unsigned`, which every rollout plugin has. */
+/** The context of a rollout plugin. Its options always include `unsigned`. */
 export type RolloutContext<Options = unknown> = HandlerContext<
   Options & { readonly unsigned: boolean }
 >;
 
-/** What an operator has asked the coordinator for. It has not been verified: anyone with the permission `plugin:NAME` can send it. */
+/**
+ * An update proposed to the coordinator. It is unverified, because anyone with the `plugin:NAME`
+ * permission can send one.
+ */
 export interface ProposedUpdate {
   readonly resource: string;
   readonly version: string;
-  /** As the command sent it. It includes `manifest` if the command sent files. */
+  /** The content as the command sent it, including `manifest` if there are files. */
   readonly content: Content;
-  /** The files that the command has sent. */
+  /** The uploaded files, if any. */
   readonly files: Files | undefined;
   readonly params: Readonly<Record<string, unknown>>;
 }
 
-/** The rollouts of this plugin on this node. Except for `files`, use it only after `setup` has returned. */
+/**
+ * Access to this plugin's rollouts on this node. Except for `files`, it can only be used after
+ * `setup` has returned.
+ */
 export interface Rollouts {
-  /** The files of a manifest, for use outside a step. They are deleted when no spec needs them: see `keptManifests`. */
+  /**
+   * Returns a manifest's files, for use outside a step. They are deleted once no spec references
+   * them; see `keptManifests`.
+   */
   files(manifest: string): Files;
-  /** All specs that this node knows: those that have succeeded, and those that it is applying or coordinating. */
+  /**
+   * Returns all specs that this node knows: the committed ones, and those that it is applying or
+   * coordinating.
+   */
   specs(): readonly Spec[];
-  /** For each resource, the newest committed spec that selects this node. Its signer may have expired or been removed since. */
+  /**
+   * Returns the newest committed spec that selects this node, for each resource. Its signer may
+   * have since expired or been removed.
+   */
   desired(): readonly Spec[];
-  /** Asks all members for the content of a version that they have kept. See `Resource.find`. */
+  /**
+   * Queries all members for the content of a version that they have retained. See
+   * {@link Resource.find}.
+   */
   find(resource: string, version: string): Promise<Content | undefined>;
-  /** Asks all members for the state of their resources. */
+  /** Queries all members for the state of their resources. */
   status(): Promise<Status>;
-  /** Applies the current spec again to each resource whose `isStale` says so. */
+  /** Reapplies the current spec of each resource whose `isStale` returns true. */
   refresh(): void;
   /**
-   * Takes a resource off this node after `forget`: waits for running rollouts of its service, drains it, and runs `work`, which stops and
-   * deletes it. No step runs meanwhile. The caller must have verified the operator's command.
+   * Removes a resource from this node after `forget`. Waits for running rollouts of its service,
+   * drains it, and calls `work`, which should stop and delete it. No steps run in the meantime. The
+   * caller must already have verified the operator's command.
    *
-   * @throws {Error} If the resource is still managed, if it stays busy for a minute, or if `work` rejects.
+   * @throws {Error} If the resource is still managed, if it stays busy for a minute, or if `work`
+   *   rejects.
    */
   uninstall(resource: string, work: (signal: AbortSignal) => Promise<void>): Promise<void>;
 }
 
-/** What a rollout plugin does. Only `resource` is required. */
+/** The functions that a rollout plugin implements. Only `resource` is required. */
 export interface RolloutFunctions<Options = unknown, C extends Content = Content> {
   /**
-   * Returns the resource with this name, or the reason why this node has none. It is called often, so keep it cheap. Any member can
-   * choose the name: validate it before it becomes part of a path or a command.
+   * Returns the resource with this name, or the reason why this node has none. It is called often,
+   * so keep it cheap. Any member can choose the name, so validate it before using it in a path or
+   * command.
    */
   resource(name: string, context: RolloutContext<Options>): Resource<C> | string;
-  /** The resources that this node's configuration names, so that `status` lists them, and they drain, before their first rollout. */
+  /**
+   * Lists the resources in this node's configuration, so that they appear in `status` and are
+   * drained before their first rollout.
+   */
   resourceNames?(context: RolloutContext<Options>): readonly string[];
-  /** The action that the specs of a resource must be signed for, if it is not that of the kind. See the command's `otherActions`. */
+  /**
+   * Returns the action that a resource's specs must be signed for, if it differs from the kind's.
+   * See the command's `otherActions`.
+   */
   action?(name: string): string | undefined;
   /**
-   * Whether a spec could give somebody access, as a change of the operators does. A node never accepts such a spec after its signer has
-   * expired. The content has not been validated, and is missing for `forget`; an error counts as true. Default: false.
+   * Whether a spec could grant someone access, for example by changing the operators. A node never
+   * accepts such a spec after its signer has expired. The content has not been validated, and is
+   * absent for `forget`. An exception counts as true. Default: false.
    */
   isSensitive?(spec: Spec): boolean;
   /**
-   * Whether two different resources can change the same thing, as a directory and a file in it do. A spec for either then keeps an expired
-   * signer from claiming that the other is new. The names have not been validated. Default: false.
+   * Whether two different resources can modify the same thing, such as a directory and a file
+   * inside it. A spec for either one then prevents an expired signer from claiming that the other
+   * is new. The names have not been validated. Default: false.
    */
   overlaps?(one: string, other: string): boolean;
-  /** Runs on the coordinator before anything is started. Throw to reject the update with a message for the operator. */
+  /**
+   * Runs on the coordinator before the rollout starts. Throw to reject the update with a message
+   * for the operator.
+   */
   admit?(update: ProposedUpdate): MaybePromise<void>;
   /**
-   * Runs on the coordinator, and returns the content of the spec if the command cannot know it, such as that of a kept version. The command
-   * needs a matching `signedContent`.
+   * Runs on the coordinator, and returns the spec's content if the command cannot know it, as with
+   * a retained version. The command must define a matching `signedContent`.
    */
   resolveContent?(update: ProposedUpdate): MaybePromise<Content>;
-  /** The manifests whose files are kept, besides those that specs need. If it rejects, no file is deleted. */
+  /**
+   * Returns manifests whose files should be retained even if no spec references them. If it
+   * rejects, no files are deleted.
+   */
   keptManifests?(): Promise<readonly string[]>;
-  /** Runs once, when `Rollouts` can be used. */
+  /** Called once, as soon as {@link Rollouts} can be used. */
   start?(): void;
-  /** Members joined, left, failed or changed their tags. */
+  /** Called when members join, leave, fail or change their tags. */
   onMembers?(event: MemberEvent): void;
-  /** A reload has changed `context.options`. The plugin is not restarted, so that running rollouts continue. */
+  /**
+   * Called after a reload has changed `context.options`. The plugin is not restarted, so running
+   * rollouts continue.
+   */
   reconfigure?(context: RolloutContext<Options>): MaybePromise<void>;
-  /** Runs when the plugin stops. */
+  /** Called when the plugin stops. */
   stop?(): MaybePromise<void>;
 }
 
-/** What all definitions have. */
+/** Settings common to all rollout plugin definitions. */
 export interface RolloutPluginSettings<Options, C extends Content> {
   readonly kind: RolloutKind<C>;
-  /** Validates `with:`, apart from `unsigned`. It must accept an object. Default: no other options. */
+  /**
+   * The schema of the plugin's `with:` options, excluding `unsigned`. It must accept an object.
+   * Default: no other options.
+   */
   readonly options?: Schema<unknown, Options>;
-  /** Looks at the options in the light of this machine, as in `defineHandler`. */
+  /** Checks the options against this machine, as in `defineHandler`. */
   review?(options: NoInfer<Options>, place: { readonly isElsewhere: boolean }): OptionsReview;
-  /** How many files one version may have. Without it, the plugin accepts none. */
+  /** Limits on the files of one version. If omitted, the plugin accepts no files. */
   readonly files?: ManifestLimits | ((options: NoInfer<Options>) => ManifestLimits);
-  /** The roles that the plugin's own protocol checks, besides that of the kind, such as `logs.*`. Typos in them are then reported. */
+  /**
+   * Additional roles that the plugin's own protocol checks, such as `logs.*`. Listing them enables
+   * typo detection in the operators file.
+   */
   readonly otherRoles?: readonly string[];
   /**
-   * The services that must not start on a node before it has this plugin's resources for them, as an app needs its files. It holds up only
-   * a resource of another plugin that `isEmpty`. Default: none.
+   * Returns the services that must not start on a node until it has this plugin's resources for
+   * them, such as an app that needs its configuration files. This only delays another plugin's
+   * resource while it `isEmpty`. Default: none.
    */
   neededBy?(options: NoInfer<Options>): readonly string[];
-  /** Where the plugin runs, as in `defineHandler`. Default: everywhere. */
+  /** The platforms that the plugin supports, as in `defineHandler`. Default: all. */
   readonly platforms?: HandlerDefinition['platforms'];
 }

@@ -5,13 +5,15 @@ import { manifestOf, type Spec } from '../protocol/spec.js';
 import type { AcceptedSpec, Resource, StepContext } from '../resource/resource.js';
 import { problemWith } from './validate.js';
 
-/** Adapts a plugin's resource to the engine: adds the defaults, the check of the content, and its files. */
+/**
+ * Adapts a plugin's resource to the engine by adding defaults, content validation and file access.
+ */
 export function manageResource(
   resource: Resource,
   kind: RolloutKind,
   content: Pick<ContentStore, 'files' | 'prune'>,
 ): ManagedResource {
-  // Specs without content only stop the management, and reach no step.
+  // Specs without content only mark a resource as unmanaged, and never reach a step.
   const accepted = (spec: Spec) => spec as AcceptedSpec;
 
   function stepFor(spec: Spec | undefined, step: EngineStep): StepContext {
@@ -42,7 +44,7 @@ export function manageResource(
     async refuses(spec) {
       if (spec.content === undefined) return 'the spec has no content';
       const problem = await problemWith(kind.content, spec.content);
-      if (problem !== undefined) return `this node cannot read the spec: ${problem}`;
+      if (problem !== undefined) return `invalid spec content: ${problem}`;
       return resource.refuses?.(accepted(spec));
     },
     async prepare(spec, engineStep) {

@@ -10,19 +10,24 @@ import type { Answer, Member, RolloutHost } from '../host/host.js';
 import type { RolloutProtocol } from '../protocol/kind.js';
 import { protocolVersion } from '../protocol/messages.js';
 
-/** How long a member has to reply. Members that run Serf never do. */
+/** Reply timeout. Members that run Serf never reply. */
 const replyLimitMs = 3_000;
 
-/** How many members are asked at the same time: a thousand replies at once would get lost. */
+/**
+ * Maximum number of concurrent queries. With a thousand simultaneous replies, some would be lost.
+ */
 const parallelLimit = 100;
 
 type Query = Protocol['queries'][string];
 
-/** Sends the engine's messages to single members. */
+/** Sends the engine's messages to individual members. */
 export class Network {
   readonly #context: HandlerContext;
   readonly #queries: RolloutProtocol['queries'];
-  /** The reply to a poll is delayed on purpose, so nothing else waits behind polls. Renewals of leases wait behind nothing else. */
+  /**
+   * Separate limits prevent head-of-line blocking: replies to polls are delayed on purpose, and
+   * lease renewals must not wait behind anything else.
+   */
   readonly #limits = {
     poll: pLimit(parallelLimit),
     plugin: pLimit(parallelLimit),
@@ -45,7 +50,7 @@ export class Network {
 
   readonly ask: RolloutHost['ask'] = (member, name, input) => {
     const send = () => this.#send(member, this.#queries[name], input);
-    // A client that follows a rollout must not queue behind the messages to its thousands of targets.
+    // A client following a rollout must not queue behind the messages to its thousands of targets.
     if (member === this.#context.self.name) return send();
     return this.#limits[name === 'poll' ? 'poll' : 'plugin'](send);
   };
@@ -64,7 +69,7 @@ export class Network {
         return this.#answerOf(query, reply as Reply<never>);
     } catch (error) {
       // A rollout must finish even if a message cannot be sent.
-      if (!signal.aborted) log.warn(`cannot ask ${member}: ${reasonOf(error)}`);
+      if (!signal.aborted) log.warn(`cannot query ${member}: ${reasonOf(error)}`);
     }
     signal.throwIfAborted();
     return { failure: 'silent' };
@@ -73,12 +78,15 @@ export class Network {
   #answerOf({ name }: Query, reply: Reply<never>): Answer<never> {
     if (reply.status === 'ok') return { reply: reply.output };
     if (reply.code === 'NO_PLUGIN') return { failure: 'no-plugin' };
-    this.#context.log.debug(`${reply.from} could not answer '${name}': ${reply.message}`);
+    this.#context.log.debug(`${reply.from} failed to handle '${name}': ${reply.message}`);
     const isIncompatible = reply.code === 'INVALID_INPUT' || reply.code === 'INVALID_REPLY';
     return { failure: isIncompatible ? 'incompatible' : 'silent' };
   }
 
-  /** A rollout looks up each of its nodes many times. The agent returns the same list until a member changes. */
+  /**
+   * Cached because a rollout looks up each node many times. The agent returns the same array until
+   * a member changes.
+   */
   #byName(): ReadonlyMap<string, Member> {
     const list = this.#context.members();
     if (this.#members?.list !== list)

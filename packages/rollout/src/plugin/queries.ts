@@ -6,10 +6,10 @@ import type { RolloutKind, RolloutProtocol } from '../protocol/kind.js';
 import { protocolVersion } from '../protocol/messages.js';
 import { viewOf } from './view.js';
 
-/** How long members have to say whether they have some files. Members that run Serf never do. */
+/** Timeout for `locate` queries. Members that run Serf never reply. */
 const locateLimitMs = 3_000;
 
-/** Answers other members. */
+/** Creates the handlers for queries from other members. */
 export function queryFunctions(
   { command, noun, canRestart, logsCommand }: RolloutKind,
   engine: Engine,
@@ -27,7 +27,7 @@ export function queryFunctions(
   };
 }
 
-/** Lets the transfer ask other members for files. */
+/** Implements the host that `Transfer` uses to fetch files from other members. */
 export function transferHost(context: HandlerContext, { protocol }: RolloutKind): TransferHost {
   return {
     get self() {
@@ -55,8 +55,8 @@ export function transferHost(context: HandlerContext, { protocol }: RolloutKind)
           return status === 'sent' ? { status, bytes } : { status };
         }
       } catch (error) {
-        // The member may have just left. Another one will do.
-        context.log.debug(`cannot ask ${member} for files: ${reasonOf(error)}`);
+        // The member may have just left. The caller will try another one.
+        context.log.debug(`cannot fetch files from ${member}: ${reasonOf(error)}`);
       }
       return undefined;
     },

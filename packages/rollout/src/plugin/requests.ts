@@ -22,7 +22,10 @@ interface Parts {
   readonly functions: Pick<RolloutFunctions, 'admit' | 'resolveContent'>;
 }
 
-/** Answers the clients of this agent. Errors have messages for the operator. */
+/**
+ * Creates the handlers for requests from this agent's clients. Error messages are shown to the
+ * operator.
+ */
 export function requestFunctions(parts: Parts): CallFunctions<RolloutProtocol['requests']> {
   const { context, kind, engine, content } = parts;
   const { requests } = engine;
@@ -62,13 +65,13 @@ export function requestFunctions(parts: Parts): CallFunctions<RolloutProtocol['r
   };
 }
 
-/** The content of a version, if some member has kept it. */
+/** Returns a version's content, if any member has retained it. */
 export async function findContent(host: RolloutHost, resource: string, version: string) {
   const replies = await askAll(host, 'find', { resource, version });
   return [...replies.values()].find(({ content }) => content !== undefined)?.content;
 }
 
-/** Lets the plugin check an update, and resolves its content. That may take minutes. */
+/** Lets the plugin check an update and resolve its content, which may take minutes. */
 async function stage({ kind, engine, content, functions }: Parts, request: StageRequest) {
   const manifest = manifestOf(request);
   const files = manifest === undefined ? undefined : content.files(manifest);
@@ -82,7 +85,7 @@ async function stage({ kind, engine, content, functions }: Parts, request: Stage
   return { content: resolved, changes: changes && countChanges(changes) };
 }
 
-/** An agent that has just started is alone, or takes the members of its snapshot for failed ones. */
+/** A freshly started agent is alone, or still considers the members in its snapshot failed. */
 async function awaitMembers({ members, signal }: HandlerContext, untilMs: number): Promise<void> {
   const isAlone = () => members().filter(({ status }) => status === 'alive').length < 2;
   while (performance.now() < untilMs && isAlone() && !signal.aborted) await pause(100, signal);

@@ -5,12 +5,12 @@ import { createDir, oneAtATime, readJson, replaceFile, syncDir, z } from '@tserf
 
 const entrySchema = z.object({ name: z.string(), text: z.string() });
 
-/** A durable key-value store with one file for each key. Files are replaced atomically. */
+/** A durable key-value store with one file per key. Files are replaced atomically. */
 export class StateFiles {
-  /** What was there when the store was opened. */
+  /** The store's contents at the time it was opened. */
   readonly saved = new Map<string, string>();
   readonly #dir: string;
-  readonly #inTurn = oneAtATime();
+  readonly #serialize = oneAtATime();
 
   static async open(dir: string): Promise<StateFiles> {
     const store = new StateFiles(dir);
@@ -26,10 +26,10 @@ export class StateFiles {
     this.#dir = dir;
   }
 
-  /** Resolves when the text would survive a power cut. Without a text, deletes it. */
+  /** Stores a value durably, or deletes it if `text` is undefined. */
   write(name: string, text: string | undefined): Promise<void> {
     const path = join(this.#dir, `${createHash('sha256').update(name).digest('hex')}.json`);
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       if (text !== undefined) return replaceFile(path, JSON.stringify({ name, text }), 0o600);
       await rm(path, { force: true });
       await syncDir(this.#dir);

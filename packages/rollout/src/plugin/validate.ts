@@ -1,6 +1,9 @@
 import { type Schema, z } from '@tserf/agent/plugin';
 
-/** Describes in one line how a value differs from a schema. Undefined if it matches, or if there is no schema. */
+/**
+ * Validates a value and describes any issues in one line. Resolves to undefined if it is valid or
+ * there is no schema.
+ */
 export async function problemWith(
   schema: Schema<unknown, unknown> | undefined,
   value: unknown,
@@ -13,7 +16,7 @@ export async function problemWith(
   return problems?.join('; ').slice(0, problemLimit);
 }
 
-/** Maximum length of a problem, which must fit into an answer. */
+/** Maximum length of the description, which must fit in a reply. */
 const problemLimit = 1_000;
 
 const unsignedSchema = z.looseObject({
@@ -25,14 +28,14 @@ const unsignedSchema = z.looseObject({
     ),
 });
 
-/** A complete Standard Schema, as the agent needs it for options. */
+/** A complete Standard Schema, which the agent requires for options. */
 export type OptionsSchema<Options> = Schema<unknown, Options> & {
   readonly '~standard': { readonly version: 1; readonly vendor: string };
   /** The keys of a zod object. The agent uses them to detect and correct misspelled options. */
   readonly shape: object | undefined;
 };
 
-/** Adds the option `unsigned` to the options of a plugin, whatever library their schema is from. */
+/** Adds the `unsigned` option to a plugin's options schema, regardless of the schema library. */
 export function withUnsigned<Options>(
   own: Schema<unknown, Options>,
 ): OptionsSchema<Options & { readonly unsigned: boolean }> {

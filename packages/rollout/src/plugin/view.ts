@@ -1,7 +1,7 @@
 import type { Engine } from '../engine/engine.js';
 import type { Executor } from '../executor/executor.js';
 import { ownerOf } from '../protocol/auxiliary.js';
-import { fitting } from '../protocol/limits.js';
+import { takeFitting } from '../protocol/limits.js';
 import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
 import { batchSize, type Spec } from '../protocol/spec.js';
 import type { ResourceState } from '../protocol/status.js';
@@ -12,7 +12,7 @@ type ResourceView = View['resources'][number];
 /** In a large rollout, nodes in these states are only counted. */
 const ordinaryStates: ReadonlySet<NodeState> = new Set(['queued', 'waiting', 'done', 'unchanged']);
 
-/** What this node contributes to the dashboard of any agent. */
+/** Builds this node's contribution to any agent's dashboard. */
 export async function viewOf(engine: Engine, kind: View['kind']): Promise<View> {
   const { host, store, executors, coordinator, history } = engine.parts;
   const rollouts = coordinator.rollouts;
@@ -32,7 +32,7 @@ export async function viewOf(engine: Engine, kind: View['kind']): Promise<View> 
   return {
     kind,
     auxiliaryCommand: host.kind.auxiliaries?.command,
-    resources: fitting((await Promise.all(resources)).flat()),
+    resources: takeFitting((await Promise.all(resources)).flat()),
     history: history.digests(0),
   };
 }
@@ -55,7 +55,10 @@ function reconciliationOf(executor: Executor | undefined): 'failed' | 'waiting' 
   return executor?.waitingFor === undefined ? undefined : 'waiting';
 }
 
-/** `by` is only a claim; the signature proves who issued a spec. The dashboard polls, so each spec is verified once. */
+/**
+ * Caches verified signers, because the dashboard polls. A spec's `by` is only a claim; the
+ * signature proves who issued it.
+ */
 const signers = new WeakMap<Spec, string>();
 
 async function specOf(spec: Spec, { parts }: Engine): Promise<ResourceView['spec']> {

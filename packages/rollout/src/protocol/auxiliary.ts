@@ -1,16 +1,23 @@
 import { type HistoryEntry, titleLimit } from './history.js';
 
-/** A change of a resource, as far as its description needs it. */
+/** The fields needed to describe a change to a resource. */
 export type ChangeSummary = Pick<HistoryEntry, 'resource' | 'version' | 'action'>;
 
 /**
- * Resources named `OWNER/NAME` that support the resource `OWNER`, as secrets support an app. `status` and the dashboard do not list them,
- * but show their problems as those of the owner. They overlap their owner and each other: see `RolloutFunctions.overlaps`.
+ * Configures auxiliary resources, which are named `OWNER/NAME` and support the resource `OWNER`,
+ * the way secrets support an app. `status` and the dashboard do not list them, but attribute their
+ * problems to the owner. They overlap their owner and each other; see `RolloutFunctions.overlaps`.
  */
 export interface Auxiliaries {
-  /** `tserf COMMAND` manages them with the role `COMMAND.OWNER/NAME@tserf`. The events are `COMMAND-succeeded` and `COMMAND-failed`. */
+  /**
+   * The command that manages them, as in `tserf COMMAND`. It requires the role
+   * `COMMAND.OWNER/NAME@tserf`, and its events are `COMMAND-succeeded` and `COMMAND-failed`.
+   */
   readonly command: string;
-  /** What follows the command in the history and in events, such as `set shop TOKEN`. The names have not been validated. */
+  /**
+   * Returns the text that follows the command in the history and in events, such as `set shop
+   * TOKEN`. The names have not been validated.
+   */
   describe(change: ChangeSummary): string;
 }
 
@@ -18,12 +25,12 @@ interface Kind {
   readonly auxiliaries?: Auxiliaries | undefined;
 }
 
-/** Undefined unless the resource is an auxiliary one. */
+/** Returns the owner of an auxiliary resource, or undefined for any other resource. */
 export function ownerOf({ auxiliaries }: Kind, resource: string): string | undefined {
   return auxiliaries && /^([^/]+)\//.exec(resource)?.[1];
 }
 
-/** The `title` of a history entry. Undefined unless the resource is an auxiliary one. */
+/** Returns the history `title` for an auxiliary resource, or undefined for any other resource. */
 export function auxiliaryTitle(kind: Kind, change: ChangeSummary): string | undefined {
   const { auxiliaries } = kind;
   if (auxiliaries === undefined || ownerOf(kind, change.resource) === undefined) return undefined;

@@ -3,10 +3,11 @@
 import { z } from '@tserf/agent/plugin';
 import { batchChunksLimit } from '../manifest/batches.js';
 
-/** A SHA-256 in hexadecimal digits. That of a manifest identifies a set of files; put it into a content schema as the field `manifest`. */
-export const sha256Schema = z
-  .string()
-  .regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 in hexadecimal digits');
+/**
+ * Validates a hex SHA-256 hash. Use it for the `manifest` field of a content schema, which
+ * identifies a set of files.
+ */
+export const sha256Schema = z.string().regex(/^[0-9a-f]{64}$/, 'must be a hex SHA-256 hash');
 
 export const batchSchema = z.array(z.int32().nonnegative()).min(1).max(batchChunksLimit).readonly();
 
@@ -14,7 +15,10 @@ export const batchRequestSchema = z.object({ manifest: sha256Schema, batch: batc
 
 export type BatchRequest = Readonly<z.output<typeof batchRequestSchema>>;
 
-/** `sent`: the batch is attached. `later`: the member is still fetching it. `missing`: it lacks it, or the asker may not read it. */
+/**
+ * `sent` means that the batch is attached, `later` that the member is still fetching it, and
+ * `missing` that the member lacks it or the requester may not read it.
+ */
 export const batchReplySchema = z.enum(['sent', 'later', 'missing']);
 
 /** A reply with its attachment. */
@@ -24,7 +28,10 @@ export type BatchReply =
 
 export const contentStateSchema = z.enum(['complete', 'restricted', 'missing']);
 
-/** Whether a member has all files of a manifest. `restricted`: it does, but the asker may not read them. A coordinator need not be a target. */
+/**
+ * Whether a member has all of a manifest's files. `restricted` means that it does, but the
+ * requester (such as a coordinator that is not a target) may not read them.
+ */
 export type ContentState = z.output<typeof contentStateSchema>;
 
 export const manifestLimitsSchema = z.object({

@@ -10,20 +10,20 @@ import {
   versionNameSchema,
 } from './limits.js';
 
-/** How much a dry run reports. What is beyond these limits is counted. */
+/** Limits on a dry run's report. Anything beyond them is only counted. */
 export const dryRunLimits = {
   changes: 100,
   pathCharacters: 300,
-  /** For all files of one node together. */
+  /** The total for all files on one node. */
   diffCharacters: 60_000,
   batches: 50,
 };
 
 export const previewSchema = z.object({
-  /** The version that the node has now. */
+  /** The node's current version. */
   version: versionNameSchema.optional(),
   counts: changeCountsSchema,
-  /** The changes that are closest to the top of the tree. */
+  /** The changes closest to the root of the tree. */
   changes: z
     .array(
       z.object({
@@ -37,8 +37,10 @@ export const previewSchema = z.object({
     )
     .max(dryRunLimits.changes),
   /**
-   * `unchanged`: the node would be left alone. `accepted`: nothing speaks against the change, and there is no validation.
-   * `failed`: it would fail the rollout. `rejected`, `unreachable`, `skipped`: it would be left out.
+   * - `unchanged`: the node is already up to date.
+   * - `accepted`: the node would change, and has no validation step.
+   * - `failed`: the node would fail the rollout.
+   * - `rejected`, `unreachable`, `skipped`: the node would be excluded.
    */
   result: z.enum([
     'unchanged',
@@ -58,23 +60,26 @@ export type NodePreview = Readonly<z.output<typeof previewSchema>>;
 
 export const dryRunSchema = z.object({
   targetCount: z.int().nonnegative(),
-  /** Targets with the same preview are listed together, those with a problem first. */
+  /** Targets grouped by identical previews, with problems first. */
   groups: z.array(previewSchema.extend({ nodes: nodeSampleSchema })),
-  /** The targets in groups that did not fit into the reply. */
+  /** The number of targets in groups that did not fit in the reply. */
   omittedCount: z.int().nonnegative(),
-  /** The first batches, if every step succeeds and no node goes down meanwhile. */
+  /** The first batches, assuming that every step succeeds and no node goes down. */
   batches: z.array(z.object({ nodes: nodeSampleSchema, isCanary: z.boolean() })),
-  /** The targets that would change after those batches. */
+  /** The number of targets that would change after those batches. */
   laterCount: z.int().nonnegative(),
-  /** The rollout would stop, because this node is the last one that serves its service. */
+  /** Set if the rollout would stop because this is the last node serving its service. */
   lastServingNode: nameSchema.optional(),
-  /** Missing if no target has a migration. `done`: the version needs none. `blocked`: the rollout would stop before it. */
+  /**
+   * Undefined if no target has a migration. `done` means that this version needs none, and
+   * `blocked` that the rollout would stop before it.
+   */
   migration: z.enum(['due', 'done', 'blocked']).optional(),
-  /** The rollout that it would have to wait for. */
+  /** The rollout that this one would have to wait for. */
   behind: reasonSchema.optional(),
 });
 
-/** What a rollout would do. */
+/** The result of a dry run, which describes what a rollout would do. */
 export type DryRun = Readonly<z.output<typeof dryRunSchema>>;
 
 /** A preview that lists no changes. */

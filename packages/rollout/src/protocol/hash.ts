@@ -1,6 +1,6 @@
 import { sha256Of } from '../manifest/manifest.js';
 
-/** The SHA-256 of a JSON value, whatever the order of its keys. */
+/** Returns the SHA-256 of a JSON value, independent of key order. */
 export function hashOfJson(value: unknown): string {
   return sha256Of(JSON.stringify(value, (_, each) => withSortedKeys(each)));
 }

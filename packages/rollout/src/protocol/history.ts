@@ -15,14 +15,17 @@ export type RolloutAction = z.output<typeof rolloutActionSchema>;
 /** Maximum length of an entry's `title`. */
 export const titleLimit = 200;
 
-/** A finished rollout or reconciliation, for `tserf history`. Times are milliseconds since the epoch. */
+/**
+ * A finished rollout or reconciliation, for `tserf history`. Times are milliseconds since the
+ * epoch.
+ */
 export const historyEntrySchema = z.object({
   id: idSchema,
   resource: resourceSchema,
   action: z.enum([...rolloutActionSchema.options, 'reconcile']),
   /** `current` for a restart. */
   version: versionNameSchema,
-  /** For an auxiliary resource: the command that has changed it, such as `secret set shop TOKEN`. */
+  /** For an auxiliary resource, the command that changed it, such as `secret set shop TOKEN`. */
   title: z.string().max(titleLimit).optional(),
   by: nameSchema,
   /** For a reconciliation, the node itself. */
@@ -31,20 +34,24 @@ export const historyEntrySchema = z.object({
   endedMs: z.number(),
   result: z.enum(['succeeded', 'failed', 'canceled', 'interrupted']),
   reason: reasonSchema.optional(),
-  /** The nodes that have the version now; after a failure, those where it failed. */
+  /** The nodes that now have the version or, after a failure, the nodes on which it failed. */
   nodes: nodeSampleSchema,
-  /** The ID of the resource's newest committed spec when the rollout began. */
+  /** The ID of the resource's newest committed spec when the rollout started. */
   follows: idSchema.optional(),
 });
 
+/** A finished rollout or reconciliation. Times are milliseconds since the epoch. */
 export type HistoryEntry = Readonly<z.output<typeof historyEntrySchema>>;
 
-/** All targets store the same entries of rollouts, while each node has its own reconciliations. So the two are compared separately. */
+/**
+ * The two logs are compared separately, because all targets store the same rollout entries, whereas
+ * each node has its own reconciliations.
+ */
 export const historyLogSchema = z.enum(['rollouts', 'reconciliations']);
 
 export type HistoryLog = z.output<typeof historyLogSchema>;
 
-/** A digest of each log that has entries. It is equal on members that store the same ones. */
+/** A digest of each non-empty log. It is equal on members that store the same entries. */
 export const historyDigestsSchema = z.partialRecord(historyLogSchema, z.string().max(64));
 
 export type HistoryDigests = Readonly<z.output<typeof historyDigestsSchema>>;
@@ -53,12 +60,17 @@ export function logOf({ action }: HistoryEntry): HistoryLog {
   return action === 'reconcile' ? 'reconciliations' : 'rollouts';
 }
 
-/** The command that manages the entry's resource. The events that announce the entry are named after it. */
+/**
+ * The command that manages the entry's resource. The events that announce the entry are named after
+ * it.
+ */
 export function commandOf({ title }: HistoryEntry, kind: { readonly command: string }): string {
   return title?.split(' ')[0] ?? kind.command;
 }
 
-/** The reason for a line that already says "failed on web-1", without repeating that name. */
+/**
+ * Returns the reason without its node name prefix, for a line that already says "failed on web-1".
+ */
 export function briefReason({ reason, nodes }: HistoryEntry): string | undefined {
   const prefix = `${nodes.names[0]}: `;
   return nodes.count === 1 && reason?.startsWith(prefix) ? reason.slice(prefix.length) : reason;

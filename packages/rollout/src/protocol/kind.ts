@@ -6,7 +6,10 @@ import { rolloutRequests } from './requests.js';
 /** Agents list this trait in the handler record of every rollout plugin. */
 export const rolloutTrait = 'rollout';
 
-/** The requests and queries that every rollout plugin has, addressed to the plugin with this name. */
+/**
+ * Returns the requests and queries common to all rollout plugins, addressed to the plugin with this
+ * name.
+ */
 export function rolloutProtocol(plugin: string): RolloutProtocol {
   // The cast keeps the literal permissions, which `defineProtocol` widens.
   return defineProtocol({
@@ -17,12 +20,18 @@ export function rolloutProtocol(plugin: string): RolloutProtocol {
   }) as RolloutProtocol;
 }
 
+/** The requests and queries common to all rollout plugins. */
 export type RolloutProtocol = Protocol<typeof rolloutRequests, typeof rolloutQueries>;
 
-/** What a version consists of, as JSON. It is part of the signed spec, so keep it to a few kilobytes and put the rest into files: see `manifestOf`. */
+/**
+ * The content of a version, as JSON. It is part of the signed spec, so keep it to a few kilobytes
+ * and put the rest in files; see `manifestOf`.
+ */
 export type Content = Readonly<Record<string, unknown>>;
 
-/** A kind of rollout, shared by its plugin and its command. */
+/**
+ * A rollout kind, shared by its plugin and its command. Create one with {@link defineRolloutKind}.
+ */
 export interface RolloutKind<C extends Content = Content> {
   readonly plugin: string;
   readonly command: string;
@@ -35,42 +44,60 @@ export interface RolloutKind<C extends Content = Content> {
   readonly protocol: RolloutProtocol;
 }
 
+/** The argument of {@link defineRolloutKind}. */
 export interface RolloutKindDefinition<C extends Content> {
-  /** The name of the plugin. Clients need the permission `plugin:NAME` to start a rollout. */
+  /** The plugin's name. Clients need the `plugin:NAME` permission to start a rollout. */
   readonly plugin: string;
-  /** The command is `tserf COMMAND`, and the cluster gets the events `COMMAND-succeeded` and `COMMAND-failed`. Default: `plugin`. */
+  /**
+   * The command's name, as in `tserf COMMAND`. Results are announced as the events
+   * `COMMAND-succeeded` and `COMMAND-failed`. Defaults to `plugin`.
+   */
   readonly command?: string;
-  /** What one resource is called in the help and in the dashboard, such as `app` or `flag`. */
+  /** The word for one resource in the help and the dashboard, such as `app` or `flag`. */
   readonly noun: string;
-  /** Adds the subcommand `restart`, which activates and starts the version that each node has once more. */
+  /**
+   * Adds the `restart` subcommand, which reactivates and restarts each node's installed version.
+   */
   readonly canRestart?: boolean;
-  /** If `tserf LOGS_COMMAND RESOURCE -to name=NODE` prints the output of a resource, the dashboard suggests it. */
+  /**
+   * If `tserf LOGS_COMMAND RESOURCE -to name=NODE` prints the output of a resource, the dashboard
+   * suggests it.
+   */
   readonly logsCommand?: string;
-  /** Operators need the role `ACTION.RESOURCE@tserf`. Lowercase letters and dashes. Default: `command`. */
+  /**
+   * The action in the required role, `ACTION.RESOURCE@tserf`. Lowercase letters and dashes.
+   * Defaults to `command`.
+   */
   readonly action?: string;
   /**
-   * Validates the content of a spec, on the coordinator and again on each target. Resources get the content as it was signed: defaults and
-   * transforms are not applied. Without a schema, any object is accepted.
+   * Validates a spec's content, on the coordinator and again on each target. Resources receive the
+   * content exactly as signed, without defaults or transforms applied. If omitted, any object is
+   * accepted.
    */
   readonly content?: Schema<C, unknown>;
-  /** Makes each resource named `OWNER/NAME` an auxiliary one of `OWNER`. Default: a slash means nothing. */
+  /**
+   * Treats each resource named `OWNER/NAME` as an auxiliary of `OWNER`. By default, slashes have no
+   * special meaning.
+   */
   readonly auxiliaries?: Auxiliaries;
 }
 
-/** These actions grant something else, so a kind must not sign with them by default. */
+/** These actions grant unrelated permissions, so a kind must not use them as its default action. */
 const reservedActions = ['admin', 'event', 'query'];
 
 /**
- * Declares a kind of rollout. Pass the result to `defineRolloutPlugin` and to `defineRolloutCommand`.
+ * Declares a rollout kind. Pass the result to `defineRolloutPlugin` and `defineRolloutCommand`.
  *
- * @throws {TypeError} For an invalid plugin name or action.
+ * @throws {TypeError} If the plugin name or the action is invalid.
  * @example
+ * ```ts
  * export const kind = defineRolloutKind({
  *   plugin: 'flags',
  *   command: 'flag',
  *   noun: 'flag',
  *   content: z.object({ percent: z.int().min(0).max(100) }),
  * });
+ * ```
  */
 export function defineRolloutKind<C extends Content = Content>(
   definition: RolloutKindDefinition<C>,
@@ -94,7 +121,10 @@ export function defineRolloutKind<C extends Content = Content>(
   };
 }
 
-/** What the commands for a resource are signed for, unless the plugin's `action` says otherwise. */
+/**
+ * Returns the action that a resource's commands are signed for, unless the plugin's `action`
+ * overrides it.
+ */
 export function actionFor(kind: RolloutKind, resource: string): string {
   const isAuxiliary = ownerOf(kind, resource) !== undefined;
   return (isAuxiliary && kind.auxiliaries?.command) || kind.action;

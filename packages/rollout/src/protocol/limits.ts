@@ -2,19 +2,19 @@
 
 import { printable, z } from '@tserf/agent/plugin';
 
-/** Maximum size of an envelope as JSON. A message may have 60,000 bytes. */
+/** Maximum size of an envelope as JSON. A message is limited to 60,000 bytes. */
 export const envelopeLimitBytes = 40_000;
 
-/** Maximum size of the list in a reply. The whole reply may have 1 MiB. */
+/** Maximum size of the list in a reply. The whole reply is limited to 1 MiB. */
 const pageLimitBytes = 900_000;
 
 const reasonLimit = 500;
 const outputLimit = 4_000;
 
-/** How many names a counted list of nodes contains. */
+/** Maximum number of names in a node sample. */
 const sampleLimit = 10;
 
-/** How many other members a node remembers for each service. */
+/** Maximum number of peers that a node remembers per service. */
 export const peersLimit = 8;
 
 export const idSchema = z.string().min(1).max(64);
@@ -22,12 +22,12 @@ export const resourceSchema = z.string().min(1).max(1_024);
 export const versionNameSchema = z.string().min(1).max(64);
 /** The name of a member or a person. */
 export const nameSchema = z.string().max(256);
-/** Why something has failed, in one line. It is for people: no decision depends on it. */
+/** A one-line, human-readable failure reason. No logic depends on it. */
 export const reasonSchema = z.string().max(reasonLimit);
 /** The last lines that a command or a service printed. */
 export const outputSchema = z.string().max(outputLimit);
 
-/** A list of nodes of any length, in constant space. */
+/** Summarizes a list of nodes of any length in constant space. */
 export const nodeSampleSchema = z.object({
   count: z.int().nonnegative(),
   /** The first ten. */
@@ -40,7 +40,10 @@ export function sampleOf(names: readonly string[]): NodeSample {
   return { count: names.length, names: names.slice(0, sampleLimit) };
 }
 
-/** Makes a text fit `reasonSchema`. It keeps both ends: the start says what failed, and the end what runs now. */
+/**
+ * Truncates text to fit `reasonSchema`. Both ends are kept, because the start says what failed and
+ * the end says what is running now.
+ */
 export function clipReason(text: string): string {
   const line = printable(text);
   if (line.length <= reasonLimit) return line;
@@ -48,18 +51,18 @@ export function clipReason(text: string): string {
   return `${line.slice(0, reasonLimit - tailLength - 1)}…${line.slice(-tailLength)}`;
 }
 
-/** Makes a text fit `outputSchema`. Undefined if it is empty. */
+/** Keeps the end of the text, so that it fits `outputSchema`. Returns undefined if it is empty. */
 export function clipOutput(text: string): string | undefined {
   return text.slice(-outputLimit) || undefined;
 }
 
-/** The room that a value takes in a message. A character can take six bytes. */
+/** Returns a value's encoded size in a message. An escaped character can take up to six bytes. */
 export function jsonBytes(value: string | object): number {
   return Buffer.byteLength(JSON.stringify(value));
 }
 
-/** The first values, as many as fit into a reply. */
-export function fitting<Value extends string | object>(values: readonly Value[]): Value[] {
+/** Returns as many leading values as fit in a reply. */
+export function takeFitting<Value extends string | object>(values: readonly Value[]): Value[] {
   let leftBytes = pageLimitBytes;
   const end = values.findIndex((value) => {
     leftBytes -= jsonBytes(value) + 1;

@@ -1,14 +1,14 @@
 /**
- * What the engines of two members ask each other. See docs/internals/protocol/rollouts.md, "Messages". Every message is idempotent, so it can be
- * repeated until it is answered.
+ * The messages between the engines of two members. See docs/internals/protocol/rollouts.md,
+ * "Messages". Every message is idempotent, so it can be retried until it gets a reply.
  *
  *     coordinator                        target
- *       inspect ───────────────────────▶ has it the resource, and for which service?
+ *       inspect ───────────────────────▶ does it have the resource, and for which service?
  *       survey, acquire, renew ────────▶ the agent's lease on that service
  *       admit ─────────────────────────▶ verifies the operator's signature
  *       step prepare, poll … ──────────▶
  *       step migrate, poll … ──────────▶ one target, if the version needs it
- *       migrated ──────────────────────▶ remembers that
+ *       migrated ──────────────────────▶ records the migration
  *       step apply, poll … ────────────▶
  *       commit or abort ───────────────▶ stores the outcome
  *       release ───────────────────────▶
@@ -37,13 +37,18 @@ import { envelopeSchema, proofSchema, signedSchema, versionSchema } from './spec
 import { resourceStateSchema } from './status.js';
 import { viewSchema } from './view.js';
 
-/** Raised only by a change that older members would misread. New optional fields don't need that. */
+/**
+ * Incremented only for changes that older members would misinterpret. New optional fields don't
+ * require that.
+ */
 export const protocolVersion = 1;
 
-/** Maximum number of sources in a step. Nodes beyond it fetch from those in the list. */
+/**
+ * Maximum number of sources in a step. Nodes that are not in the list fetch from those that are.
+ */
 export const sourcesLimit = 200;
 
-/** How many items the paged messages carry at most. */
+/** Maximum number of items in each kind of paged message. */
 export const pageSizes = { specIds: 10_000, specs: 20, states: 200, entries: 200, originals: 10 };
 
 export const stepNames = ['prepare', 'migrate', 'apply', 'check', 'undo'] as const;
@@ -53,7 +58,7 @@ export type StepName = (typeof stepNames)[number];
 const rejectionSchema = z.object({
   status: z.literal('rejected'),
   code: z.enum([
-    /** The spec or command cannot be read. */
+    /** The spec or command cannot be parsed. */
     'malformed',
     /** The node has no such resource. */
     'not-a-target',
@@ -61,12 +66,15 @@ const rejectionSchema = z.object({
     'unknown-rollout',
     /** The message is not signed with the rollout key. */
     'bad-proof',
-    /** No operator with the role has signed it, or the signature has expired or was used before. */
+    /**
+     * It was not signed by an operator with the role, or the signature has expired or was already
+     * used.
+     */
     'unauthorized',
-    /** By the node's clock, it has not been signed yet. */
+    /** It is dated in the future, according to the node's clock. */
     'clock-skew',
     'lease-expired',
-    /** The rollout has ended. */
+    /** The rollout has already finished. */
     'finished',
     /** A newer spec has been committed. */
     'superseded',
@@ -87,19 +95,19 @@ export const stepOutcomeSchema = z.discriminatedUnion('status', [
     output: outputSchema.optional(),
     /** The node has rolled back, and is healthy on its previous version. */
     isRestored: z.boolean().optional(),
-    /** The step was stopped before it had finished. */
+    /** The step was stopped before it finished. */
     isInterrupted: z.boolean().optional(),
   }),
 ]);
 
 export type StepOutcome = Readonly<z.output<typeof stepOutcomeSchema>>;
 
-/** Equal on members that store the same things. */
+/** Equal on members that store the same data. */
 const digestSchema = z.string().max(64);
 
 const offsetSchema = z.int().nonnegative();
 
-/** Binds a message to one lease of one node. */
+/** Binds a message to a specific lease on a specific node. */
 const grantShape = { fencingToken: idSchema, proof: proofSchema };
 
 const rolloutShape = { resource: resourceSchema, rollout: idSchema };
@@ -127,11 +135,11 @@ function message<Shape extends z.ZodRawShape, Output extends z.ZodType>(
 const controlMessage = message({ command: signedSchema }, acknowledgmentSchema);
 
 export const engineMessages = {
-  /** Asks whether the member is a target for a resource. It changes nothing. */
+  /** Asks whether the member is a target for a resource. Has no side effects. */
   inspect: message(
     {
       resource: resourceSchema,
-      /** Limits `migrated` to this version, which then counts even if a spec lists it. */
+      /** Restricts `migrated` to this version, and includes it even if a spec already lists it. */
       versionKey: versionKeySchema.optional(),
     },
     z.discriminatedUnion('status', [
@@ -139,33 +147,42 @@ export const engineMessages = {
         status: z.literal('target'),
         service: z.string().regex(serviceNamePattern).optional(),
         digest: digestSchema,
-        /** `expected`: the member has no version yet, but a committed spec selects it. */
+        /** `expected` means that the member has no version yet, but a committed spec selects it. */
         release: z.enum(['installed', 'expected', 'none']).optional(),
         /** The resource's most recent update or rollback in the member's history. */
         last: historyEntrySchema.optional(),
-        /** Missing if the resource has no migration here. `interrupted`: the member's last one never finished. */
+        /**
+         * Undefined if the resource has no migration on this member. `interrupted` means that its
+         * last one never finished.
+         */
         migration: z.enum(['idle', 'running', 'interrupted']).optional(),
-        /** The versions that the member has, or knows to have migrated, and that none of its specs lists. */
+        /**
+         * The versions that the member has installed or knows to be migrated, except those listed
+         * in its specs.
+         */
         migrated: migratedSchema.optional(),
       }),
       z.object({ status: z.literal('not-a-target'), reason: reasonSchema }),
     ]),
   ),
-  /** Has a leased target verify and remember the spec. */
+  /** Asks a leased target to verify and record the spec. */
   admit: message(
     {
       envelope: envelopeSchema,
       ...grantShape,
-      /** A node that has the version first verifies it, once for each rollout. */
+      /** If set, a node that already has the version first verifies its files, once per rollout. */
       verifies: z.boolean().optional(),
     },
     z.discriminatedUnion('status', [
       z.object({
         status: z.literal('admitted'),
-        /** `intact`: it has the version. `damaged`: it has the version, but with drift or a failing check. `nothing`: there is nothing to restart. */
+        /**
+         * `intact` means that the node has the version, `damaged` that it has the version but with
+         * drift or a failing check, and `nothing` that there is nothing to restart.
+         */
         holds: z.enum(['intact', 'damaged', 'other', 'nothing']),
       }),
-      /** It has admitted the spec, and does not know yet what it holds. Ask again. */
+      /** The node has admitted the spec, but is still checking its installed version. Retry. */
       only('verifying'),
       rejectionSchema,
     ]),
@@ -179,7 +196,9 @@ export const engineMessages = {
     },
     z.discriminatedUnion('status', [only('started'), only('busy'), rejectionSchema]),
   ),
-  /** Asks for the state of a step. The reply is delayed for up to half a second while the step runs. */
+  /**
+   * Asks for the state of a step. The reply is delayed for up to half a second while the step runs.
+   */
   poll: message(
     stepShape,
     z.discriminatedUnion('status', [
@@ -188,20 +207,23 @@ export const engineMessages = {
       ...stepOutcomeSchema.options,
     ]),
   ),
-  /** Tells a participant that the spec's version has migrated. */
+  /** Notifies a participant that the spec's version has been migrated. */
   migrated: message({ envelope: envelopeSchema, proof: proofSchema }, acknowledgmentSchema),
-  /** Stores a spec whose envelope has its commit. */
+  /** Stores a spec whose envelope includes its commit. */
   commit: message(
     { envelope: envelopeSchema, entry: historyEntrySchema.optional() },
     acknowledgmentSchema,
   ),
-  /** Ends a rollout whose spec does not become the desired state: one that has not succeeded, or a restart. */
+  /**
+   * Finishes a rollout whose spec does not become the desired state, either because it did not
+   * succeed or because it is a restart.
+   */
   abort: message(
     { ...rolloutShape, proof: proofSchema, entry: historyEntrySchema },
     acknowledgmentSchema,
   ),
 
-  /** Asks a target what the spec of a dry run would change. Repeat it until it is done. */
+  /** Asks a target what a dry run's spec would change. Retry until the status is `done`. */
   preview: message(
     { envelope: envelopeSchema, proof: proofSchema, sources: sourcesSchema },
     z.discriminatedUnion('status', [
@@ -209,15 +231,20 @@ export const engineMessages = {
       z.object({ status: z.literal('done'), preview: previewSchema }),
     ]),
   ),
-  /** Has a member verify what it has of one resource, or of all, once for each ID. `status` then shows the result. */
+  /**
+   * Asks a member to verify one resource or all of them, at most once per ID. The result then
+   * appears in `status`.
+   */
   verify: message(
     { resource: resourceSchema.optional(), id: idSchema },
     z.discriminatedUnion('status', [only('running'), only('done')]),
   ),
 
-  /** Asks a coordinator for a page of a rollout's progress. Null if it does not know the rollout. */
+  /**
+   * Asks a coordinator for a page of a rollout's progress. Null if it does not know the rollout.
+   */
   progress: message({ rollout: idSchema, offset: offsetSchema }, progressSchema.nullable()),
-  /** Tells a coordinator to continue a paused rollout. */
+  /** Tells a coordinator to resume a paused rollout. */
   promote: controlMessage,
   /** Tells a coordinator to undo a rollout. */
   cancel: controlMessage,
@@ -232,7 +259,10 @@ export const engineMessages = {
     { ids: z.array(idSchema).max(pageSizes.specs) },
     z.array(envelopeSchema).max(pageSizes.specs),
   ),
-  /** Asks for the content of a version that the member has kept, and for the specs in which it was signed. */
+  /**
+   * Asks for the content of a version that the member has retained, and for the specs that signed
+   * it.
+   */
   find: message(
     { resource: resourceSchema, version: versionNameSchema },
     z.object({
@@ -241,7 +271,10 @@ export const engineMessages = {
     }),
   ),
 
-  /** Asks for the state of one resource, or of the first `limit` resources whose names sort after `after`. */
+  /**
+   * Asks for the state of one resource, or of the first `limit` resources whose names sort after
+   * `after`.
+   */
   status: message(
     {
       resource: resourceSchema.optional(),
@@ -264,14 +297,16 @@ export const engineMessages = {
   ),
 } as const;
 
-/** What the rollout plugins of members, and dashboards, ask each other. */
+/** The queries that rollout plugins receive from other members and from dashboards. */
 export const rolloutQueries = {
   ...engineMessages,
   /** Asks whether a member has all files of a manifest. */
   locate: message({ manifest: sha256Schema }, contentStateSchema),
-  /** Fetches some chunks of a manifest. They travel compressed, as the bytes of the reply. */
+  /**
+   * Fetches some of a manifest's chunks. They are sent compressed, as the reply's attached bytes.
+   */
   batch: message(batchRequestSchema.shape, batchReplySchema),
-  /** Not for readers: it has the output of failed steps. */
+  /** Not available to read-only clients, because it includes the output of failed steps. */
   view: message({}, viewSchema),
 } as const;
 

@@ -4,23 +4,25 @@ import { z } from '@tserf/agent/plugin';
 import { hashOfJson } from './hash.js';
 import { nameSchema } from './limits.js';
 
-/** How many versions a spec lists as migrated, and how many migrations a node remembers. The newest are kept. */
+/**
+ * Maximum number of migrated versions that a spec lists or a node remembers. The newest are kept.
+ */
 export const migratedLimit = 50;
 
 export const versionKeySchema = z.string().regex(/^[\da-f]{16}$/);
 
-/** Versions that must not migrate again, as `versionKey`s, oldest first. */
+/** The `versionKey`s of versions whose migration must not run again, oldest first. */
 export const migratedSchema = z.array(versionKeySchema).max(migratedLimit);
 
-/** Identifies a version with its content. */
+/** Identifies a version by its name and content. */
 export function versionKey({ version, content }: { version: string; content?: unknown }): string {
   return hashOfJson([version, content]).slice(0, 16);
 }
 
-/** The migration of a rollout, once it has been started. */
+/** A rollout's migration, once it has started. */
 export const migrationSchema = z.object({
   node: nameSchema,
-  /** `unknown`: it was interrupted, or its node has stopped answering. */
+  /** `unknown` means that it was interrupted, or that its node stopped responding. */
   state: z.enum(['running', 'succeeded', 'failed', 'unknown']),
 });
 

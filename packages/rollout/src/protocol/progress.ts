@@ -4,42 +4,55 @@ import { nameSchema, nodeSampleSchema, outputSchema, reasonSchema } from './limi
 import { migrationSchema } from './migration.js';
 import { envelopeSchema, specSchema } from './spec.js';
 
-/** Where a target stands in a rollout. See docs/internals/protocol/rollouts.md, "States of a target". */
+/**
+ * The states of a target in a rollout. See docs/internals/protocol/rollouts.md, "States of a
+ * target".
+ */
 export const nodeStates = [
-  /** It has admitted the spec, and has not been told to fetch it yet. */
+  /** Has admitted the spec, but has not been told to fetch it yet. */
   'queued',
   'preparing',
-  /** It is prepared, and waits for its turn. */
+  /** Prepared and waiting for its turn. */
   'waiting',
-  /** It runs the migration for all targets. */
+  /** Running the migration on behalf of all targets. */
   'migrating',
   'applying',
-  /** An updated canary is checked once more before the others follow. */
+  /** An updated canary that is being rechecked before the other nodes follow. */
   'checking',
   'done',
-  /** It already had the version. */
+  /** Already had the version. */
   'unchanged',
-  /** It is back on its previous version. */
+  /** The change failed, and the node was rolled back to its previous version. */
   'failed',
-  /** It was unhealthy before and the new version has not fixed that, which says nothing about the version. */
+  /**
+   * Was already unhealthy, and the new version did not fix it. This does not count against the
+   * version.
+   */
   'still-down',
   'undoing',
   'undone',
   'undo-failed',
-  /** It died or left before its turn. It reconciles when it returns. A restart also skips a node without a version. */
+  /**
+   * Failed or left before its turn, and will reconcile when it returns. A restart also skips nodes
+   * without a version.
+   */
   'skipped',
-  /** It is a live member, but does not answer. It reconciles when it can. */
+  /** Alive but unresponsive. It will reconcile when it can. */
   'unreachable',
-  /** It does not accept the spec, and will not reconcile. */
+  /** Does not accept the spec, and will not reconcile. */
   'rejected',
 ] as const;
 
+/** A target's state in a rollout. */
 export type NodeState = (typeof nodeStates)[number];
 
-/** How many nodes a page of progress has. */
+/** Number of nodes per page of progress. */
 export const progressPageSize = 250;
 
-/** Nodes mostly fail for the same reason, so only this many have their output in a list. */
+/**
+ * Maximum number of nodes whose output is included in a list. Nodes usually fail for the same
+ * reason.
+ */
 export const outputsLimit = 3;
 
 const nodeProgressSchema = z.object({
@@ -74,32 +87,39 @@ export const outcomeSchema = z.object({
       'superseded',
       'coordinator-restarted',
       'internal-error',
-      /** With `succeeded`: the spec is committed, but most targets have not confirmed that. */
+      /** Used with `succeeded` if the spec is committed, but most targets have not confirmed it. */
       'unconfirmed',
     ])
     .optional(),
   reason: reasonSchema.optional(),
 });
 
-/** How a rollout ended. A plain success has neither a code nor a reason. */
+/** A rollout's result. A plain success has neither a code nor a reason. */
 export type Outcome = Readonly<z.output<typeof outcomeSchema>>;
 
-/** A rollout as its coordinator sees it. Times are milliseconds since the epoch. */
+/** A rollout's progress, as reported by its coordinator. Times are milliseconds since the epoch. */
 export const progressSchema = historyEntrySchema
   .pick({ id: true, resource: true, version: true, by: true, coordinator: true, beganMs: true })
   .extend({
     action: rolloutActionSchema,
     spec: specSchema.extend({ id: z.string(), envelope: envelopeSchema }),
     nodeCount: z.int().nonnegative(),
-    /** One page of the targets, by name and with the coordinator last. `readProgress` returns all of them. */
+    /**
+     * One page of targets, sorted by name with the coordinator last. `readProgress` returns all
+     * pages.
+     */
     nodes: z.array(nodeProgressSchema).max(progressPageSize),
-    /** Members that are down or silent, and might be targets: without `to`, only a member itself can tell. */
+    /**
+     * Members that are down or unresponsive and might be targets. Without `to`, only the member
+     * itself knows.
+     */
     unknown: nodeSampleSchema,
     migration: migrationSchema.optional(),
-    /** While it waits for `promote` or `cancel`: when it will be canceled. */
+    /** While the rollout is paused, the time at which it will be canceled. */
     pausedUntilMs: z.number().optional(),
-    /** Missing while the rollout runs. */
+    /** Undefined while the rollout is running. */
     end: outcomeSchema.extend({ atMs: z.number() }).optional(),
   });
 
+/** A rollout's progress, as reported by its coordinator. See {@link progressSchema}. */
 export type Progress = Readonly<z.output<typeof progressSchema>>;

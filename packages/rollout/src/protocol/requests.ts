@@ -28,9 +28,11 @@ const content = versionSchema.shape.content.unwrap();
 const stageSchema = z.object({
   resource,
   version,
-  /** The content of the spec. If it has a `manifest`, its files must have been uploaded. */
+  /** The spec's content. If it has a `manifest`, the files must already have been uploaded. */
   content,
-  /** For the plugin's `admit` and `resolveContent`. They are neither signed nor stored. */
+  /**
+   * Parameters for the plugin's `admit` and `resolveContent`. They are neither signed nor stored.
+   */
   params: z.record(z.string(), z.unknown()).optional(),
 });
 
@@ -43,19 +45,25 @@ const changeSchema = z.discriminatedUnion('type', [
     version,
     content,
     to,
-    /** The operator does not have the content, so the spec must be based on an earlier signed one. */
+    /**
+     * Set if the operator does not have the content, so the spec must be backed by an earlier
+     * signed one.
+     */
     isKept: z.boolean().optional(),
   }),
   z.object({
     type: z.literal('rollback'),
     resource,
-    /** The version that the operator expects. With it, the rollback also runs right after a failed rollout. */
+    /**
+     * The version that the operator expects. If given, the rollback is allowed even right after a
+     * failed rollout.
+     */
     version: version.optional(),
   }),
   z.object({ type: z.literal('restart'), resource, to }),
 ]);
 
-/** What an operator wants to roll out. */
+/** A change that an operator requests: an update, a rollback or a restart. */
 export type Change = Readonly<z.output<typeof changeSchema>>;
 
 /** The parts of a spec that its signer cannot know. */
@@ -63,9 +71,9 @@ const draftSchema = versionSchema.extend({
   to,
   before,
   migrated,
-  /** The earliest `atMs` with which the spec outranks all known ones. */
+  /** The earliest `atMs` that makes the spec newer than all known ones. */
   earliestMs: z.number(),
-  /** The earlier specs that go into its envelope. */
+  /** The earlier specs to include in the envelope. */
   evidence: envelopeSchema.pick({ original: true, undoes: true, previous: true }),
 });
 
@@ -75,7 +83,9 @@ const waitingSchema = z.object({ status: z.literal('waiting'), behind: leaseHold
 
 const turnSchema = z.discriminatedUnion('status', [
   z.object({ status: z.literal('ready'), draft: draftSchema }),
-  /** Another rollout has the service, or has waited longer. Ask again to keep the place in the queue. */
+  /**
+   * Another rollout holds the service or is ahead in the queue. Keep polling to stay in the queue.
+   */
   waitingSchema,
   /** The same change is already being rolled out. */
   rolloutRefSchema.extend({ status: z.literal('running') }),
@@ -87,20 +97,25 @@ export type Turn = Readonly<z.output<typeof turnSchema>>;
 
 const startReplySchema = z.discriminatedUnion('status', [
   rolloutRefSchema.extend({ status: z.literal('started') }),
-  /** Another rollout was faster. Nothing has changed; ask for the next turn. */
+  /** Another rollout got there first. Nothing has changed; request another turn. */
   waitingSchema,
-  /** Another rollout has succeeded since the draft. Nothing has changed; ask for a new draft. */
+  /**
+   * Another rollout has succeeded since the draft was made. Nothing has changed; request a new
+   * draft.
+   */
   z.object({ status: z.literal('outdated') }),
 ]);
 
 export type StartReply = Readonly<z.output<typeof startReplySchema>>;
 
-/** The private half of a spec's `rolloutKey`. */
+/** The private key for a spec's `rolloutKey`. */
 const privateKeySchema = z.string().regex(/^[\w-]{43}$/);
 
 const statusRequestSchema = z.object({
   resource: resource.optional(),
-  /** Without `resource`: lists the auxiliary resources of this one, which are left out otherwise. */
+  /**
+   * If `resource` is not set, lists this owner's auxiliary resources, which are otherwise omitted.
+   */
   owner: resource.optional(),
   after: resource.optional(),
 });
@@ -108,20 +123,29 @@ const statusRequestSchema = z.object({
 /** How the commands for a resource are signed. */
 const signingRuleSchema = z.object({ action: z.string(), signatures: z.enum(['require', 'log']) });
 
-/** The plan of a rollback. It continues whatever fails, because the version that it replaces is worse. */
+/**
+ * Returns the plan for a rollback. It has no canary and continues despite failures, because the
+ * version being replaced is assumed to be worse.
+ */
 export function rollbackPlan(batch = '25%', allowDowntime = false): Plan {
   return { canary: 0, batch, maxFailures: 1_000_000, allowDowntime };
 }
 
-/** What a client asks the engine of its agent. See docs/internals/protocol/rollouts.md, "Starting a rollout", and the functions in `client/`. */
+/**
+ * The requests that a client sends to its agent's engine. See docs/internals/protocol/rollouts.md,
+ * "Starting a rollout", and the functions in `client/`.
+ */
 export const engineRequests = {
-  /** Null if commands need no signature. */
+  /** Returns the signing rule for a resource, or null if signatures are not required. */
   signing: {
     permission: 'plugin',
     input: z.object({ resource }),
     output: signingRuleSchema.nullable(),
   },
-  /** Drafts the spec for a change when no other rollout is in the way. With a `ticket`, the client queues until then. Starts nothing. */
+  /**
+   * Drafts the spec for a change, unless another rollout is ahead. With a `ticket`, the client is
+   * queued until then. Does not start the rollout.
+   */
   turn: {
     permission: 'plugin',
     input: z.object({ change: changeSchema, by, ticket: idSchema.optional() }),
@@ -137,43 +161,58 @@ export const engineRequests = {
     }),
     output: startReplySchema,
   },
-  /** Shows what a spec with `isDryRun` would change. It answers when all targets have. */
+  /** Previews what a spec with `isDryRun` would change. Replies once all targets have responded. */
   dryRun: {
     permission: 'plugin',
     input: z.object({ envelope: envelopeSchema, privateKey: privateKeySchema }),
     output: dryRunSchema,
   },
-  /** Has all members verify what they have, and returns those that have not finished. Repeat it with the same ID until there are none. */
+  /**
+   * Asks all members to verify their files, and returns those that have not finished. Poll with the
+   * same ID until none remain.
+   */
   verify: {
     permission: 'plugin',
     input: z.object({ resource: resource.optional(), id: idSchema }),
     output: z.object({ running: nodeSampleSchema, silent: nodeSampleSchema }),
   },
-  /** A page of a rollout's progress, from any coordinator. Null if that has forgotten the rollout. Not for readers: it has output. */
+  /**
+   * Returns a page of a rollout's progress from any coordinator, or null if it no longer knows the
+   * rollout. Not available to read-only clients, because it includes output.
+   */
   progress: {
     permission: 'plugin',
     input: rolloutRefSchema.extend({ offset: z.int().nonnegative() }),
     output: progressSchema.nullable(),
   },
-  /** Delivers `promote`, `cancel` or `unlock`. Returns the members that have applied it, and fails if there are none. */
+  /**
+   * Delivers `promote`, `cancel` or `unlock`. Returns the members that applied it, and fails if
+   * none did.
+   */
   control: {
     permission: 'plugin',
     input: z.object({ command: signedSchema, coordinator: rolloutRefSchema.shape.coordinator }),
     output: z.object({ nodes: nodeSampleSchema, refusal: reasonSchema.optional() }),
   },
-  /** The sets of targets for which a resource is managed. It fails for one that never was, unless `mayBeUnknown`. */
+  /**
+   * Returns the target sets for which a resource is managed. Fails if it was never managed, unless
+   * `mayBeUnknown` is set.
+   */
   managed: {
     permission: 'plugin',
     input: z.object({ resource, mayBeUnknown: z.boolean().optional() }),
     output: z.array(draftSchema.pick({ version: true, to: true, earliestMs: true })),
   },
-  /** Stores committed specs without content, which stop managing a resource. */
+  /** Stores committed specs without content, which mark a resource as unmanaged. */
   forget: {
     permission: 'plugin',
     input: z.object({ envelopes: z.array(envelopeSchema).max(specsLimit) }),
     output: z.null(),
   },
-  /** A page of resources. If there is a `next`, pass it as `after` for the following page. It has no output of failed steps. */
+  /**
+   * Returns a page of resources, without the output of failed steps. To get the next page, pass
+   * `next` as `after`.
+   */
   status: {
     permission: 'read',
     input: statusRequestSchema,
@@ -189,30 +228,39 @@ export const engineRequests = {
 
 export const rolloutRequests = {
   ...engineRequests,
-  /** How many files this agent accepts for one version. Null if the plugin accepts none. */
+  /** Returns this agent's limits on a version's files, or null if the plugin accepts none. */
   limits: { permission: 'plugin', input: z.object({}), output: manifestLimitsSchema.nullable() },
-  /** The next batches to upload for a manifest; none when it is complete. `remaining` counts all, once the agent has the list of files. */
+  /**
+   * Returns the next batches to upload for a manifest, or none if it is complete. `remaining` is
+   * the total, once the agent has the file list.
+   */
   missing: {
     permission: 'plugin',
     input: z.object({ manifest: sha256Schema }),
     output: z.object({ batches: z.array(batchSchema).readonly(), remaining: z.int().optional() }),
   },
-  /** Stores a batch, which travels compressed as the bytes of the request. */
+  /** Stores a batch, which is sent compressed as the request's attached bytes. */
   upload: { permission: 'plugin', input: batchRequestSchema, output: z.null() },
-  /** Has the plugin check a new version and complete its content. `changes` compares its files with those of the newest version. */
+  /**
+   * Asks the plugin to check a new version and resolve its content. `changes` compares its files
+   * with those of the newest version.
+   */
   stage: {
     permission: 'plugin',
     input: stageSchema,
     output: z.object({ content, changes: changeCountsSchema.optional() }),
   },
-  /** The newest entries that ended since `sinceMs` (milliseconds since the epoch) on any member, oldest first. */
+  /**
+   * Returns the newest entries from all members that finished since `sinceMs` (milliseconds since
+   * the epoch), oldest first.
+   */
   history: {
     permission: 'read',
     input: z.object({ sinceMs: z.number() }),
     output: z.object({
       kind: kindNamesSchema,
       entries: z.array(historyEntrySchema),
-      /** How many older entries did not fit. */
+      /** The number of older entries that did not fit. */
       omitted: z.int().nonnegative(),
     }),
   },
@@ -220,7 +268,7 @@ export const rolloutRequests = {
 
 type Requests = typeof engineRequests;
 
-/** The requests that the engine answers, as functions. A client gets them from `requestsOf`. */
+/** The engine's requests, as async functions. A client creates them with {@link requestsOf}. */
 export type EngineRequests = {
   readonly [Name in keyof Requests]: (
     input: z.output<Requests[Name]['input']>,

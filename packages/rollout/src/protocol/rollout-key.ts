@@ -11,20 +11,28 @@ import {
 import type { StepName } from './messages.js';
 import type { Spec } from './spec.js';
 
-/** What a coordinator states about its rollout. Admissions and steps are valid only on one node, and only under one lease. */
+/**
+ * A statement that a coordinator signs about its rollout. Admissions and steps are valid only for
+ * one node and one lease.
+ */
 export type Statement =
   | { readonly type: 'admit' | StepName; readonly node: string; readonly fencingToken: string }
   | { readonly type: 'preview'; readonly node: string }
   | { readonly type: 'commit' | 'abort' | 'migrated' };
 
-/** The PKCS #8 encoding of an Ed25519 private key, up to its 32 bytes (RFC 8410, section 7). */
+/**
+ * The PKCS #8 prefix that precedes the 32 bytes of an Ed25519 private key (RFC 8410, section 7).
+ */
 const pkcs8Prefix = Buffer.from('302e020100300506032b657004220420', 'hex');
 
-/** The one-time key of a rollout. The operator signs its public half into the spec, and hands the private half to the coordinator. */
+/**
+ * A rollout's one-time key pair. The operator signs the public key as part of the spec, and gives
+ * the private key to the coordinator.
+ */
 export class RolloutKey {
-  /** 32 bytes in base64url. It is a secret. */
+  /** 32 secret bytes in base64url. */
   readonly privateKey: string;
-  /** For the field `rolloutKey` of the spec. */
+  /** The value of the spec's `rolloutKey` field. */
   readonly publicKey: string;
   readonly #key: KeyObject;
 
@@ -36,7 +44,7 @@ export class RolloutKey {
     this.publicKey = createPublicKey(this.#key).export({ format: 'jwk' }).x ?? '';
   }
 
-  /** Returns the proof of a statement about the rollout with this ID. */
+  /** Signs a statement about the rollout with this ID, and returns the proof. */
   prove(rollout: string, statement: Statement): string {
     return sign(null, encode(rollout, statement), this.#key).toString('base64url');
   }

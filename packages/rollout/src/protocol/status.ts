@@ -10,34 +10,41 @@ import {
   versionNameSchema,
 } from './limits.js';
 
-/** Names a rollout, and the member that knows its progress. */
+/** Identifies a rollout and the member that tracks its progress. */
 export const rolloutRefSchema = z.object({ rollout: idSchema, coordinator: nameSchema });
 
+/** Identifies a rollout and its coordinator. */
 export type RolloutRef = Readonly<z.output<typeof rolloutRefSchema>>;
 
 const stateSchema = z.object({
-  /** The version that the node has. */
+  /** The node's installed version. */
   version: versionNameSchema.optional(),
   desired: versionNameSchema.optional(),
-  /** Whether the actual state is the desired one. */
+  /** Whether the actual state matches the desired state. */
   isCurrent: z.boolean(),
   /** What the node is doing, such as `draining`. */
   phase: reasonSchema.optional(),
   /** The rollout that holds the node's lease. */
   leasedTo: rolloutRefSchema.optional(),
-  /** What that rollout does, once the node has admitted it. */
+  /** That rollout's action, once the node has admitted it. */
   action: rolloutActionSchema.optional(),
-  /** Why it lacks the desired version, how it has drifted, or why its service is down. */
+  /** Why the node lacks the desired version, how it has drifted, or why its service is down. */
   problem: reasonSchema.optional(),
-  /** Something that needs attention, but does not affect the version, such as an old one that cannot be deleted. */
+  /**
+   * Something that needs attention, but does not affect the version, such as an old one that cannot
+   * be deleted.
+   */
   warning: reasonSchema.optional(),
-  /** What was printed when the desired version failed here. */
+  /** The output from when the desired version failed on this node. */
   output: outputSchema.optional(),
 });
 
 export const resourceStateSchema = stateSchema.extend({
   resource: resourceSchema,
-  /** The other members that run its service. Missing if it has none, or if the node cannot remember all of them. */
+  /**
+   * The other members that run the resource's service. Undefined if it has no service, or if there
+   * are too many to remember.
+   */
   peers: z.array(nameSchema).max(peersLimit).readonly().optional(),
 });
 
@@ -49,6 +56,7 @@ const nodeSchema = stateSchema.extend({
   isInMaintenance: z.boolean().optional(),
 });
 
+/** The schema of {@link Status}. */
 export const statusSchema = z.array(z.object({ resource: z.string(), nodes: z.array(nodeSchema) }));
 
 /** The actual and desired state of each resource on each node, sorted by name. */

@@ -9,24 +9,28 @@ const name = z.string().max(4_096);
 const text = z.string().max(20_000);
 const patterns = z
   .record(name, name)
-  .describe('Selects nodes as `-to` does: a pattern for each tag, or for `name`. Empty: all.');
+  .describe(
+    'Selects nodes like `-to`, with one pattern per tag or for `name`. Empty selects all nodes.',
+  );
 const { result } = historyEntrySchema.shape;
 
 /** Maximum number of resources in a view. */
 export const viewedResourcesLimit = 1_000;
 
-/** Maximum number of nodes that the view of a rollout lists. */
+/** Maximum number of nodes listed in a rollout's view. */
 export const viewedNodesLimit = 200;
 
-/** How a kind presents itself: `tserf COMMAND` manages its resources, and each of them is a NOUN. */
+/**
+ * A kind's display names: `tserf COMMAND` manages its resources, each of which is called a NOUN.
+ */
 export const kindNamesSchema = z.object({
   command: z.string().max(64),
   noun: z.string().max(64),
-  canRestart: z.boolean().optional().describe('Whether it has `tserf COMMAND restart`.'),
+  canRestart: z.boolean().optional().describe('Whether the kind supports `tserf COMMAND restart`.'),
   logsCommand: z.string().max(64).optional().describe("Prints a resource's output."),
 });
 
-/** A resource on the node that answers. */
+/** A resource's state on the responding node. */
 export const localViewSchema = z.object({
   version: name.optional(),
   desired: name.optional(),
@@ -34,16 +38,18 @@ export const localViewSchema = z.object({
   reconciliation: z
     .enum(['waiting', 'failed'])
     .optional()
-    .describe('What keeps the node from getting the desired version. `problem` says why.'),
+    .describe('Why the node does not have the desired version yet. `problem` has the details.'),
   problem: text.optional(),
-  output: text.optional().describe('What was printed when the desired version failed here.'),
+  output: text.optional().describe('The output from when the desired version failed on this node.'),
 });
 
-/** The desired state of a resource: the newest spec that has succeeded. */
+/** A resource's desired state, which is its newest committed spec. */
 export const specViewSchema = z.object({
   id: name,
   version: name,
-  previous: name.optional().describe('Where a rollback leads. Missing if none is possible.'),
+  previous: name
+    .optional()
+    .describe('The version that a rollback restores. Absent if no rollback is possible.'),
   to: patterns,
   by: name,
   at: time,
@@ -60,7 +66,7 @@ export const rolloutViewSchema = z.object({
   to: patterns,
   plan: z
     .object({ canary: z.int(), batch: z.int(), maxFailures: z.int() })
-    .describe('Numbers of nodes.'),
+    .describe('The plan, in numbers of nodes.'),
   counts: z
     .partialRecord(z.enum(nodeStates), z.int())
     .describe('How many targets are in each state.'),
@@ -69,35 +75,41 @@ export const rolloutViewSchema = z.object({
       z.object({
         name,
         state: z.enum(nodeStates),
-        phase: text.optional().describe('What it does now, such as `fetching 40 %`.'),
+        phase: text.optional().describe('What the node is doing, such as `fetching 40 %`.'),
         reason: text.optional(),
-        output: text.optional().describe('What the app printed on the first nodes that failed.'),
+        output: text
+          .optional()
+          .describe('The output of the app. Only included for the first few nodes that failed.'),
       }),
     )
     .max(viewedNodesLimit)
     .describe(
-      'Up to 200 targets, by name. Those that are changing or have a problem are preferred.',
+      'Up to 200 targets, sorted by name. Nodes that are changing or have a problem take priority.',
     ),
   migration: migrationSchema
     .optional()
-    .describe('Missing unless the rollout has started one. Nothing undoes it.'),
-  pausedUntil: time.optional().describe('While it waits to be promoted: when it will be canceled.'),
+    .describe('Absent unless the rollout has started a migration. Migrations are never undone.'),
+  pausedUntil: time
+    .optional()
+    .describe('While the rollout is paused, the time at which it will be canceled.'),
   end: z
     .object({ at: time, result, reason: text.optional() })
     .optional()
-    .describe('Missing while it runs.'),
+    .describe('Absent while the rollout is running.'),
 });
 
-/** What one node contributes to a dashboard. The agent that asks need not have the plugin. */
+/**
+ * One node's contribution to a dashboard. The requesting agent does not need to have the plugin.
+ */
 export const viewSchema = z.object({
   kind: kindNamesSchema,
-  /** The command for the kind's auxiliary resources, which only the history has. */
+  /** The command for the kind's auxiliary resources, which appear only in the history. */
   auxiliaryCommand: kindNamesSchema.shape.command.optional(),
   resources: z
     .array(
       z.object({
         name,
-        /** Missing if this node neither has the resource nor should have it. */
+        /** Undefined if this node neither has the resource nor should have it. */
         here: localViewSchema.optional(),
         spec: specViewSchema.optional(),
         /** The last rollout that this node coordinated. */
@@ -105,8 +117,9 @@ export const viewSchema = z.object({
       }),
     )
     .max(viewedResourcesLimit),
-  /** Of the whole history of this node. */
+  /** Digests of this node's entire history. */
   history: historyDigestsSchema,
 });
 
+/** One node's contribution to a dashboard. See {@link viewSchema}. */
 export type View = z.output<typeof viewSchema>;

@@ -20,7 +20,10 @@ import { clipReason } from '../protocol/limits.js';
 import { batchSize, type Spec } from '../protocol/spec.js';
 import { searchWidth } from './introduce.js';
 
-/** Maximum number of other nodes that are leased. Beyond it, a very small batch is no longer honored exactly. */
+/**
+ * Maximum number of other nodes to lease. Beyond this, a very small batch size is no longer
+ * enforced exactly.
+ */
 const escortsLimit = 16;
 
 /** How long to wait for a node's health check. */
@@ -40,9 +43,11 @@ interface Escort {
 }
 
 /**
- * The leases under which a node changes itself. A node that serves nothing needs only its own. A serving node also leases a few others
- * (escorts), which cannot change meanwhile. With three escorts each, at most a quarter of the nodes change at once; and one escort must be
- * serving, so the service stays up. That takes a constant number of messages, however many nodes are behind.
+ * The leases under which a node reconciles itself. A node that is not serving needs only its own
+ * lease. A serving node also leases a few others (escorts), which cannot change in the meantime.
+ * With three escorts each, at most a quarter of the nodes change at a time, and because one escort
+ * must be serving, the service stays up. This takes a constant number of messages, no matter how
+ * many nodes are behind.
  */
 export class Clearance {
   readonly #host: RolloutHost;
@@ -56,7 +61,7 @@ export class Clearance {
   #escorts: readonly NodeLease[] = [];
   #isReleased = false;
 
-  /** @param options With `isLocal`, the change interrupts nothing, so it needs no escorts. */
+  /** @param options `isLocal` means that the change interrupts nothing, so it needs no escorts. */
   constructor(host: RolloutHost, store: SpecStore, spec: Spec, { isLocal = false } = {}) {
     const resource = host.resource(spec.resource);
     const coordinator = host.self.name;
@@ -82,9 +87,11 @@ export class Clearance {
   }
 
   /**
-   * Runs `change` under the leases, or resolves to the reason why they are not available now.
+   * Runs `change` while holding the leases, or resolves to the reason why they are currently
+   * unavailable.
    *
-   * @param first Runs under this node's own lease. Whatever takes time belongs here, so that the reports of the escorts are fresh.
+   * @param first Runs while holding only this node's lease. Slow work belongs here, so that the
+   *   escorts' reports stay fresh.
    */
   async run(
     change: () => Promise<void>,
@@ -129,7 +136,7 @@ export class Clearance {
     for (;;) {
       const result = await lease.keep();
       if (result.status === 'held') return busy(result.by.description);
-      if (result.status === 'silent') return busy(`${lease.node} to answer`);
+      if (result.status === 'silent') return busy(`${lease.node} to respond`);
       const availability = this.#service && lease.availability(this.#service);
       if (availability !== 'pending' || this.#host.nowMs() > untilMs)
         return availability || undefined;
@@ -137,7 +144,10 @@ export class Clearance {
     }
   }
 
-  /** Surveys random members until there are enough escorts. `isShared`: the service runs on other nodes, too, even if they are dead. */
+  /**
+   * Surveys random members until there are enough escorts. `isShared` is true if other nodes, even
+   * dead ones, also run the service.
+   */
   async #findEscorts(): Promise<{ escorts: readonly Escort[]; isShared: boolean } | Obstacle> {
     const host = this.#host;
     const service = this.#service;
@@ -176,7 +186,10 @@ export class Clearance {
     return { escorts: found.slice(0, wanted), isShared };
   }
 
-  /** Whether a member that has failed, has shut down or is silent runs the service, too. One that was removed doesn't count. */
+  /**
+   * Whether a failed, stopped or unresponsive member also runs the service. Removed members don't
+   * count.
+   */
   async #hasLostPeers(answered: ReadonlySet<string>): Promise<boolean> {
     const host = this.#host;
     const { reply } = await host.askAgent(host.self.name, 'survey', this.#scope);

@@ -11,7 +11,10 @@ interface Parts {
   readonly antiEntropy: AntiEntropy;
 }
 
-/** What this plugin has yet to provide on this node before another one starts the service for the first time. */
+/**
+ * Describes what this plugin must still provide on this node before another plugin can first start
+ * the service.
+ */
 export async function missingFor(parts: Parts, service: string): Promise<string | undefined> {
   const { host, antiEntropy } = parts;
   const known = await lackingResource(parts, service);

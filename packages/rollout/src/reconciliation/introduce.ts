@@ -3,14 +3,15 @@
 import { type Member, type RolloutHost, shuffled } from '../host/host.js';
 import { peersLimit } from '../protocol/limits.js';
 
-/** How many members are asked at a time while looking for the other nodes of a service. */
+/** Number of members queried at a time when searching for a service's other nodes. */
 export const searchWidth = 32;
 
 /**
- * Tells other nodes of a service that this node runs it now, and learns who they are. A node that has changed by itself took no part
- * in a rollout, so neither side would otherwise miss the other after a crash.
+ * Announces to a service's other nodes that this node now runs it, and learns who they are. A node
+ * that reconciled on its own was not part of a rollout, so without this, neither side would notice
+ * the other's absence after a crash.
  *
- * @param isTarget Such members probably run the service, so they are asked first.
+ * @param isTarget Selects members that probably run the service, which are asked first.
  */
 export async function introduce(
   host: RolloutHost,
@@ -37,7 +38,7 @@ export async function introduce(
     await Promise.all(introductions);
   }
 
-  // A node that is down can be learned only from those that remember it.
+  // The only way to learn about a node that is down is from those that remember it.
   const absent = remembered.filter(
     (name) => !answered.has(name) && host.member(name)?.status !== 'left',
   );

@@ -4,7 +4,7 @@ import { reasonOf } from '@tserf/agent/plugin';
 import type { AntiEntropy } from '../desired-state/anti-entropy.js';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
-import { backoffMsAfter, deservesAlert } from '../executor/backoff.js';
+import { backoffMsAfter, shouldAlert } from '../executor/backoff.js';
 import type { Executor } from '../executor/executor.js';
 import type { Executors } from '../executor/executors.js';
 import type { HistoryStore } from '../history/history-store.js';
@@ -17,22 +17,22 @@ import { compare, type Spec } from '../protocol/spec.js';
 import { Clearance } from './clearance.js';
 import { introduce } from './introduce.js';
 
-/** A node that has just started knows neither the members nor the newest specs. */
+/** Startup delay, because a freshly started node knows neither the members nor the newest specs. */
 export const startMs = 5_000;
 
-/** Average interval between two comparisons of the actual and the desired state. */
+/** Average interval between comparisons of the actual and desired state. */
 const compareMs = 2_000;
 
-/** Interval at which each resource is asked whether it is empty. */
+/** Interval for checking whether each resource is empty. */
 const inspectMs = 10_000;
 
-/** Exponential backoff while other nodes keep this one from changing. */
+/** Exponential backoff while other nodes prevent this one from changing. */
 const waitMs = { first: 2_000, longest: 30_000 };
 
-/** Interval at which a previous version that no member has is looked for. */
+/** Retry interval for fetching a previous version that no member has. */
 const prefetchRetryMs = 60_000;
 
-/** How many resources converge at the same time. */
+/** Maximum number of resources that converge concurrently. */
 const parallelLimit = 16;
 
 export interface ReconcilerParts {
@@ -44,29 +44,35 @@ export interface ReconcilerParts {
   readonly antiEntropy: AntiEntropy;
 }
 
-/** What this node has already done toward one spec. */
-interface Effort {
+/** This node's progress toward one spec. */
+interface SpecProgress {
   readonly specId: string;
   isPrepared: boolean;
   isAudited: boolean;
   isAlerted: boolean;
   waits: number;
-  /** No attempt starts before this time, by the monotonic clock. */
+  /** The earliest time for the next attempt, on the monotonic clock. */
   notBeforeMs: number;
   prefetchAtMs: number;
-  /** How often in a row a refresh that interrupts the service has failed, and when the next one may start. */
+  /**
+   * The number of consecutive failures of a disruptive refresh, and the earliest time for the next
+   * one.
+   */
   refreshFailures: number;
   refreshAtMs: number;
 }
 
-/** Continuously compares the actual state of this node with the desired state, and changes this node to match. It never changes another. */
+/**
+ * Continuously compares this node's actual state with the desired state, and changes the node to
+ * match. It never changes other nodes.
+ */
 export class Reconciler {
   readonly #parts: ReconcilerParts;
   readonly #host: RolloutHost;
   readonly #wakeup: Wakeup;
-  readonly #efforts = new Map<Executor, Effort>();
+  readonly #progress = new Map<Executor, SpecProgress>();
   readonly #active = new Set<Executor>();
-  /** Those whose current spec might have another result now. */
+  /** Executors whose current spec might now produce a different result. */
   readonly #maybeStale = new Set<Executor>();
 
   constructor(parts: ReconcilerParts) {
@@ -96,12 +102,12 @@ export class Reconciler {
     }
   }
 
-  /** Compares at once, because the desired state or the configuration has changed. */
+  /** Triggers an immediate comparison after the desired state or the configuration has changed. */
   wake(): void {
     this.#wakeup.notify();
   }
 
-  /** Applies the current specs again where the resource says that they are stale. */
+  /** Reapplies the current specs of stale resources. */
   refresh(): void {
     for (const executor of this.#parts.executors.all) this.#maybeStale.add(executor);
     this.wake();
@@ -122,24 +128,24 @@ export class Reconciler {
     }
     const spec = desired ?? actual;
     if (spec === undefined) return;
-    const effort = this.#effortFor(executor, spec);
+    const progress = this.#progressFor(executor, spec);
     const nowMs = this.#host.nowMs();
-    if (failure !== undefined && !effort.isAlerted && deservesAlert(failure)) {
-      effort.isAlerted = true;
+    if (failure !== undefined && !progress.isAlerted && shouldAlert(failure)) {
+      progress.isAlerted = true;
       inBackground(this.#host, this.#record(spec, 'failed', nowMs, failure.error.message));
     }
-    if (desired !== undefined && executor.has(desired)) this.#prefetchPrevious(spec, effort);
-    if (nowMs < effort.notBeforeMs || this.#active.size >= parallelLimit) return;
+    if (desired !== undefined && executor.has(desired)) this.#prefetchPrevious(spec, progress);
+    if (nowMs < progress.notBeforeMs || this.#active.size >= parallelLimit) return;
 
     const isBehind = desired !== undefined && !executor.has(desired);
     if (isBehind && nowMs >= (failure?.retryAtMs ?? 0))
-      this.#start(executor, this.#converge(executor, desired, effort));
+      this.#start(executor, this.#converge(executor, desired, progress));
     else if (
       actual !== undefined &&
-      nowMs >= effort.refreshAtMs &&
+      nowMs >= progress.refreshAtMs &&
       this.#maybeStale.delete(executor)
     )
-      this.#start(executor, this.#refresh(executor, actual, effort));
+      this.#start(executor, this.#refresh(executor, actual, progress));
   }
 
   #start(executor: Executor, work: Promise<void>): void {
@@ -150,37 +156,41 @@ export class Reconciler {
     );
   }
 
-  async #converge(executor: Executor, spec: Spec, effort: Effort): Promise<void> {
+  async #converge(executor: Executor, spec: Spec, progress: SpecProgress): Promise<void> {
     const { verifier, antiEntropy, store } = this.#parts;
     const beganMs = this.#host.nowMs();
     const isStillDue = () => executor.desired === spec && isFree(executor) && !executor.has(spec);
     if (await this.#mustWait(executor)) return;
-    if (!effort.isPrepared) {
-      // A node that missed a commit, or has been away, must not restart its service for an outdated spec.
+    if (!progress.isPrepared) {
+      // A node that missed a commit or was offline must not restart its service for an outdated
+      // spec.
       await antiEntropy.sync();
-      // The sync may have brought something else that the resource needs, such as a secret.
+      // The sync may have revealed another prerequisite, such as a secret.
       if (await this.#mustWait(executor)) return;
-      if (!effort.isAudited && isStillDue()) {
-        effort.isAudited = true;
+      if (!progress.isAudited && isStillDue()) {
+        progress.isAudited = true;
         await verifier.recordReconciliation(spec);
       }
       if (!isStillDue()) return;
-      effort.isPrepared = await executor.reconcile(spec, 'prepare');
-      if (!effort.isPrepared) return;
-      this.#prefetchPrevious(spec, effort);
+      progress.isPrepared = await executor.reconcile(spec, 'prepare');
+      if (!progress.isPrepared) return;
+      this.#prefetchPrevious(spec, progress);
     }
     const clearance = new Clearance(this.#host, store, spec);
     const change = async () => {
       if ((await this.#mustWait(executor)) || !isStillDue() || !clearance.isValid) return;
-      effort.isPrepared = false;
+      progress.isPrepared = false;
       if (!(await executor.reconcile(spec, 'apply'))) return;
       inBackground(this.#host, this.#introduce(spec));
       await this.#record(spec, 'succeeded', beganMs);
     };
-    await this.#whenCleared(executor, clearance, effort, change, () => antiEntropy.sync());
+    await this.#whenCleared(executor, clearance, progress, change, () => antiEntropy.sync());
   }
 
-  /** Whether the node refuses the desired spec, or lacks what its first release needs. Neither is a failure, so there is no backoff. */
+  /**
+   * Whether the node rejects the desired spec or lacks a prerequisite for its first release.
+   * Neither counts as a failure, so there is no backoff.
+   */
   async #mustWait(executor: Executor): Promise<boolean> {
     if ((await this.#parts.executors.refusal(executor)) !== undefined) return true;
     const missing = await executor.condition.missingPrerequisite();
@@ -203,64 +213,68 @@ export class Reconciler {
     await introduce(host, resource.service, isTarget);
   }
 
-  async #refresh(executor: Executor, actual: Spec, effort: Effort): Promise<void> {
+  async #refresh(executor: Executor, actual: Spec, progress: SpecProgress): Promise<void> {
     const resource = this.#host.resource(executor.name);
     if (typeof resource === 'string' || !(await resource.isStale?.(actual))) return;
     this.#maybeStale.add(executor);
     if ((await resource.refuses(actual).catch(reasonOf)) !== undefined) return;
-    // A file without a drain is only reloaded, which interrupts nothing. Holding that up could leave a load balancer with dead servers.
+    // A file without a drain is only reloaded, which interrupts nothing. Delaying that could leave
+    // a load balancer pointing at dead servers.
     const isLocal = resource.drainMs === undefined && resource.isEmpty === undefined;
     const clearance = new Clearance(this.#host, this.#parts.store, actual, { isLocal });
-    await this.#whenCleared(executor, clearance, effort, async () => {
+    await this.#whenCleared(executor, clearance, progress, async () => {
       if (executor.actual !== actual || !isFree(executor) || !clearance.isValid) return;
       this.#maybeStale.delete(executor);
       const beganMs = this.#host.nowMs();
       const error = await executor.refresh(actual);
-      if (error === undefined) effort.refreshFailures = 0;
+      if (error === undefined) progress.refreshFailures = 0;
       if (error === undefined || isLocal || this.#host.signal.aborted) return;
-      effort.refreshAtMs = this.#host.nowMs() + backoffMsAfter(effort.refreshFailures);
-      effort.refreshFailures += 1;
+      progress.refreshAtMs = this.#host.nowMs() + backoffMsAfter(progress.refreshFailures);
+      progress.refreshFailures += 1;
       await this.#record(actual, 'failed', beganMs, error.message);
     });
   }
 
-  /** Runs `change` if the node may change now. Otherwise it notes why not, and backs off. */
+  /** Runs `change` if the node may change now. Otherwise, records the reason and backs off. */
   async #whenCleared(
     executor: Executor,
     clearance: Clearance,
-    effort: Effort,
+    progress: SpecProgress,
     change: () => Promise<void>,
     first?: () => Promise<void>,
   ): Promise<void> {
     const host = this.#host;
     const obstacle = await clearance.run(async () => {
       executor.waitingFor = undefined;
-      effort.waits = 0;
+      progress.waits = 0;
       await change();
     }, first);
     if (obstacle === undefined) return;
     this.#noteWait(executor, obstacle.reason);
-    // Asking again is cheap if a lease is held, and may mean asking all members otherwise.
-    if (obstacle.code === 'last-serving-node') effort.waits += 1;
-    const pauseMs = Math.min(waitMs.longest, waitMs.first * 2 ** effort.waits);
-    effort.notBeforeMs = host.nowMs() + pauseMs * host.random();
+    // Retrying is cheap if a lease is merely held. Otherwise it may query all members, so back off.
+    if (obstacle.code === 'last-serving-node') progress.waits += 1;
+    const backoffMs = Math.min(waitMs.longest, waitMs.first * 2 ** progress.waits);
+    progress.notBeforeMs = host.nowMs() + backoffMs * host.random();
   }
 
-  /** A rollback must work even after every node has been replaced, so each node also keeps the previous version. */
-  #prefetchPrevious({ resource, before }: Spec, effort: Effort): void {
+  /**
+   * A rollback must work even after every node has been replaced, so each node also stores the
+   * previous version.
+   */
+  #prefetchPrevious({ resource, before }: Spec, progress: SpecProgress): void {
     const host = this.#host;
-    if (before === undefined || host.nowMs() < effort.prefetchAtMs) return;
-    effort.prefetchAtMs = Number.POSITIVE_INFINITY;
+    if (before === undefined || host.nowMs() < progress.prefetchAtMs) return;
+    progress.prefetchAtMs = Number.POSITIVE_INFINITY;
     host.prefetch(before).catch((error) => {
-      effort.prefetchAtMs = host.nowMs() + prefetchRetryMs;
+      progress.prefetchAtMs = host.nowMs() + prefetchRetryMs;
       host.log.debug(`${resource}: cannot fetch the previous version: ${reasonOf(error)}`);
     });
   }
 
-  #effortFor(executor: Executor, { id }: Spec): Effort {
-    const known = this.#efforts.get(executor);
+  #progressFor(executor: Executor, { id }: Spec): SpecProgress {
+    const known = this.#progress.get(executor);
     if (known?.specId === id) return known;
-    const effort: Effort = {
+    const progress: SpecProgress = {
       specId: id,
       isPrepared: false,
       isAudited: false,
@@ -271,9 +285,9 @@ export class Reconciler {
       refreshFailures: 0,
       refreshAtMs: 0,
     };
-    this.#efforts.set(executor, effort);
+    this.#progress.set(executor, progress);
     executor.waitingFor = undefined;
-    return effort;
+    return progress;
   }
 
   async #record(

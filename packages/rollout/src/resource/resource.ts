@@ -10,58 +10,105 @@ export type AcceptedSpec<C extends Content = Content> = Omit<Spec, 'content'> & 
 };
 
 /**
- * Something that a node can have in different versions, such as an app, a file or a feature flag. Only `activate` is required.
+ * Something that a node can have in different versions, such as an app, a file or a feature flag.
+ * Only `activate` is required.
  *
- * The steps (`prepare`, `activate`, `start`, `prune`) run one at a time. They must be idempotent, because they are repeated after a crash.
- * To fail one, reject with a message for the operator; a `StepError` adds output. The other functions can be called at any time and must
- * settle within seconds, even on a dead network disk (see `fromDisk`).
+ * The steps (`prepare`, `activate`, `start`, `prune`) run one at a time. They must be idempotent,
+ * because they are retried after a crash. To fail a step, throw an error with a message for the
+ * operator, or a {@link StepError} to include output. The other functions can be called at any time
+ * and must settle within seconds, even if a network disk hangs (see `fromDisk`).
  */
 export interface Resource<C extends Content = Content> {
-  /** Returns why this node does not accept a spec, or undefined. The node is then left out, and the command exits with 1. */
+  /**
+   * Returns the reason why this node rejects a spec, or undefined to accept it. A rejecting node is
+   * excluded, and the command exits with 1.
+   */
   refuses?(spec: AcceptedSpec<C>): MaybePromise<string | undefined>;
   /**
-   * Gets ready without changing anything in use: fetches, validates, installs. It runs on all targets before the first one is activated,
-   * and again right before `activate`. Default: fetches the files of `content.manifest`, if there is one.
+   * Fetches, validates and installs a version without changing anything that is in use. It runs on
+   * all targets before the first one is activated, and again right before `activate`. By default,
+   * it fetches the files of `content.manifest`, if there is one.
    */
   prepare?(spec: AcceptedSpec<C>, step: StepContext): MaybePromise<void>;
   /**
-   * Changes what all nodes share, such as a database schema. It runs on one target, after all have prepared and before any is activated,
-   * and only for a version that has not migrated successfully: never for a rollback, a restart, a repair or a reconciliation. Unlike the
-   * other steps, it is not repeated after a crash, and nothing undoes it. A failure stops the rollout. Reject with an
-   * `InterruptedStepError` if the outcome is unknown, as `stepError` does for a command that has timed out. Leave it undefined if there is nothing to migrate.
+   * Changes state that all nodes share, such as a database schema. Leave it undefined if there is
+   * nothing to migrate.
+   *
+   * It runs on one target, after all have prepared and before any is activated, and only for a
+   * version that has not yet been migrated successfully. It never runs for a rollback, restart,
+   * repair or reconciliation. Unlike the other steps, it is not retried after a crash and is never
+   * undone.
+   *
+   * A failure stops the rollout. Throw an {@link InterruptedStepError} if the outcome is unknown,
+   * as {@link stepError} does for a command that timed out.
    */
   readonly migrate?: ((spec: AcceptedSpec<C>, step: StepContext) => MaybePromise<void>) | undefined;
-  /** Makes a version the current one, atomically if possible. Without a spec, it restores the state from before the first rollout. */
+  /**
+   * Makes a version current, atomically if possible. If `spec` is undefined, restores the state
+   * from before the first rollout.
+   */
   activate(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<void>;
-  /** Starts or reloads the service after `activate`. After a crash in it, it is repeated at most once. */
+  /**
+   * Starts or reloads the service after `activate`. If the agent crashes during this step, it is
+   * retried at most once.
+   */
   start?(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<void>;
   /**
-   * The service that a change interrupts, such as `shop`. Rollouts for the same service queue up, across plugins, and never take its last
-   * serving node. Default: none, so the resource is neither drained nor watched between rollouts.
+   * The service that a change interrupts, such as `shop`. Rollouts for the same service are queued,
+   * even across plugins, and never take down its last serving node. By default there is none, so
+   * the resource is neither drained nor monitored between rollouts.
    */
   readonly service?: string | undefined;
-  /** Checked after `start`, and with a `service` also between rollouts. See `healthOf`. Default: no check. */
+  /**
+   * The health check, which runs after `start` and, if there is a `service`, also between rollouts.
+   * See {@link healthOf}. Default: none.
+   */
   readonly health?: ResourceHealth | undefined;
-  /** Adds the `service` to the tag `drain`, and waits this long for open requests before `activate`. Default: no draining. */
+  /**
+   * If set, the `service` is added to the `drain` tag, and `activate` is delayed by this long so
+   * that in-flight requests can finish. Default: no draining.
+   */
   readonly drainMs?: number | undefined;
-  /** Deletes old versions. `specs` must stay: the current, the previous and the desired one. One without content means `forget`. */
+  /**
+   * Deletes old versions, except those in `specs` (the current, previous and desired ones). A spec
+   * without content represents a `forget`.
+   */
   prune?(specs: readonly Spec[]): MaybePromise<void>;
-  /** Whether there is nothing to serve yet. The `service` is drained for as long as that holds. Otherwise, `tserf status` shows this resource's version as that of the service. */
+  /**
+   * Whether there is nothing to serve yet. While this returns true, the `service` is drained.
+   * Otherwise, `tserf status` shows this resource's version as the service's version.
+   */
   isEmpty?(): MaybePromise<boolean>;
-  /** The content of a version that is kept here, so that the operator need not send it again. See `Rollouts.find`. */
+  /**
+   * Returns the content of a version retained on this node, so that the operator need not upload it
+   * again. See {@link Rollouts.find}.
+   */
   find?(version: string): MaybePromise<Content | undefined>;
-  /** Returns how the resource has drifted from the spec, such as `changed by hand`. `status` shows it, and the next rollout repairs it. */
+  /**
+   * Describes how the resource has drifted from the spec, such as `changed by hand`. `status` shows
+   * the result, and the next rollout repairs the drift.
+   */
   difference?(spec: AcceptedSpec<C>): MaybePromise<string | undefined>;
   /**
-   * Like `difference`, but thorough, and it may take minutes. It runs for `status -verify`, when the same version is rolled out again, and
-   * after an unclean shutdown. In the last two cases, `prepare` and `activate` then run again, and must repair what it has found.
+   * A thorough version of `difference` that may take minutes. It runs for `status -verify`, when
+   * the same version is rolled out again, and after an unclean shutdown. In the last two cases,
+   * `prepare` and `activate` then run again and must repair any damage that it found.
    */
   verify?(spec: AcceptedSpec<C>, step: StepContext): MaybePromise<string | undefined>;
-  /** Returns something for `status` to show that does not affect the version, such as an old one that cannot be deleted. */
+  /**
+   * Returns a warning for `status` that does not affect the current version, for example that an
+   * old one cannot be deleted.
+   */
   warning?(): MaybePromise<string | undefined>;
-  /** For `-dry-run`: tells what the spec would change, and changes nothing. It may run at the same time as a step. */
+  /**
+   * Reports what the spec would change, for `-dry-run`. It must have no side effects, and may run
+   * concurrently with a step.
+   */
   preview?(spec: AcceptedSpec<C>, step: StepContext): MaybePromise<Preview>;
-  /** Whether the same spec would have another result now, so that it must be applied again. See `Rollouts.refresh`. */
+  /**
+   * Whether the same spec would now produce a different result, and so must be reapplied. See
+   * {@link Rollouts.refresh}.
+   */
   isStale?(spec: AcceptedSpec<C>): MaybePromise<boolean>;
 }
 
@@ -69,40 +116,52 @@ type MaybePromise<T> = T | Promise<T>;
 
 /** What a rollout would do on this node. */
 export interface Preview {
-  /** `diff` has the changed lines, as hunks of a unified diff; never put a secret there. `note` is a short remark. */
+  /**
+   * The changed files. `diff` contains unified diff hunks and must never include secrets. `note` is
+   * a short remark.
+   */
   readonly changes: readonly (FileChange & {
     readonly diff?: string | undefined;
     readonly note?: string | undefined;
   })[];
-  /** Whether a command or a parser has checked the new version. */
+  /** Whether the new version was checked by a validation command or parser. */
   readonly isValidated?: boolean;
   /** The error with which `prepare` would fail. */
   readonly problem?: unknown;
 }
 
-/** What a step gets. */
+/** The context passed to each step of a {@link Resource}. */
 export interface StepContext {
-  /** Aborted when the plugin stops, and in `prepare` also when the version is no longer needed. */
+  /** Aborted when the plugin stops or, during `prepare`, when the version is no longer needed. */
   readonly signal: AbortSignal;
   /** Members that have the content or are fetching it. It is only a hint, and may be empty. */
   readonly sources: readonly string[];
-  /** The last change has failed, and `activate` and `start` get the previous spec. After a restart, that has the same version. */
+  /**
+   * Set if the last change failed, in which case `activate` and `start` receive the previous spec.
+   * After a failed restart, that spec has the same version.
+   */
   readonly isRollingBack?: boolean;
-  /** The node is converging by itself. No operator has asked for this step, so it must not destroy changes made by hand. */
+  /**
+   * Set if the node is reconciling on its own. No operator requested this step, so it must not
+   * destroy manual changes.
+   */
   readonly isReconciling?: boolean;
-  /** The agent has restarted during this change, so the step may have done a part of its work, or all of it. */
+  /**
+   * Set if the agent restarted during this change, so the step may already be partly or fully done.
+   */
   readonly isResuming?: boolean;
-  /** Tells the operator what is happening, such as `installing`. */
+  /** Reports the current phase to the operator, such as `installing`. */
   enter(phase: string): void;
   /**
-   * Fetches the files of the spec's `content.manifest` from other members, unless this node has them, and verifies them.
+   * Fetches and verifies the files of the spec's `content.manifest`, unless this node already has
+   * them.
    *
-   * @throws {Error} If the spec has no manifest, if that is invalid or too large, or if no member can send it.
+   * @throws {Error} If the manifest is missing, invalid or too large, or if no member can send it.
    */
   fetchFiles(options?: { readonly isListOnly?: boolean }): Promise<Files>;
 }
 
-/** Why a step failed, with the last lines that a command or the service printed. */
+/** A step failure, with the last lines of output from a command or the service. */
 export class StepError extends Error {
   override readonly name: string = 'StepError';
   readonly output: string;
@@ -113,26 +172,39 @@ export class StepError extends Error {
   }
 }
 
-/** A step was stopped before it had finished, by a timeout or a signal, so nobody knows how much of its work is done. */
+/**
+ * Thrown when a timeout or a signal stopped a step before it finished, so its outcome is unknown.
+ */
 export class InterruptedStepError extends StepError {
   override readonly name = 'InterruptedStepError';
 }
 
-/** No member can send the content right now. That says nothing about the version, so reconciliation retries soon and without backoff. */
+/**
+ * Thrown when no member can currently send the content. This is not the version's fault, so
+ * reconciliation retries soon, without backoff.
+ */
 export class ContentUnavailableError extends StepError {
   override readonly name = 'ContentUnavailableError';
 }
 
-/** How the service of a resource is checked. `healthOf` builds one from the usual options. */
+/**
+ * The health check of a resource's service. {@link healthOf} builds one from the standard options.
+ */
 export interface ResourceHealth {
   /** How long the service may take to pass its first check. */
   readonly timeoutMs: number;
   /** How long it must then stay healthy. */
   readonly healthyForMs: number;
-  /** How the service is watched between rollouts; `every` is in milliseconds. Resources that share this object are checked once. */
+  /**
+   * How the service is monitored between rollouts. `every` is in milliseconds. Resources that share
+   * this object are checked only once.
+   */
   readonly watch?: Pick<Check, 'every' | 'failures' | 'recoveries'> | undefined;
-  /** Checks once. Rejects with the reason if the service is unhealthy, and may resolve to a response time and a warning. */
+  /**
+   * Runs the check once. Rejects with the reason if the service is unhealthy. May resolve to a
+   * response time and a warning.
+   */
   check(signal: AbortSignal): RunningCheck;
-  /** The recent output of the service, shown if it does not become healthy. */
+  /** Returns the service's recent output, which is shown if it does not become healthy. */
   output(signal: AbortSignal): Promise<string>;
 }

@@ -13,7 +13,10 @@ import { InterruptedStepError, type ResourceHealth, StepError } from './resource
 const shownLines = 20;
 const shownCharacters = 4_000;
 
-/** The settings of a service that uses a resource, such as an app or a file. */
+/**
+ * The zod shape of the standard options for a service that uses a resource, such as an app or a
+ * file.
+ */
 export const serviceShape = {
   drain: duration()
     .optional()
@@ -21,7 +24,7 @@ export const serviceShape = {
       'Removes the service from load balancers before a change, using the `drain` tag, and waits this long for open requests.',
     ),
   health: checkSchema
-    .refine(({ from }) => from === undefined, "'from' is only for the checks of the plugin uptime")
+    .refine(({ from }) => from === undefined, "'from' is only supported in checks of the uptime plugin")
     .optional()
     .describe(
       'The health check. It is retried after a change until it passes, and keeps running between rollouts.',
@@ -47,10 +50,13 @@ export const serviceShape = {
 type ServiceSettings = z.output<z.ZodObject<typeof serviceShape>>;
 
 /**
- * The health check of a service; undefined if there is none.
+ * Builds a service's health check from its {@link serviceShape} options. Returns undefined if
+ * `health` is not set.
  *
- * @param where is asked before each command, and never for other checks
- * @param printed the output of the command that started the service. It is shown if there is no option `log`
+ * @param where Returns the file, directory and environment for a command. It is called before each
+ *   command, and never for other kinds of check.
+ * @param printed The output of the command that started the service. It is shown if the `log`
+ *   option is not set.
  */
 export function healthOf(
   settings: ServiceSettings,
@@ -69,12 +75,12 @@ export function healthOf(
         return await runCheck(health, { ...options, signal });
       } catch (error) {
         if (error instanceof ShellCommandError) throw stepError(error);
-        // Reasons reach chats and phones. The login and the query may be secrets.
+        // Omit the URL's credentials and query string, because reasons end up in chat messages and
+        // on phones.
         const { protocol, host, pathname } = new URL(health.http ?? health.tcp ?? '');
         throw new StepError(`${protocol}//${host}${pathname}: ${reasonOf(error)}`);
       }
     },
-    /** What the service printed. */
     async output(signal) {
       if (settings.log === undefined && lastLines(printed) !== '') return lastLines(printed);
       return serviceLog(settings, { ...(await where?.()), signal });
@@ -82,18 +88,24 @@ export function healthOf(
   };
 }
 
-/** The last lines that the command in the option `log` prints, or a hint to set that option. Never rejects. */
+/**
+ * Runs the command in the `log` option and returns its last lines, or a hint to set that option.
+ * Never rejects.
+ */
 export async function serviceLog(
   { log, command_timeout: timeoutMs }: Pick<ServiceSettings, 'log' | 'command_timeout'>,
   options: Pick<CommandOptions, 'file' | 'dir' | 'environment' | 'signal'>,
 ): Promise<string> {
-  if (log === undefined) return "To see here what the service printed, set its option 'log'.";
+  if (log === undefined) return "Set the 'log' option to see the service's output here.";
   return lastLines(
     await runCommand(log, { ...options, name: "the command in 'log'", timeoutMs }).catch(reasonOf),
   );
 }
 
-/** Keeps the end of what a failed command printed. */
+/**
+ * Converts any error to a {@link StepError}. For a failed command, it includes the last lines of
+ * output.
+ */
 export function stepError(error: unknown): StepError {
   if (error instanceof StepError) return error;
   if (!(error instanceof ShellCommandError)) return new StepError(reasonOf(error));

@@ -11,10 +11,10 @@ import {
 import { chunkOf, encodeManifest, fileChunks } from '../manifest/pages.js';
 import { type ValidManifest, validateManifest } from '../manifest/validate.js';
 
-/** Where the content of files comes from. */
+/** Provides the contents of files by chunk. */
 export interface ChunkSource {
   /**
-   * The chunk with this hash.
+   * Returns the chunk with this hash.
    *
    * @throws {Error} If it has changed since it was hashed.
    */
@@ -23,7 +23,10 @@ export interface ChunkSource {
   close?(): void;
 }
 
-/** Files that a command sends: their manifest, and access to their content. See `readDirectory` and `FileSet.of`. */
+/**
+ * The files that a command uploads, consisting of a manifest and access to their contents. Create
+ * one with {@link readDirectory} or {@link FileSet.of}.
+ */
 export class FileSet {
   /** The SHA-256 that identifies the manifest. This is what the operator signs. */
   readonly manifest: string;
@@ -35,11 +38,14 @@ export class FileSet {
   readonly #own: ReadonlyMap<string, Uint8Array>;
 
   /**
-   * Files from memory, by relative path.
+   * Creates a file set from in-memory files, keyed by relative path.
    *
-   * @param modeOf Default: 644.
+   * @param modeOf Returns a file's permission bits. Default: `0o644`.
+   * @throws {ManifestError} If a path is invalid, or the files exceed the limits.
    * @example
+   * ```ts
    * const files = FileSet.of(new Map([['flags.json', Buffer.from('{}')]]), session.limits);
+   * ```
    */
   static of(
     files: ReadonlyMap<string, Uint8Array>,
@@ -61,8 +67,8 @@ export class FileSet {
   }
 
   /**
-   * @param entries In any order. Directories that are not listed get the mode 755.
-   * @throws {ManifestError} If they are not a valid manifest, or exceed the limits.
+   * @param entries The entries, in any order. Missing parent directories are added with mode 755.
+   * @throws {ManifestError} If the entries do not form a valid manifest, or exceed the limits.
    */
   constructor(entries: readonly Entry[], source: ChunkSource, limits: ManifestLimits) {
     const sorted = withParents(entries).sort((one, other) => comparePaths(one.path, other.path));
@@ -75,7 +81,11 @@ export class FileSet {
     this.#own = new Map(own.map((bytes) => [sha256Of(bytes), bytes]));
   }
 
-  /** @throws {Error} If the file of the chunk has changed since it was hashed. */
+  /**
+   * Returns the chunk with this hash.
+   *
+   * @throws {Error} If its file has changed since it was hashed.
+   */
   read(sha256: string): Uint8Array {
     return this.#own.get(sha256) ?? this.#source.read(sha256);
   }
@@ -89,7 +99,7 @@ function withParents(entries: readonly Entry[]): Entry[] {
   const all = [...entries];
   const known = new Set(entries.map(({ path }) => path));
   for (const { path } of entries) {
-    // The validator should name the entry that escapes, not a parent of it.
+    // The validator should report the entry that escapes the tree, not one of its parents.
     if (path.startsWith('/') || path.split('/').includes('..')) continue;
     for (let parent = parentOf(path); parent && !known.has(parent); parent = parentOf(parent)) {
       known.add(parent);

@@ -26,12 +26,12 @@ import { type ChunkSource, FileSet } from './file-set.js';
 
 const ignoreFile = '.tserfignore';
 
-/** Never sent, at any depth. In a submodule or a worktree, `.git` is a file. */
+/** Ignored at any depth. In a submodule or worktree, `.git` is a file. */
 const alwaysIgnored = ['.git', ignoreFile];
 
 const ignoreOptions = { ignorecase: false, allowRelativePaths: true };
 
-/** The patterns of one `.tserfignore`, and the path of its directory with a final slash. */
+/** The patterns of one `.tserfignore`, and the path of its directory with a trailing slash. */
 interface IgnoreRules {
   readonly prefix: string;
   readonly patterns: Ignore;
@@ -43,11 +43,15 @@ interface Found {
 }
 
 /**
- * Hashes a directory. Links are not followed. A `.tserfignore` in any directory works like a `.gitignore`. It blocks, which is several times
- * faster for small files, so use it only in commands.
+ * Scans and hashes a directory. Symbolic links are not followed. A `.tserfignore` file in any
+ * directory works like a `.gitignore`.
  *
- * @param onProgress Called with a number from 0 to 1.
- * @throws {ManifestError} Naming a file that cannot be read, changes while it is read, is special, or exceeds the limits.
+ * It uses synchronous I/O, which is several times faster for small files, so only call it from CLI
+ * commands.
+ *
+ * @param onProgress Called with the fraction hashed so far, from 0 to 1.
+ * @throws {ManifestError} If a file is unreadable, changes while being read, is a special file, or
+ *   exceeds the limits.
  */
 export function readDirectory(
   dir: string,
@@ -108,7 +112,10 @@ function readRules(dir: string, prefix: string): IgnoreRules {
   return { prefix, patterns: ignore(ignoreOptions).add(text) };
 }
 
-/** If an inner file has taken a directory back in, outer patterns that match the directory must not apply to what is in it. */
+/**
+ * If an inner ignore file re-includes a directory, outer patterns that match the directory must not
+ * apply to its contents.
+ */
 function rulesInside(directory: string, rules: IgnoreRules): IgnoreRules {
   const { prefix, patterns } = rules;
   const relative = directory.slice(prefix.length);
@@ -118,7 +125,7 @@ function rulesInside(directory: string, rules: IgnoreRules): IgnoreRules {
   return { prefix, patterns: ignore(ignoreOptions).add(patterns).add(negation) };
 }
 
-/** As in Git, the innermost file with a matching pattern decides. */
+/** As in Git, the innermost file with a matching pattern wins. */
 function isIgnored(path: string, rules: readonly IgnoreRules[]): boolean {
   for (const { prefix, patterns } of rules) {
     const { ignored, unignored } = patterns.test(path.slice(prefix.length));
@@ -127,7 +134,7 @@ function isIgnored(path: string, rules: readonly IgnoreRules[]): boolean {
   return false;
 }
 
-/** Remembers where each chunk is, and reads it again when it has to be sent. */
+/** Records the location of each chunk, and rereads it when it is needed for upload. */
 class DirectorySource implements ChunkSource {
   readonly #dir: string;
   readonly #locations = new Map<string, { path: string; offset: number; size: number }>();
@@ -177,7 +184,10 @@ class DirectorySource implements ChunkSource {
   }
 }
 
-/** Windows has no execute permission, so scripts and Linux executables are recognized by their first bytes. */
+/**
+ * Windows has no execute permission, so scripts and Linux executables are recognized by their first
+ * bytes.
+ */
 function looksExecutable(start: Buffer): boolean {
   const text = start.toString('latin1', 0, 4);
   return text.startsWith('#!') || text === '\x7fELF';

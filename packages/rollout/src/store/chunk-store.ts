@@ -13,13 +13,19 @@ import {
   writePack,
 } from './pack.js';
 
-/** How many decompressed packs stay in memory. The chunks of a release alternate between the packs of several earlier ones. */
+/**
+ * Number of decompressed packs cached in memory. A release's chunks are interleaved across the
+ * packs of several earlier releases.
+ */
 const openPacksLimit = 8;
 
-/** A pack is rewritten when less than this share of its bytes is still needed. */
+/** A pack is compacted when less than this fraction of its bytes is still referenced. */
 const minimumUsage = 0.5;
 
-/** The store lacks a chunk. If its pack was damaged, that has been deleted, so the next fetch replaces it. */
+/**
+ * Thrown when the store lacks a chunk. If its pack was corrupt, the pack has been deleted, so the
+ * next fetch replaces it.
+ */
 export class MissingChunkError extends Error {
   override readonly name = 'MissingChunkError';
 }
@@ -32,17 +38,18 @@ interface OpenPack {
 const stores = new Map<string, ChunkStore>();
 
 /**
- * The chunks of all manifests of one plugin, in a directory of packs. Packs never change, so each thread keeps its own index, and only has
- * to list the directory to update it. All methods block: use it in a job.
+ * Stores the chunks of all of a plugin's manifests in a directory of packs. Packs are immutable, so
+ * each thread keeps its own index and updates it by listing the directory. All methods are
+ * synchronous, so use it only in jobs.
  */
 export class ChunkStore {
   readonly #dir: string;
   readonly #packs = new Map<string, Pack>();
   readonly #packByChunk = new Map<string, Pack>();
-  /** By ID, the most recently used last. */
+  /** Keyed by ID, in least-recently-used order. */
   readonly #open = new Map<string, OpenPack>();
 
-  /** The store in this directory, with what other threads have changed since the last call. */
+  /** Returns the store in this directory, refreshed with any changes made by other threads. */
   static at(dir: string): ChunkStore {
     const store = stores.get(dir) ?? new ChunkStore(dir);
     stores.set(dir, store);
@@ -59,9 +66,9 @@ export class ChunkStore {
   }
 
   /**
-   * The verified bytes of a chunk. They are valid only until the next call.
+   * Returns a chunk's verified bytes, which are valid only until the next call.
    *
-   * @throws {MissingChunkError}
+   * @throws {MissingChunkError} If the chunk is missing or corrupt.
    */
   read(sha256: string): Buffer {
     const pack = this.#packByChunk.get(sha256);
@@ -70,24 +77,30 @@ export class ChunkStore {
     throw new MissingChunkError(`its copy in ${this.#dir} is missing or damaged`);
   }
 
-  /** Like `read`. A manifest could get around the limits by stating a smaller size for a chunk that is already here. */
+  /**
+   * Like `read`, but also checks the size. Otherwise a manifest could bypass the limits by
+   * understating the size of an existing chunk.
+   */
   readSized({ sha256, size }: Chunk): Buffer {
     const bytes = this.read(sha256);
     if (bytes.length === size) return bytes;
-    throw new MissingChunkError('the manifest states a wrong size for its content');
+    throw new MissingChunkError('the manifest declares an incorrect size for its content');
   }
 
   /**
-   * These chunks, compressed together.
+   * Returns these chunks compressed as one body.
    *
-   * @throws {MissingChunkError}
+   * @throws {MissingChunkError} If a chunk is missing or corrupt.
    */
   pack(chunks: readonly Chunk[]): Buffer {
     const same = this.#packs.get(packId(chunks));
     return (same && this.#body(same)) ?? this.#compress(chunks);
   }
 
-  /** Stores what `pack` has returned on another machine. Returns false, and stores nothing, unless the body is exactly these chunks. */
+  /**
+   * Stores a body that `pack` produced on another machine. Returns false and stores nothing unless
+   * it contains exactly these chunks.
+   */
   add(chunks: readonly Chunk[], body: Uint8Array): boolean {
     const content = decompress(body);
     const isValid = content !== undefined && splitChunks(content, chunks) !== undefined;
@@ -96,18 +109,18 @@ export class ChunkStore {
     return isValid;
   }
 
-  /** Deletes the damaged packs among those that have these chunks. */
+  /** Deletes any corrupt packs that contain these chunks. */
   scrub(chunks: readonly Chunk[]): void {
     const packs = new Set(chunks.flatMap(({ sha256 }) => this.#packByChunk.get(sha256) ?? []));
     for (const pack of packs) freeBytes(this.#body(pack));
   }
 
-  /** Makes the packs that were added survive a power cut. */
+  /** Makes the added packs durable. */
   sync(): void {
     syncDirSync(this.#dir);
   }
 
-  /** Frees the space of all other chunks. No other thread may use the store meanwhile. */
+  /** Deletes all other chunks. No other thread may use the store in the meantime. */
   keepOnly(needed: ReadonlySet<string>): void {
     for (const name of readdirSync(this.#dir))
       if (!this.#packs.has(name)) rmSync(join(this.#dir, name), { force: true });
@@ -117,7 +130,7 @@ export class ChunkStore {
         ({ sha256 }) => needed.has(sha256) && this.#packByChunk.get(sha256) === pack,
       ),
     }));
-    // Deleting comes first, because rewriting needs space.
+    // Delete first, because compaction needs free space.
     this.#delete(usage.filter(({ used }) => used.length === 0).map(({ pack }) => pack));
     const sparse = usage.filter(
       ({ pack, used }) => used.length > 0 && sizeOf(used) < minimumUsage * sizeOf(pack.chunks),
@@ -137,7 +150,7 @@ export class ChunkStore {
     return body;
   }
 
-  /** Undefined if the pack is damaged, in which case it is deleted. */
+  /** Returns undefined if the pack is corrupt, in which case it is deleted. */
   #unpack(pack: Pack): OpenPack | undefined {
     const open = this.#open.get(pack.id) ?? this.#decompress(pack);
     if (open === undefined) return undefined;
@@ -161,7 +174,7 @@ export class ChunkStore {
     return undefined;
   }
 
-  /** Undefined if the pack is damaged, in which case it is deleted. */
+  /** Returns undefined if the pack is corrupt, in which case it is deleted. */
   #body(pack: Pack): Buffer | undefined {
     const body = unlessGone(() => readBody(this.#dir, pack));
     if (body === undefined) this.#delete([pack]);
@@ -187,7 +200,7 @@ export class ChunkStore {
     this.#forget(packs);
   }
 
-  /** The index is rebuilt, because other packs may have the same chunks. */
+  /** Rebuilds the index, because other packs may contain the same chunks. */
   #forget(packs: readonly Pack[]): void {
     if (packs.length === 0) return;
     for (const { id } of packs) this.#packs.delete(id);

@@ -1,5 +1,6 @@
-// These functions run in the agent's job threads (`runJob`), so they may block. They import little, because each thread loads its own
-// copy. Work on a whole tree is cut into slices, so that requests from other members get a thread in between.
+// These functions run in the agent's job threads (`runJob`), so they may block. They keep imports
+// to a minimum, because each thread loads its own copy. Work on a whole tree is split into time
+// slices, so that requests from other members are not starved of threads.
 
 import { chmodSync, lstatSync, mkdirSync, realpathSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -16,10 +17,10 @@ import { TreeWriter } from './tree-writer.js';
 
 const sliceMs = 250;
 
-/** Maximum number of batches that `findMissing` returns at once. */
+/** Maximum number of batches that `findMissing` returns per call. */
 const batchesLimit = 100;
 
-/** What all jobs get. */
+/** The input common to all jobs. */
 export interface JobInput {
   readonly storeDir: string;
   readonly limits: ManifestLimits;
@@ -28,22 +29,22 @@ export interface JobInput {
 }
 
 export interface Missing {
-  /** The next ones to get. Empty if nothing is missing. */
+  /** The next batches to fetch. Empty if nothing is missing. */
   readonly batches: readonly Batch[];
-  /** How many batches are missing in all. Undefined while the manifest itself is incomplete. */
+  /** The total number of missing batches. Undefined while the manifest itself is incomplete. */
   readonly remaining: number | undefined;
 }
 
-/** An entry of a manifest, with the content of a file. */
+/** A manifest entry with the file's contents. `bytes` is empty for directories and links. */
 export type StoredEntry = Entry & { readonly bytes: Uint8Array };
 
-/** How far a slice has come. `next` equals `total` after the last one. */
+/** The progress after a slice. `next` equals `total` after the last one. */
 export interface SliceEnd {
   readonly next: number;
   readonly total: number;
 }
 
-/** With `scrubs`, damaged packs count as missing, once the manifest itself is here. */
+/** With `scrubs`, corrupt packs count as missing once the manifest itself is complete. */
 export function findMissing(
   input: JobInput & { readonly withFiles: boolean; readonly scrubs: boolean },
 ): Missing {
@@ -52,20 +53,20 @@ export function findMissing(
   const wanted = input.withFiles ? chunks : chunks.slice(0, ownChunks);
   if (input.scrubs && manifest !== undefined) store.scrub(wanted);
   const isMissing = ({ sha256 }: Chunk) => !store.has(sha256);
-  // The root travels alone, because nothing lists its size.
+  // The root is sent alone, because its size is not known in advance.
   const batches = store.has(input.manifest) ? batchesOf(wanted, isMissing) : [[0]];
   if (batches.length === 0) store.sync();
   return { batches: batches.slice(0, batchesLimit), remaining: manifest && batches.length };
 }
 
-/** Undefined if the store lacks a part of the batch. */
+/** Returns undefined if the store lacks any part of the batch. */
 export function readBatch(input: JobInput & { readonly batch: Batch }): Uint8Array | undefined {
   const store = ChunkStore.at(input.storeDir);
   const chunks = chunksOfBatch(store, input);
   return chunks && unlessMissing(() => store.pack(chunks));
 }
 
-/** Returns false, and stores nothing, if the bytes are not that batch. */
+/** Returns false and stores nothing if the bytes do not match the batch. */
 export function writeBatch(
   input: JobInput & { readonly batch: Batch; readonly bytes: Uint8Array },
 ): boolean {
@@ -92,7 +93,10 @@ export function summarize(input: JobInput): ManifestSummary {
   return { fileCount, sizeBytes, externalLinks };
 }
 
-/** Undefined if the store lacks the manifest `since`. Without one, everything counts as added. */
+/**
+ * Returns undefined if the store lacks the `since` manifest. If `since` is undefined, all files
+ * count as added.
+ */
 export function listChanges(
   input: JobInput & { readonly since: string | undefined },
 ): FileChange[] | undefined {
@@ -118,7 +122,7 @@ export interface InstallInput extends JobInput {
   readonly previous: { readonly dir: string; readonly manifest: string } | undefined;
 }
 
-/** The twins of the installation that this thread has last worked on, by content. */
+/** Caches the result of `twinsOf` for the installation that this thread last worked on. */
 let lastTwins: { readonly key: string; readonly paths: Map<string, string> } | undefined;
 
 export function installSlice(input: InstallInput): SliceEnd {
@@ -154,7 +158,7 @@ export interface RepairInput extends JobInput {
   readonly modifiedMs: number;
 }
 
-/** Each replacement is completed in `asideDir` before it takes the place of what is there. */
+/** Each replacement is built next to `asideDir` and then renamed into place. */
 export function repair(input: RepairInput): void {
   const { store, manifest } = open(input);
   const { entries } = manifest;
@@ -167,7 +171,7 @@ export function repair(input: RepairInput): void {
     if (kind === undefined) continue;
     const path = join(top, entry.path);
     if (kind === 'mode' && entry.type !== 'link') {
-      refuseLinks(path);
+      rejectSymlinks(path);
       chmodSync(path, entry.mode);
       continue;
     }
@@ -175,7 +179,7 @@ export function repair(input: RepairInput): void {
     rmSync(draft, { recursive: true, force: true });
     for (const each of entries.slice(index, endOfSubtree(entries, index)))
       writer.write(each, draft + each.path.slice(entry.path.length));
-    refuseLinks(dirname(path));
+    rejectSymlinks(dirname(path));
     if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) {
       const aside = join(input.asideDir, entry.path);
       mkdirSync(dirname(aside), { recursive: true, mode: 0o700 });
@@ -185,8 +189,11 @@ export function repair(input: RepairInput): void {
   }
 }
 
-/** An app that may write to its release could have put a link there since the verification, to reach the agent's files. */
-function refuseLinks(path: string): void {
+/**
+ * An app with write access to its release could have planted a symlink since the verification, in
+ * order to reach the agent's files.
+ */
+function rejectSymlinks(path: string): void {
   if (realpathSync(path) !== path)
     throw new Error(`${path} was replaced by a link during the repair: try again`);
 }
@@ -202,7 +209,10 @@ function chunksOfBatch(store: ChunkStore, input: JobInput & { readonly batch: Ba
   return chunksIn(input.batch, loadManifest(store, input.manifest, input.limits).chunks);
 }
 
-/** For each content, a file to copy it from: one of the previous version, or else the first one of this version that has it. */
+/**
+ * Maps each content hash to a file to copy from: one in the previous version, or else the first in
+ * this version with that content.
+ */
 function twinsOf(
   store: ChunkStore,
   entries: readonly Entry[],
@@ -227,7 +237,7 @@ function twinsOf(
   return paths;
 }
 
-/** Visits entries until the time is up. `visit` returns the index of the next one. */
+/** Visits entries until the time slice is used up. `visit` returns the index of the next entry. */
 function slice(
   entries: readonly Entry[],
   from: number,
@@ -242,7 +252,7 @@ function slice(
   return { next, total: entries.length };
 }
 
-/** The index after an entry and everything inside it. */
+/** Returns the index just past an entry and its descendants. */
 function endOfSubtree(entries: readonly Entry[], index: number): number {
   const prefix = `${entries[index]?.path}/`;
   let end = index + 1;

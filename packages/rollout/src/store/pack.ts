@@ -19,14 +19,17 @@ const hashBytes = 32;
 const countBytes = 4;
 const rowBytes = hashBytes + 4;
 
-/** A batch on disk: the number of its chunks, the hash and size of each, a checksum, and the body as it arrived. */
+/**
+ * A batch stored on disk. The file contains the chunk count, each chunk's hash and size, a
+ * checksum, and the body as received.
+ */
 export interface Pack {
-  /** The name of its file. */
+  /** The pack's file name. */
   readonly id: string;
   readonly chunks: readonly Chunk[];
 }
 
-/** Depends only on which chunks a pack has. */
+/** The ID depends only on the pack's chunks. */
 export function packId(chunks: readonly Pick<Chunk, 'sha256'>[]): string {
   return sha256Of(chunks.map(({ sha256 }) => sha256).join(''));
 }
@@ -53,7 +56,7 @@ export function writePack(dir: string, chunks: readonly Chunk[], body: Uint8Arra
   return { id, chunks };
 }
 
-/** Reads the list of a pack's chunks. Undefined if it is damaged. */
+/** Reads a pack's chunk list. Returns undefined if it is corrupt. */
 export function readPack(dir: string, id: string): Pack | undefined {
   const header = Buffer.allocUnsafe(headerBytes(batchChunksLimit));
   const file = openSync(join(dir, id), 'r');
@@ -74,7 +77,7 @@ export function readPack(dir: string, id: string): Pack | undefined {
   }
 }
 
-/** The compressed chunks of a pack. Undefined if they are damaged. */
+/** Reads a pack's compressed body. Returns undefined if it is corrupt. */
 export function readBody(dir: string, { id, chunks }: Pack): Buffer | undefined {
   const bytes = readFileSync(join(dir, id));
   const start = headerBytes(chunks.length);
@@ -88,7 +91,7 @@ export function compress(content: Uint8Array): Buffer {
   return brotliCompressSync(content, brotliOptions);
 }
 
-/** Undefined if the body, which may come from anyone, is invalid or expands to more than a batch. */
+/** Returns undefined if the untrusted body is invalid or expands beyond the maximum batch size. */
 export function decompress(body: Uint8Array): Buffer | undefined {
   if (body.length > batchLimitBytes) return undefined;
   try {
@@ -98,7 +101,10 @@ export function decompress(body: Uint8Array): Buffer | undefined {
   }
 }
 
-/** Cuts decompressed content into its chunks, by hash. Undefined unless it consists of exactly these. */
+/**
+ * Splits decompressed content into chunks, keyed by hash. Returns undefined unless it consists of
+ * exactly these chunks.
+ */
 export function splitChunks(
   content: Buffer,
   chunks: readonly Chunk[],
@@ -114,7 +120,7 @@ export function splitChunks(
   return at === content.length ? parts : undefined;
 }
 
-/** Covers what the ID of the pack does not. */
+/** Covers the parts of a pack that its ID does not. */
 function checksumOf(chunks: readonly Chunk[], body: Uint8Array): string {
   return sha256Of([...chunks.map(({ size }) => size), sha256Of(body)].join());
 }

@@ -8,16 +8,19 @@ import { decodePage, decodeRoot, fileChunks } from '../manifest/pages.js';
 import { readEntry, type ValidManifest, validateManifest } from '../manifest/validate.js';
 import { type ChunkStore, MissingChunkError } from './chunk-store.js';
 
-/** How many decoded manifests a thread keeps. */
+/** Number of decoded manifests cached per thread. */
 const cacheLimit = 3;
 
-/** As much of a manifest as a store has. */
+/** A possibly incomplete manifest in a store. */
 export interface StoredManifest {
-  /** The root, then the pages if the root is here, and then the chunks of the files if all pages are. The root's size counts as 0. */
+  /**
+   * The root, followed by the pages (once the root is stored) and the file chunks (once all pages
+   * are). The root's size is given as 0.
+   */
   readonly chunks: readonly Chunk[];
-  /** How many of the chunks are the root and the pages. */
+  /** The number of leading chunks that make up the root and the pages. */
   readonly ownChunks: number;
-  /** Undefined until the root and all pages are here. */
+  /** Undefined until the root and all pages are stored. */
   readonly manifest: ValidManifest | undefined;
 }
 
@@ -31,7 +34,7 @@ export function loadManifest(
 ): StoredManifest {
   const key = `${id} ${limits.maxEntries} ${limits.maxBytes}`;
   const cached = cache.get(key);
-  // The cache serves the stores of all plugins, and outlives garbage collection.
+  // The cache is shared by the stores of all plugins, and is not invalidated by garbage collection.
   const isHere = cached?.chunks.slice(0, cached.ownChunks).every(({ sha256 }) => store.has(sha256));
   const stored = cached !== undefined && isHere ? cached : decode(store, id, limits);
   if (stored.manifest === undefined) return stored;
@@ -41,7 +44,10 @@ export function loadManifest(
   return stored;
 }
 
-/** The hashes of all chunks that these manifests need, as far as the store knows them. Pages that several share are read once. */
+/**
+ * Returns the hashes of all chunks that these manifests reference, as far as they are stored.
+ * Shared pages are read only once.
+ */
 export function neededChunks(store: ChunkStore, ids: readonly string[]): Set<string> {
   const pages = new Set(
     ids.flatMap((id) => unlessInvalid(() => pagesOf(store, id)) ?? []).map(({ sha256 }) => sha256),
@@ -55,7 +61,10 @@ export function neededChunks(store: ChunkStore, ids: readonly string[]): Set<str
   return needed;
 }
 
-/** The entries of the pages that only one of two manifests has; all others are the same in both. Undefined if one is missing or invalid. */
+/**
+ * Returns the entries of the pages that differ between two manifests. Returns undefined if either
+ * is missing or invalid.
+ */
 export function differingEntries(
   store: ChunkStore,
   beforeId: string,
@@ -72,7 +81,7 @@ export function differingEntries(
   );
 }
 
-/** Undefined if the store lacks a chunk that `read` needs. */
+/** Returns undefined if the store lacks a chunk that `read` needs. */
 export function unlessMissing<Result>(read: () => Result): Result | undefined {
   try {
     return read();
@@ -82,7 +91,7 @@ export function unlessMissing<Result>(read: () => Result): Result | undefined {
   }
 }
 
-/** Undefined if a manifest is invalid. */
+/** Returns undefined if a manifest is invalid. */
 function unlessInvalid<Result>(read: () => Result): Result | undefined {
   try {
     return read();
@@ -101,9 +110,9 @@ function decode(store: ChunkStore, id: string, limits: ManifestLimits): StoredMa
   for (const { sha256, size } of pages) {
     const page = unlessMissing(() => store.read(sha256));
     if (page === undefined) return incomplete;
-    if (page.length !== size) throw new ManifestError('the manifest cannot be read');
+    if (page.length !== size) throw new ManifestError('the manifest is malformed');
     for (const value of decodePage(page)) values.push(value);
-    // The validator names the first entry beyond the limit.
+    // The validator reports the first entry beyond the limit.
     if (values.length > limits.maxEntries) break;
   }
   const manifest = validateManifest(values, limits);

@@ -16,16 +16,22 @@ import {
   sha256Of,
 } from '../manifest/manifest.js';
 
-/** How something on disk differs from its entry in a manifest. Nothing is reported for what is inside a missing directory. */
+/**
+ * A mismatch between a path on disk and its manifest entry. The contents of a missing directory are
+ * not reported separately.
+ */
 export interface Difference {
   readonly path: string;
-  /** `type`: for example, a link where a directory should be. `content` includes the target of a link, and a file that cannot be read. */
+  /**
+   * `type` is, for example, a link where a directory should be. `content` also covers a changed
+   * link target and an unreadable file.
+   */
   readonly kind: 'missing' | 'type' | 'content' | 'mode';
 }
 
 const buffer = Buffer.allocUnsafeSlow(chunkBytes);
 
-/** Undefined if the path is as the entry describes it. */
+/** Returns undefined if the path matches the entry. */
 export function differenceAt(path: string, entry: Entry): Difference['kind'] | undefined {
   const stats = attempt(() => lstatSync(path));
   if (stats === undefined) return 'missing';
@@ -53,7 +59,10 @@ export function hasContent(path: string, entry: FileEntry): boolean {
   );
 }
 
-/** Calls `use` with the open file, or with undefined if the path is not a readable regular file. An app may have put anything there. */
+/**
+ * Calls `use` with the open file, or with undefined if the path is not a readable regular file. An
+ * app could have replaced it with anything.
+ */
 export function withRegularFile<Result>(
   path: string,
   use: (file: number | undefined, size?: number) => Result,
@@ -69,14 +78,17 @@ export function withRegularFile<Result>(
   }
 }
 
-/** The chunk with this index in a file; undefined if it has another hash. The bytes are valid only until the next call. */
+/**
+ * Reads the chunk at this index of a file, or returns undefined if its hash does not match. The
+ * bytes are valid only until the next call.
+ */
 export function readChunk(file: number, index: number, chunk: Chunk): Buffer | undefined {
   const length = attempt(() => readSync(file, buffer, 0, chunk.size, index * chunkBytes));
   const bytes = buffer.subarray(0, length ?? 0);
   return sha256Of(bytes) === chunk.sha256 ? bytes : undefined;
 }
 
-/** Whatever keeps a file from being read, it counts as damaged. */
+/** A file that cannot be read for any reason counts as damaged. */
 function attempt<Result>(read: () => Result): Result | undefined {
   try {
     return read();

@@ -18,11 +18,14 @@ import { chunksOf, type Entry, type FileEntry } from '../manifest/manifest.js';
 import type { ChunkStore } from './chunk-store.js';
 import { hasContent, readChunk, withRegularFile } from './tree-reader.js';
 
-/** Creates the entries of a manifest on disk. It never uses hard links: an app that writes to its release would change all releases. */
+/**
+ * Creates a manifest's entries on disk. It never uses hard links, because an app that writes to its
+ * release would then modify all releases.
+ */
 export class TreeWriter {
   readonly #store: ChunkStore;
   readonly #modified: Date;
-  /** False once the file system has refused a reflink. */
+  /** False once the file system has rejected a reflink. */
   #canClone = true;
 
   /** @param modifiedMs The modification time of all files, in milliseconds since the epoch. */
@@ -32,10 +35,11 @@ export class TreeWriter {
   }
 
   /**
-   * Creates an entry at a path that does not exist yet, whatever the umask.
+   * Creates an entry at a path that does not exist yet, ignoring the umask.
    *
-   * @param twin A file that probably has the same content. It is verified, and the store provides what is wrong in it.
-   * @throws {Error} Naming the entry, with the system's `code`.
+   * @param twin A file that probably has the same content. It is verified, and any mismatched
+   *   chunks are read from the store instead.
+   * @throws {Error} With the entry's path and the system error's `code`.
    */
   write(entry: Entry, path: string, twin?: string): void {
     try {
@@ -66,11 +70,15 @@ export class TreeWriter {
     }
   }
 
-  /** A reflink shares its blocks with the twin until either is written to. Returns false if it has left nothing at the path. */
+  /**
+   * Tries to create a reflink, which is a copy-on-write clone of the twin. Returns false, leaving
+   * nothing at the path, if that fails.
+   */
   #clone(entry: FileEntry, path: string, twin: string): boolean {
     if (!this.#canClone) return false;
     try {
-      // Copying a named pipe would block forever. A clone starts out with the mode of its twin, and may get its owner.
+      // Copying a named pipe would block forever. A clone starts with its twin's mode, and may
+      // inherit its owner.
       const stats = lstatSync(twin);
       const hasSameAccess =
         (stats.mode & 0o7777) === entry.mode && stats.uid === process.geteuid?.();

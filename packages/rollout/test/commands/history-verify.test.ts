@@ -54,9 +54,9 @@ test.each([
   ["the action is 'push'", { action: 'push' }],
   ["the resource is '\\x1b'", { resource: '\x1b' }],
   ["for the trust domain 'staging'", signed(ada.order({ trustDomain: 'staging' }))],
-  ['several lines', { command: `${good.command}\n${good.signature}\n{}` }],
+  ['multiple lines', { command: `${good.command}\n${good.signature}\n{}` }],
   ['executed although it expired', { result: 'tolerated', reason: 'it expired' }],
-  ['no audit record', { command: 5 }],
+  ['not a valid audit record', { command: 5 }],
 ])('an invalid record is named by its line: %s', async (problem, changes) => {
   const { code, stdout } = await verify(changes, '-trust-domain=test');
 

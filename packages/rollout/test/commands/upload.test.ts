@@ -15,7 +15,7 @@ test.for([
 
   const uploading = upload(client, kind, files, { show() {}, clear() {} });
 
-  await expect(uploading).rejects.toThrow('the agent does not keep the upload');
+  await expect(uploading).rejects.toThrow('the agent keeps losing uploaded data');
 });
 
 test('the summary says what has changed, if that is known', () => {

@@ -223,7 +223,7 @@ describe('a node', () => {
     ],
     ['a newer spec is committed', { desired: specOf(3) }, 'superseded', steps],
     ['the spec is committed', { desired: spec }, 'finished', steps],
-    ['the rollout has ended', { isFinished: true }, 'finished', steps],
+    ['the rollout has finished', { isFinished: true }, 'finished', steps],
     ['the lease has expired', { isLeased: false }, 'lease-expired', steps],
   ])('decides on each message when %s', ([, facts, code, rejects]) => {
     for (const type of types) {

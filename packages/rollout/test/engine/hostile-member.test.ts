@@ -271,7 +271,7 @@ describe('a member that replays the spec of a repeated command', () => {
   test('gets no command to attach to a rollout that has been committed', async () => {
     const { repeat } = await replaying('2');
 
-    await expect(repeat()).rejects.toThrow('goes first');
+    await expect(repeat()).rejects.toThrow('is ahead in the queue');
   });
 
   test('cannot turn a failed rollout into a success', async () => {
@@ -282,7 +282,7 @@ describe('a member that replays the spec of a repeated command', () => {
 
     expect((await world.finish(client.follow(attached))).end).toMatchObject({
       result: 'interrupted',
-      reason: expect.stringContaining('web-1 reports a success, but has no valid commit'),
+      reason: expect.stringContaining('web-1 reported success without a valid commit'),
     });
   });
 });

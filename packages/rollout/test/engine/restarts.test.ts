@@ -36,7 +36,7 @@ describe('a restart', () => {
     const progress = await restart();
 
     expect(statesOf(progress)).toEqual({ 'web-1': 'done', 'web-2': 'failed', 'web-3': 'waiting' });
-    expect(progress.end?.reason).toMatch(/^web-2: .* \(2 runs as before\)$/);
+    expect(progress.end?.reason).toMatch(/^web-2: .* \(2 is running as before\)$/);
     expect(startsOf(web)).toEqual(['1,2,2', '1,2,2,2', '1,2']);
     expect(settingsOf(web)).toEqual(['new', 'initial', 'initial']);
   });

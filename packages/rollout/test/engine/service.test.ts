@@ -32,7 +32,7 @@ test('the output of a service comes from its log, or from the command that start
     'from the log',
   );
   expect(await open({ health }, 'started\n').output(signal)).toBe('started');
-  expect(await open({ health }).output(signal)).toContain("set its option 'log'");
+  expect(await open({ health }).output(signal)).toContain("Set the 'log' option");
 });
 
 test('the reason has neither the login nor the query of the address', async () => {

@@ -20,6 +20,6 @@ test('a rollout that no node admits in time names one of them', async () => {
 
   expect((await deploy('2')).end).toMatchObject({
     code: 'no-healthy-node',
-    reason: 'no node is healthy on 2 (web-1: it does not answer)',
+    reason: 'no node is healthy on 2 (web-1: it is not responding)',
   });
 });

@@ -2,23 +2,29 @@ import { createHash } from 'node:crypto';
 import { SshReader, sshStrings } from '../ssh/reader.js';
 import { joinSignedText, splitSignedText } from './signed-command.js';
 
-/** No text begins with these bytes. */
+/** A prefix that never occurs in valid UTF-8. */
 const magic = Buffer.from('\xfftserf1', 'latin1');
 
-/** The field `sha256` of the command for an event or a query. */
+/** Computes the `sha256` field (in base64url) of the command for an event or query. */
 export function payloadHash(payload: Uint8Array | undefined): string {
   return createHash('sha256')
     .update(payload ?? '')
     .digest('base64url');
 }
 
-/** Puts a signed command before the payload of an event or a query. The signature is binary, because a query has 1,024 bytes. */
+/**
+ * Prepends a signed command to the payload of an event or query. The signature is stored in binary,
+ * because a query is limited to 1,024 bytes.
+ */
 export function wrapPayload(text: string, payload: Uint8Array = new Uint8Array()): Uint8Array {
   const { json, signature } = splitSignedText(text);
   return Buffer.concat([magic, sshStrings(json, signature), payload]);
 }
 
-/** Undefined if the bytes do not begin with a command. */
+/**
+ * The inverse of {@link wrapPayload}. Returns undefined if the bytes do not start with a signed
+ * command.
+ */
 export function unwrapPayload(
   wrapped: Uint8Array | undefined,
 ): { readonly text: string; readonly payload: Uint8Array | undefined } | undefined {

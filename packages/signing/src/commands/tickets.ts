@@ -2,8 +2,9 @@ import { generateKeyPairSync, sign, verify } from 'node:crypto';
 import type { SignedCommand } from './signed-command.js';
 
 /**
- * Makes tickets for one command, which must contain `ticketKey`. A ticket is the name of a node, signed with this key. All targets know the
- * command, but each knows only its own ticket, so they cannot use the command on other nodes.
+ * Creates a ticket issuer for one command, which must include the returned `ticketKey`. A ticket is
+ * a node's name, signed with this key. All targets see the command, but each sees only its own
+ * ticket, so none can replay the command on another node.
  */
 export function newTickets() {
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
@@ -14,9 +15,9 @@ export function newTickets() {
 }
 
 /**
- * Why a ticket is not the one for this node; undefined if it is.
+ * Returns the reason why a ticket is not valid for this node, or undefined if it is valid.
  *
- * @throws {Error} when the command has no valid `ticketKey`
+ * @throws {Error} If the command has no valid `ticketKey`.
  */
 export function ticketRefusal(
   command: SignedCommand,
@@ -26,5 +27,5 @@ export function ticketRefusal(
   const x = String(command['ticketKey']);
   const key = { format: 'jwk', key: { kty: 'OKP', crv: 'Ed25519', x } } as const;
   const isValid = verify(null, Buffer.from(node), key, Buffer.from(ticket, 'base64url'));
-  return isValid ? undefined : 'the signer has not sent the command to this node';
+  return isValid ? undefined : 'the signer did not send the command to this node';
 }

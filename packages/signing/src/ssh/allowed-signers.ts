@@ -1,35 +1,38 @@
 import { isSignedBy, readKeyLine, type SshKey } from './key.js';
 import { SshFormatError, SshReader } from './reader.js';
 
-/** A line of a file in the format "allowed signers" of ssh-keygen(1). */
+/** One line of a file in the "allowed signers" format of ssh-keygen(1). */
 export interface AllowedSigner {
-  /** The number of its line, from 1. */
+  /** The 1-based line number. */
   readonly line: number;
-  /** Patterns for names, separated by commas: `ada@example.com`, `*@example.com`. */
+  /** Comma-separated name patterns, such as `ada@example.com` or `*@example.com`. */
   readonly principals: string;
-  /** Patterns for what may be signed, separated by commas. Unlike in OpenSSH, a line without them allows nothing. */
+  /**
+   * Comma-separated patterns for what may be signed. Unlike in OpenSSH, a line without any allows
+   * nothing.
+   */
   readonly namespaces: string;
-  /** The key signs certificates, whose keys sign the messages. */
+  /** Whether the key is a certificate authority. */
   readonly isAuthority: boolean;
-  /** Milliseconds since the epoch; infinite without a limit. */
+  /** Milliseconds since the epoch. Infinite if there is no limit. */
   readonly validAfterMs: number;
   readonly validBeforeMs: number;
   readonly key: SshKey;
 }
 
-/** @throws {SshFormatError} that begins with `FILE:LINE: ` */
+/** @throws {SshFormatError} With a message that starts with `FILE:LINE: `. */
 export function readAllowedSigners(text: string, file: string): AllowedSigner[] {
   return readLines(text, file, readSigner);
 }
 
 /**
- * Reads public keys, one in each line.
+ * Parses public keys, one per line.
  *
- * @throws {SshFormatError} that begins with the name of the file
+ * @throws {SshFormatError} With a message that starts with the file name.
  */
 export function readKeyList(text: string, file: string): SshKey[] {
   if (text.startsWith('SSHKRL\n'))
-    throw new SshFormatError(`${file}: expected public keys, one in each line, got a binary KRL`);
+    throw new SshFormatError(`${file}: expected public keys, one per line, got a binary KRL`);
   return readLines(text, file, readOnlyKey);
 }
 
@@ -71,35 +74,39 @@ function readSigner(text: string, line: number): AllowedSigner {
   };
 }
 
-/** Refuses a line whose key could be overlooked: one after another word, or after another key, as when a line break is missing. */
+/**
+ * Rejects a line in which a key could be overlooked because it follows another word or another key,
+ * for example after a missing newline.
+ */
 function readOnlyKey(text: string): SshKey {
   const key = readKeyLine(text);
   const [type = '', encoded = '', ...comment] = text.split(/\s+/);
   const actual = new SshReader(Buffer.from(encoded, 'base64')).text();
   if (type !== actual) throw new SshFormatError(`expected ${actual} before this key`);
   if (comment.some((word) => /^AAAA[A-Za-z\d+/]{40}/.test(word)))
-    throw new SshFormatError('it has several keys (put each on a line of its own)');
+    throw new SshFormatError('multiple keys (put each on its own line)');
   return key;
 }
 
 function readPrincipals(list: string, isAuthority: boolean): string {
-  // The patterns of an authority select among the names in its certificates. Anywhere else, these look like a ban but are a name.
+  // For an authority, the patterns select among the names in its certificates. Anywhere else, these
+  // markers look like a ban but would be treated as a name.
   if (/(^|,)@/.test(list) || (list.includes('!') && !isAuthority))
     throw new SshFormatError(
-      'markers such as @revoked and ! are not supported (remove the line, or put the key into revoked_keys)',
+      'markers such as @revoked and ! are not supported (remove the line, or add the key to revoked_keys)',
     );
   if (/^$|["=]|cert-authority/i.test(list))
-    throw new SshFormatError('it must begin with a name, such as ada@example.com');
+    throw new SshFormatError('expected a name first, such as ada@example.com');
   return list;
 }
 
 /** An exclusion that matches nothing would grant the role that it was meant to withhold. */
 function readNamespaces(list: string): string {
   const exclusions = list.split(',').filter((pattern) => /^\s*!|\s!/.test(pattern));
-  const wrong = exclusions.find((pattern) => !/^!(?!\s).*(@tserf|\*)$/.test(pattern));
-  if (wrong === undefined) return list;
+  const invalid = exclusions.find((pattern) => !/^!(?!\s).*(@tserf|\*)$/.test(pattern));
+  if (invalid === undefined) return list;
   throw new SshFormatError(
-    `the exclusion "${wrong}" never matches (write it as in "deploy.*@tserf,!deploy.db@tserf")`,
+    `the exclusion "${invalid}" never matches (write it as in "deploy.*@tserf,!deploy.db@tserf")`,
   );
 }
 
@@ -110,14 +117,14 @@ function readOptions(list: string): ReadonlyMap<string, string> {
       /^(?:(cert-authority)|(namespaces|valid-after|valid-before)="([^"]*)")$/i.exec(option) ?? [];
     if (name === undefined || options.has(name.toLowerCase())) {
       const known = 'cert-authority, namespaces="…", valid-after="…", valid-before="…"';
-      throw new SshFormatError(`unknown or repeated option ${option} (there are: ${known})`);
+      throw new SshFormatError(`unknown or repeated option ${option} (valid options: ${known})`);
     }
     options.set(name.toLowerCase(), value);
   }
   return options;
 }
 
-/** `YYYYMMDD[HHMM[SS]]` in local time, or with `Z` behind it in UTC. */
+/** Parses `YYYYMMDD[HHMM[SS]]` as local time, or as UTC with a `Z` suffix. */
 function readTime(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const [, year, month, day, hour = '00', minute = '00', second = '00', zone] =
@@ -127,7 +134,10 @@ function readTime(text: string | undefined): number | undefined {
   return ms;
 }
 
-/** The name under which a line knows the owner of a key; undefined if the line is not about this key. */
+/**
+ * Returns the principal that a line assigns to a key, or undefined if the line does not apply to
+ * the key.
+ */
 export function principalOf(signer: AllowedSigner, key: SshKey): string | undefined {
   const { certificate } = key;
   if (signer.isAuthority !== (certificate !== undefined)) return undefined;
@@ -137,7 +147,10 @@ export function principalOf(signer: AllowedSigner, key: SshKey): string | undefi
   return certificate.principals.find((name) => matchesPatterns(signer.principals, name));
 }
 
-/** PATTERNS of ssh_config(5): `*` and `?` are wildcards, and a matching pattern with `!` before it excludes the text. */
+/**
+ * Implements PATTERNS in ssh_config(5). `*` and `?` are wildcards, and a leading `!` negates a
+ * pattern.
+ */
 export function matchesPatterns(list: string, text: string): boolean {
   const matching = list.split(',').filter((pattern) => matches(pattern.replace(/^!/, ''), text));
   return matching.length > 0 && !matching.some((pattern) => pattern.startsWith('!'));

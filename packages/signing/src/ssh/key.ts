@@ -1,19 +1,22 @@
 import { createHash, createPublicKey, type JsonWebKey, verify } from 'node:crypto';
 import { SshFormatError, SshReader, sshStrings } from './reader.js';
 
-/** A public key of OpenSSH. */
+/** An OpenSSH public key, optionally with a certificate. */
 export interface SshKey {
   /** Such as `ssh-ed25519`. */
   readonly type: string;
-  /** The key without its certificate, in the binary form of OpenSSH. Equal keys have equal bytes. */
+  /** The key without its certificate, in OpenSSH's wire format. Equal keys have equal bytes. */
   readonly bytes: Buffer;
   readonly jwk: JsonWebKey;
-  /** Only keys on a FIDO device, such as a YubiKey, have one. */
+  /** Set only for keys on a FIDO device, such as a YubiKey. */
   readonly application: Buffer | undefined;
   readonly certificate?: Certificate;
 }
 
-/** What an authority says about a key (PROTOCOL.certkeys of OpenSSH). Trust it only after `isSignedBy(authority, signed, signature)`. */
+/**
+ * An authority's claims about a key (OpenSSH's PROTOCOL.certkeys). Trust them only if
+ * `isSignedBy(authority, signed, signature)`.
+ */
 interface Certificate {
   readonly principals: readonly string[];
   /** Milliseconds since the epoch. */
@@ -27,11 +30,14 @@ interface Certificate {
 type Owner = 'user' | 'host' | 'authority';
 
 interface KeyType {
-  /** Reads the fields behind the name of the type. */
+  /** Reads the fields that follow the type name. */
   read(reader: SshReader): JsonWebKey;
-  /** The hash function for a kind of signature: null if the algorithm has its own, undefined if this kind is not accepted. */
+  /**
+   * Returns the hash function for a signature type, null if the algorithm has a built-in one, or
+   * undefined if the type is not accepted.
+   */
   hash(signatureType: string, keyType: string): string | null | undefined;
-  /** Turns a signature into the form that Node.js takes. */
+  /** Converts a signature to the format that Node.js expects. */
   convert?(signature: Buffer): Buffer;
 }
 
@@ -62,7 +68,7 @@ function ecdsa(bits: number, hash: string): KeyType {
       const curve = reader.text();
       const point = reader.string();
       if (curve !== `nistp${bits}` || point[0] !== 4 || point.length !== 1 + 2 * size)
-        throw new SshFormatError('it contains an invalid ECDSA key');
+        throw new SshFormatError('invalid ECDSA key');
       const x = point.subarray(1, 1 + size);
       const y = point.subarray(1 + size);
       return { kty: 'EC', crv: `P-${bits}`, x: base64(x), y: base64(y) };
@@ -87,23 +93,23 @@ const keyTypes: ReadonlyMap<string, KeyType> = new Map([
   ['sk-ecdsa-sha2-nistp256@openssh.com', ecdsa(256, 'sha256')],
 ]);
 
-const certificateEnding = '-cert-v01@openssh.com';
+const certificateSuffix = '-cert-v01@openssh.com';
 
 /**
- * Reads a key or a certificate in its binary form. Only the certificates of users are accepted, unless `owner` says otherwise. An authority
- * cannot have one.
+ * Parses a key or certificate in wire format. Only user certificates are accepted, unless `owner`
+ * is `host`. An authority cannot be a certificate.
  *
- * @throws {SshFormatError}
+ * @throws {SshFormatError} If the key is malformed or unsupported.
  */
 export function readKey(bytes: Buffer, owner: Owner = 'user'): SshKey {
   const reader = new SshReader(bytes);
   const name = reader.text();
-  const isCertificate = owner !== 'authority' && name.endsWith(certificateEnding);
+  const isCertificate = owner !== 'authority' && name.endsWith(certificateSuffix);
   const isOnDevice = name.startsWith('sk-');
-  const ending = isOnDevice ? '@openssh.com' : '';
-  const type = isCertificate ? name.replace(certificateEnding, ending) : name;
+  const suffix = isOnDevice ? '@openssh.com' : '';
+  const type = isCertificate ? name.replace(certificateSuffix, suffix) : name;
   const keyType = keyTypes.get(type);
-  if (keyType === undefined) throw new SshFormatError('its key is not Ed25519, ECDSA or RSA');
+  if (keyType === undefined) throw new SshFormatError('the key type is not Ed25519, ECDSA or RSA');
   if (isCertificate) reader.string(); // nonce
   const start = reader.offset;
   const jwk = keyType.read(reader);
@@ -115,9 +121,9 @@ export function readKey(bytes: Buffer, owner: Owner = 'user'): SshKey {
 }
 
 /**
- * Reads a line of a `.pub` file: `ssh-ed25519 AAAA… comment`.
+ * Parses a line from a `.pub` file, such as `ssh-ed25519 AAAA… comment`.
  *
- * @throws {SshFormatError}
+ * @throws {SshFormatError} If the key is malformed or unsupported.
  */
 export function readKeyLine(line: string): SshKey {
   const [, encoded] = /^\s*\S+\s+(AAAA[A-Za-z\d+/]+=*)(?:\s|$)/.exec(line) ?? [];
@@ -128,15 +134,15 @@ export function readKeyLine(line: string): SshKey {
 function readCertificate(reader: SshReader, bytes: Buffer, owner: Owner): Certificate {
   reader.uint64(); // serial number
   if (reader.uint32() !== (owner === 'host' ? 2 : 1))
-    throw new SshFormatError(`its certificate is not for a ${owner}`);
+    throw new SshFormatError(`the certificate is not for a ${owner}`);
   reader.string(); // id
   const principals: string[] = [];
   for (const list = new SshReader(reader.string()); !list.isAtEnd; ) principals.push(list.text());
   const validAfterMs = reader.uint64() * 1_000;
   const validBeforeMs = reader.uint64() * 1_000;
-  // They limit what the certificate allows, in ways that cannot be checked for a command.
+  // Critical options restrict the certificate in ways that cannot be enforced for a command.
   if (reader.string().length > 0)
-    throw new SshFormatError('its certificate has critical options, such as force-command');
+    throw new SshFormatError('the certificate has critical options, such as force-command');
   reader.string(); // extensions
   reader.string(); // reserved
   const authority = readKey(reader.string(), 'authority');
@@ -144,12 +150,15 @@ function readCertificate(reader: SshReader, bytes: Buffer, owner: Owner): Certif
   return { principals, validAfterMs, validBeforeMs, authority, signed, signature: reader.string() };
 }
 
-/** As `ssh-add -l` shows it: `SHA256:…`. */
+/** Returns a key's fingerprint as `ssh-add -l` shows it (`SHA256:…`). */
 export function fingerprintOf({ bytes }: SshKey): string {
   return `SHA256:${sha256(bytes).toString('base64').replace(/=$/, '')}`;
 }
 
-/** Checks a signature in the form of RFC 4253 §6.6. A damaged key or signature gives false, and so does one that `lacksPresence`. */
+/**
+ * Verifies a signature in the format of RFC 4253 §6.6. Returns false if the key or signature is
+ * malformed, or if a FIDO device signed without a touch.
+ */
 export function isSignedBy(key: SshKey, data: Buffer, signature: Buffer): boolean {
   const { type, jwk, application } = key;
   const keyType = keyTypes.get(type);
@@ -157,7 +166,7 @@ export function isSignedBy(key: SshKey, data: Buffer, signature: Buffer): boolea
     const reader = new SshReader(signature);
     const hash = keyType?.hash(reader.text(), type);
     const raw = reader.string();
-    // A FIDO device also signs its flags and its counter (PROTOCOL.u2f of OpenSSH).
+    // A FIDO device also signs its flags and counter (OpenSSH's PROTOCOL.u2f).
     const signed = application
       ? Buffer.concat([sha256(application), reader.bytes(5), sha256(data)])
       : data;
@@ -172,8 +181,8 @@ export function isSignedBy(key: SshKey, data: Buffer, signature: Buffer): boolea
 }
 
 /**
- * Whether a FIDO device has signed without a touch, which any program on its machine can ask for. Its signature ends with a byte of
- * flags and a counter of four bytes (PROTOCOL.u2f of OpenSSH).
+ * Whether a FIDO device signed without a touch, which any process on its machine could request. Its
+ * signature ends with a flags byte and a four-byte counter (OpenSSH's PROTOCOL.u2f).
  */
 export function lacksPresence({ application }: SshKey, signature: Buffer): boolean {
   const userPresent = 0x01;

@@ -4,10 +4,11 @@ const armor = /-----BEGIN OPENSSH PRIVATE KEY-----([^-]*)-----END/;
 const magic = Buffer.from('openssh-key-v1\0');
 
 /**
- * Reads what a private key in OpenSSH's own format reveals without its passphrase (PROTOCOL.key of OpenSSH). Undefined for other formats.
+ * Reads the unencrypted part of a private key in OpenSSH's own format (PROTOCOL.key).
  *
- * @returns The public key, as in a `.pub` file but without a comment.
- * @throws {SshFormatError}
+ * @returns The public key as a `.pub` line without a comment, and whether the private key is
+ *   encrypted. Undefined for other formats.
+ * @throws {SshFormatError} If the key is corrupt.
  */
 export function describePrivateKey(
   text: string,
@@ -15,7 +16,8 @@ export function describePrivateKey(
   const [, encoded] = armor.exec(text) ?? [];
   if (encoded === undefined) return undefined;
   const reader = new SshReader(Buffer.from(encoded, 'base64'));
-  if (!reader.bytes(magic.length).equals(magic)) throw new SshFormatError('it is damaged');
+  if (!reader.bytes(magic.length).equals(magic))
+    throw new SshFormatError('the private key is corrupt');
   const cipher = reader.text();
   reader.string(); // key derivation function
   reader.string(); // its options

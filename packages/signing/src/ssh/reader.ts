@@ -1,9 +1,15 @@
-/** Bytes that are no key, certificate or signature of OpenSSH, or one of a kind that tserf does not accept. */
+/**
+ * Thrown for an OpenSSH key, certificate or signature that is malformed or of a type that tserf
+ * does not accept.
+ */
 export class SshFormatError extends Error {
   override readonly name = 'SshFormatError';
 }
 
-/** Reads the data types of SSH (RFC 4251 §5). It copies nothing, and throws `SshFormatError` when bytes are missing. */
+/**
+ * A zero-copy reader for SSH data types (RFC 4251 §5). Throws `SshFormatError` if the input is
+ * truncated.
+ */
 export class SshReader {
   readonly #bytes: Buffer;
   #offset = 0;
@@ -12,7 +18,7 @@ export class SshReader {
     this.#bytes = bytes;
   }
 
-  /** How many bytes have been read. */
+  /** The number of bytes read so far. */
   get offset(): number {
     return this.#offset;
   }
@@ -22,7 +28,8 @@ export class SshReader {
   }
 
   bytes(count: number): Buffer {
-    if (count > this.#bytes.length - this.#offset) throw new SshFormatError('it ends too early');
+    if (count > this.#bytes.length - this.#offset)
+      throw new SshFormatError('unexpected end of data');
     this.#offset += count;
     return this.#bytes.subarray(this.#offset - count, this.#offset);
   }
@@ -31,7 +38,7 @@ export class SshReader {
     return this.bytes(4).readUInt32BE();
   }
 
-  /** Rounded above 2^53. */
+  /** Loses precision above 2^53. */
   uint64(): number {
     return Number(this.bytes(8).readBigUInt64BE());
   }
@@ -44,22 +51,24 @@ export class SshReader {
     return this.string().toString();
   }
 
-  /** A positive integer of any size, without the zero byte that keeps it positive. */
+  /**
+   * Reads a positive integer of any size, and strips the leading zero byte that keeps it positive.
+   */
   mpint(): Buffer {
     const bytes = this.string();
     const hasZero = bytes[0] === 0;
     const needsZero = (bytes[hasZero ? 1 : 0] ?? 0) >= 0x80;
-    // Each number has one form only, so that equal keys have equal bytes.
-    if (hasZero !== needsZero) throw new SshFormatError('it contains an invalid number');
+    // Require the canonical encoding, so that equal keys have equal bytes.
+    if (hasZero !== needsZero) throw new SshFormatError('invalid integer encoding');
     return bytes.subarray(hasZero ? 1 : 0);
   }
 
   end(): void {
-    if (!this.isAtEnd) throw new SshFormatError('it has bytes after its end');
+    if (!this.isAtEnd) throw new SshFormatError('unexpected trailing data');
   }
 }
 
-/** Each part with its length before it. */
+/** Encodes each part as a length-prefixed SSH string. */
 export function sshStrings(...parts: readonly (string | Buffer)[]): Buffer {
   return Buffer.concat(
     parts.flatMap((part) => {

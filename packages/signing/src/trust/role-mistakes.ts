@@ -1,17 +1,22 @@
 import { nearestWord } from '@tserf/core/internal';
 import { type AllowedSigner, matchesPatterns } from '../ssh/allowed-signers.js';
 
-/** The roles that every agent has, in the form of `pluginRoles`. */
+/** The roles that every agent checks, in the same format as `pluginRoles`. */
 const agentRoles = ['event.*', 'query.*', 'maintenance.*', 'retire.*', 'admin'];
 
-/** What looks like a role. Other programs have other namespaces in the same file, such as `git` or `release@example.com`. */
-const likeRole = /^([\w-]+|\*)(?:\.([^@]+))?(@\w*)?$/;
+/**
+ * Matches namespaces that look like roles. Other tools may have their own in the same file, such as
+ * `git` or `release@example.com`.
+ */
+const rolePattern = /^([\w-]+|\*)(?:\.([^@]+))?(@\w*)?$/;
 
 /**
- * Returns a sentence for each line without roles, and for each role that is meant for tserf, but matches no command. Each begins with
- * the number of its line.
+ * Lints an operators file. Returns a warning, prefixed with the line number, for each line without
+ * roles and for each role that is meant for tserf but can never match.
  *
- * @param pluginRoles The roles that the node's plugins check: `ACTION.*` if they name a resource, the same with a slash and a second star if its name has two parts, otherwise `ACTION`.
+ * @param pluginRoles The roles that the node's plugins check. Each is `ACTION.*` if it takes a
+ *   resource, the same followed by a slash and a second star if resource names have two parts, or
+ *   else `ACTION`.
  */
 export function roleMistakes(
   signers: readonly AllowedSigner[],
@@ -32,12 +37,15 @@ export function roleMistakes(
   });
 }
 
-/** What the author of a role may have meant. Empty if it seems to be for another program, or for a plugin of another node. */
+/**
+ * Guesses the intended roles. Returns none if the role seems to be for another tool, or for a
+ * plugin on another node.
+ */
 function intendedRoles(role: string, known: readonly string[]): string[] {
-  const [, typed, resource, suffix] = likeRole.exec(role) ?? [];
+  const [, typed, resource, suffix] = rolePattern.exec(role) ?? [];
   if (typed === undefined) return [];
   const actions = known.map((each) => each.replace(/\..*/, ''));
-  // Only an action that is nearly a known one counts as a typo.
+  // Only a near match for a known action counts as a typo.
   const action = suffix === '@tserf' && typed !== '*' ? nearestWord(typed, actions) : typed;
   const forms = known.flatMap((each) => {
     if (each === action) return `${action}@tserf`;
@@ -45,7 +53,7 @@ function intendedRoles(role: string, known: readonly string[]): string[] {
       return `${action}.${resource ?? '*'}${resource?.includes('/') ? '' : '/*'}@tserf`;
     return each === `${action}.*` ? `${action}.${resource ?? '*'}@tserf` : [];
   });
-  // Whatever plugin `ACTION.RESOURCE` is for, it lacks the suffix.
+  // `ACTION.RESOURCE` is missing the suffix, no matter which plugin it is for.
   const lacksSuffix = resource !== undefined && suffix === undefined;
   return forms.length === 0 && lacksSuffix ? [`${role}@tserf`] : forms;
 }

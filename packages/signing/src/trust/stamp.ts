@@ -3,11 +3,12 @@ import { stat } from 'node:fs/promises';
 import { readTrustFiles, type TrustFiles } from './trust-files.js';
 
 /**
- * The comment that ends the files `operators` and `revoked_keys`: `# tserf: signed at TIME HASH`. It travels with each copy, so that no
- * node replaces the file with an older one. Like the rest of the file, it proves nothing to other nodes.
+ * The trailing comment in the `operators` and `revoked_keys` files: `# tserf: signed at TIME HASH`.
+ * It is copied with the file, so that no node replaces the file with an older one. Like the rest of
+ * the file, it proves nothing to other nodes.
  */
 export interface Stamp {
-  /** Whether the content comes from a signed command, or from a person with access to a node. */
+  /** Whether the content came from a signed command or from a manual edit on a node. */
   readonly origin: 'signed' | 'edited';
   /** Milliseconds since the epoch. */
   readonly atMs: number;
@@ -15,12 +16,13 @@ export interface Stamp {
   readonly isIntact: boolean;
 }
 
-// Only a line feed ends a line, as in the parser. With the flag `m`, removing a stamp could turn the rest of a comment into a key.
+// As in the parser, only a line feed ends a line. With the `m` flag, removing a stamp could turn
+// the rest of a comment into a key.
 const stampLine = /(?<=^|\n)# tserf: (signed|edited) at (\S+) ?(\S*)/g;
 const preconditionLine = /(?<=^|\n)# tserf: unless changed after (\S+)/;
 const ownLines = /(?<=^|\n)# tserf: (signed at|edited at|unless changed after) [^\n]*\n?/g;
 
-/** Undefined if the text has no stamp. */
+/** Returns the stamp of a file's contents, or undefined if there is none. */
 export function readStamp(text: string): Stamp | undefined {
   const [, origin, time = '', hash] = [...text.matchAll(stampLine)].at(-1) ?? [];
   const atMs = Date.parse(time);
@@ -28,33 +30,36 @@ export function readStamp(text: string): Stamp | undefined {
   return { origin: origin as Stamp['origin'], atMs, isIntact: hash === hashOf(text) };
 }
 
-/** Replaces the stamp of a text, and removes its precondition. */
+/** Replaces the stamp in `text`, and removes any precondition. */
 export function withStamp(text: string, origin: Stamp['origin'], atMs: number): string {
   return `${withoutStamps(text)}# tserf: ${origin} at ${new Date(atMs).toISOString()} ${hashOf(text)}\n`;
 }
 
-/** The text without stamp and precondition. Unless it is empty, it ends with a line break. */
+/** Returns `text` without its stamp and precondition. A non-empty result ends with a newline. */
 export function withoutStamps(text: string): string {
   const rest = text.replace(ownLines, '');
   return rest === '' || rest.endsWith('\n') ? rest : `${rest}\n`;
 }
 
-/** Marks a new file as an edit of the one signed at `basisMs`. Nodes with a later one refuse it, so no concurrent change is lost. */
+/**
+ * Marks a new file as an edit of the one signed at `basisMs`. Nodes that have a later version
+ * reject it, so concurrent changes are not lost.
+ */
 export function withPrecondition(text: string, basisMs: number): string {
   return `${withoutStamps(text)}# tserf: unless changed after ${new Date(basisMs).toISOString()}\n`;
 }
 
-/** The `basisMs` of `withPrecondition`; undefined if the text has none. */
+/** Returns the `basisMs` set by {@link withPrecondition}, or undefined if there is none. */
 export function preconditionOf(text: string): number | undefined {
   const basisMs = Date.parse(preconditionLine.exec(text)?.[1] ?? '');
   return Number.isNaN(basisMs) ? undefined : basisMs;
 }
 
 /**
- * Reads the files to copy them to another node. One that was written by hand gets a stamp with its modification time, which the copy
- * would lose.
+ * Reads the trust files for copying to another node. A manually edited file is stamped with its
+ * modification time, which would otherwise be lost in the copy.
  *
- * @throws {Error} As `readTrustFiles` does.
+ * @throws {Error} If a file is unreadable or world-writable.
  */
 export async function readStampedFiles(paths: TrustFiles): Promise<TrustFiles> {
   const { operators, revokedKeys = '' } = await readTrustFiles(paths);

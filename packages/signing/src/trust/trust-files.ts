@@ -3,19 +3,23 @@ import { systemErrorText } from '@tserf/core/internal';
 import { readAllowedSigners, readKeyList } from '../ssh/allowed-signers.js';
 import type { Trust } from './verify-command.js';
 
-/** The paths of the files that say who may sign, or their contents. */
+/** The paths or contents of the `operators` and `revoked_keys` files. */
 export interface TrustFiles {
   readonly operators: string;
   readonly revokedKeys?: string | undefined;
 }
 
-/** Checks the shape of untrusted data. */
+/** Whether untrusted data has the shape of {@link TrustFiles}. */
 export function isTrustFiles(value: unknown): value is TrustFiles {
   const { operators, revokedKeys = '' } = Object(value) as Readonly<Record<string, unknown>>;
   return typeof operators === 'string' && typeof revokedKeys === 'string';
 }
 
-/** @throws {Error} when a file cannot be read, or when all users may change it */
+/**
+ * Reads the contents of the trust files at these paths.
+ *
+ * @throws {Error} If a file is unreadable or world-writable.
+ */
 export async function readTrustFiles({ operators, revokedKeys }: TrustFiles): Promise<TrustFiles> {
   return {
     operators: await read(operators),
@@ -30,11 +34,15 @@ async function read(path: string): Promise<string> {
     },
   );
   if (mode & 0o002 && process.platform !== 'win32')
-    throw new Error(`all users may change ${path} (chmod o-w ${path})`);
+    throw new Error(`${path} is world-writable (run: chmod o-w ${path})`);
   return text;
 }
 
-/** @throws {SshFormatError} with the path and the line */
+/**
+ * Parses the contents of the trust files. `paths` is only used in error messages.
+ *
+ * @throws {SshFormatError} With the path and number of an invalid line.
+ */
 export function parseTrust(texts: TrustFiles, paths?: TrustFiles): Trust {
   return {
     signers: readAllowedSigners(texts.operators, paths?.operators ?? 'operators'),

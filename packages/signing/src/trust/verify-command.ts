@@ -11,7 +11,7 @@ import { fingerprintOf, type SshKey } from '../ssh/key.js';
 import { SshFormatError } from '../ssh/reader.js';
 import { readSignature } from '../ssh/signature.js';
 
-/** Who may sign what: the content of the files `operators` and `revoked_keys`. */
+/** The parsed `operators` and `revoked_keys` files, which determine who may sign what. */
 export interface Trust {
   readonly signers: readonly AllowedSigner[];
   readonly revoked: readonly SshKey[];
@@ -19,32 +19,39 @@ export interface Trust {
 
 /** The result of checking a command. */
 export interface Verdict {
-  /** Why the command must not be carried out; undefined if it may. */
+  /** Why the command must not be executed. Undefined if it is allowed. */
   readonly refusal?: string | undefined;
-  /** The refusal means that, by this node's clock, the command has not been signed yet. */
+  /**
+   * Whether the command was refused because it is dated in the future, according to this node's
+   * clock.
+   */
   readonly isTooEarly?: boolean;
-  /** What the command says, and the name of the person. Both are present only if an operator has really signed it. */
+  /** The parsed command. Like `signer`, it is present only if an operator really signed it. */
   readonly command?: SignedCommand | undefined;
   readonly signer?: string | undefined;
   /** The fingerprint of the key in the signature. */
   readonly key?: string | undefined;
-  /** When the signer loses the role, by its certificate or by `valid-before`. Absent if it never does, and with a `refusal` of the key. */
+  /**
+   * When the signer loses the role, due to a certificate's expiry or `valid-before`. Absent if that
+   * never happens, or if the key was refused.
+   */
   readonly signerExpiry?: SignerExpiry | undefined;
 }
 
-/** The end of a signer's role. */
+/** The expiry of a signer's role. */
 export interface SignerExpiry {
   /** Milliseconds since the epoch. */
   readonly atMs: number;
-  /** What to tell people from then on: `the certificate of bob expired at …`. */
+  /** The message to show after that time, such as `the certificate of bob expired at …`. */
   readonly message: string;
 }
 
 /**
- * Checks that an operator has signed a command, and had the role for it at the time that the command names. The text may be anything. The
- * result does not depend on the node or its clock: `Operators` checks the rest.
+ * Verifies that an operator signed an untrusted command, and had the required role at the command's
+ * timestamp. The result does not depend on the node or its clock; {@link Operators} performs the
+ * remaining checks.
  *
- * @param alsoFor Further resources for which the signer needs the role of the command's action.
+ * @param alsoFor Additional resources for which the signer needs the role for the command's action.
  */
 export function verifyCommand(
   text: string,
@@ -55,11 +62,12 @@ export function verifyCommand(
   const { json, signature: bytes } = splitSignedText(text);
   if (bytes.length === 0) return { refusal: 'the command is not signed' };
   const command = parseCommand(json);
-  if (command === undefined) return { refusal: 'the command cannot be read' };
+  if (command === undefined) return { refusal: 'the command is malformed' };
   try {
     const signature = readSignature(bytes);
     const key = fingerprintOf(signature.key);
-    // First, so that a stranger cannot choose an expensive key for this node to compute with.
+    // Check this first, so that an attacker cannot make this node verify with an expensive key of
+    // their choice.
     if (linesFor(signature.key, trust).length === 0)
       return { key, refusal: unknownKey(signature.key) };
     if (signature.lacksPresence)
@@ -79,12 +87,12 @@ export function verifyCommand(
   }
 }
 
-/** Whether a key has a role at a time, in milliseconds since the epoch. */
+/** Checks whether a key has a role at `atMs`, in milliseconds since the epoch. */
 export function checkKey(sshKey: SshKey, role: string, atMs: number, trust: Trust): Verdict {
   return checkRoles(sshKey, expandRole(role), atMs, trust);
 }
 
-/** The first refusal, or else the verdict on the role that expires first. */
+/** Returns the first refusal, or else the verdict for the role that expires first. */
 function checkRoles(sshKey: SshKey, roles: readonly string[], atMs: number, trust: Trust): Verdict {
   const verdicts = roles.map((role) => checkRole(sshKey, role, atMs, trust));
   const endMs = ({ signerExpiry }: Verdict) => signerExpiry?.atMs ?? Number.POSITIVE_INFINITY;
@@ -117,7 +125,7 @@ function checkRole(sshKey: SshKey, role: string, atMs: number, trust: Trust): Ve
   const { name } = valid[0];
   const lineEndMs = Math.max(...valid.map(({ validBeforeMs }) => validBeforeMs));
   const endMs = Math.min(lineEndMs, certificate?.validBeforeMs ?? lineEndMs);
-  // A certificate without a limit has the highest time that its format allows.
+  // A certificate that never expires has the format's maximum timestamp.
   if (Number.isNaN(new Date(endMs).getTime())) return { key, signer: name };
   const what = endMs === lineEndMs ? 'key' : 'certificate';
   const message = `the ${what} of ${name} ${expiredAt(endMs)}`;

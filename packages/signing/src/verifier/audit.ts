@@ -6,23 +6,25 @@ const results = ['accepted', 'refused', 'tolerated', 'succeeded', 'failed'] as c
 
 /** A line of the audit log. */
 export interface AuditRecord extends Subject, Pick<Verdict, 'signer' | 'key'> {
-  /** By the clock of the node, in the form of RFC 3339. */
+  /** An RFC 3339 timestamp from the node's clock. */
   readonly time: string;
   readonly node: string;
   /**
-   * Before anything is done: `accepted`, `refused`, or `tolerated` where `signatures: require` would refuse. Afterwards: `succeeded` or
-   * `failed`.
+   * Before execution, the result is `accepted`, `refused`, or `tolerated` (if `signatures: require`
+   * would have refused). After execution, it is `succeeded` or `failed`.
    */
   readonly result: (typeof results)[number];
   readonly reason?: string | undefined;
-  /** The exact text that was signed, and its signature in base64. They are shortened if no operator has signed them. */
+  /**
+   * The exact signed text. It and the base64 `signature` are truncated if no operator signed them.
+   */
   readonly command: string;
   readonly signature: string;
-  /** How many refusals were left out before this record, because there were too many. */
+  /** The number of refusals omitted before this record due to rate limiting. */
   readonly skipped?: number | undefined;
 }
 
-/** Parses a line of an audit log, which may contain anything. Undefined if it is not a record. */
+/** Parses an untrusted line of an audit log. Returns undefined if it is not a valid record. */
 export function parseAuditRecord(line: string): AuditRecord | undefined {
   const record = parseObject(line);
   if (record === undefined) return undefined;
@@ -35,7 +37,7 @@ export function parseAuditRecord(line: string): AuditRecord | undefined {
   return isValid ? (record as unknown as AuditRecord) : undefined;
 }
 
-/** What happened to the signed command `text`. */
+/** An entry to write to the audit log, describing what happened to the signed command in `text`. */
 export type AuditEntry = Omit<
   AuditRecord,
   'time' | 'node' | 'command' | 'signature' | 'skipped'
@@ -43,5 +45,8 @@ export type AuditEntry = Omit<
   readonly text: string;
 };
 
-/** The `resource` of a record. The command has all of a long one. */
+/**
+ * Truncates a resource name to 500 characters for an audit record. The command still contains the
+ * full name.
+ */
 export const recordedResource = (resource: string): string => resource.slice(0, 500);

@@ -1,6 +1,6 @@
 type Fields = Readonly<Record<string, unknown>>;
 
-/** The fields of a JSON object from an untrusted source; undefined for any other text. */
+/** Parses an untrusted JSON object. Returns undefined for anything else. */
 export function parseObject(json: string): Fields | undefined {
   try {
     const value: unknown = JSON.parse(json);

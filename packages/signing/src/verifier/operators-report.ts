@@ -2,14 +2,19 @@ import { isTrustFiles, type TrustFiles } from '../trust/trust-files.js';
 import { isOptionalString, isString, parseObject } from './json.js';
 import type { SigningPolicy } from './operators.js';
 
-/** Asks agents with the setting `operators` who may sign commands for them. They answer with an `OperatorsReport` as JSON. */
+/**
+ * The name of the query that asks agents with the `operators` setting who may sign commands for
+ * them. They respond with an {@link OperatorsReport} as JSON.
+ */
 export const operatorsQuery = '_serf_tserf_operators';
 
-/** The answer of a node to `operatorsQuery`. */
+/** A node's response to {@link operatorsQuery}. */
 export interface OperatorsReport extends SigningPolicy {
   /** The roles that the node's plugins check; see `roleMistakes`. */
   readonly pluginRoles: readonly string[];
-  /** The contents of the files, or why they cannot be read. */
+  /**
+   * The contents of the trust files. If they cannot be read, `problem` gives the reason instead.
+   */
   readonly texts?: TrustFiles | undefined;
   readonly problem?: string | undefined;
 }
@@ -18,7 +23,7 @@ const roleLimit = 1_000;
 
 const isRole = (value: unknown) => isString(value) && value.length <= 100;
 
-/** Parses a member's answer. Undefined if it is not a report. */
+/** Parses a member's response to {@link operatorsQuery}. Returns undefined if it is malformed. */
 export function parseOperatorsReport(json: string): OperatorsReport | undefined {
   const { trustDomain, signatures, files, pluginRoles, texts, problem } = parseObject(json) ?? {};
   const isValid =

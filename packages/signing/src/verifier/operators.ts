@@ -11,43 +11,54 @@ import { parseTrust, readTrustFiles, type TrustFiles } from '../trust/trust-file
 import { type Trust, type Verdict, verifyCommand } from '../trust/verify-command.js';
 import type { AuditEntry } from './audit.js';
 
-/** The settings of a node about signed commands. */
+/** A node's settings for signed commands. */
 export interface SigningPolicy {
   /** The trust domain that commands must be signed for. */
   readonly trustDomain: string;
-  /** With `log`, commands without a valid signature are carried out, too. */
+  /** With `log`, commands without a valid signature are still executed. */
   readonly signatures: 'require' | 'log';
-  /** Absolute paths. */
+  /** The absolute paths of the trust files. */
   readonly files: TrustFiles;
   /** Absolute paths of the files and directories from which the agent reads its configuration. */
   readonly configPaths?: readonly string[] | undefined;
 }
 
-/** What the caller knows about a command, and what the signed text must therefore say. */
+/** The caller's expectations, which the signed command must match. */
 export interface Expected extends Subject {
-  /** Checks the further fields of a command whose signature is valid. Returns the reason to refuse it. */
+  /**
+   * Checks the additional fields of a command with a valid signature. Returns a reason to refuse
+   * it, if any.
+   */
   check?(command: SignedCommand): string | undefined | Promise<string | undefined>;
-  /** Further resources that the command affects. The signer needs the role for them, too. */
+  /**
+   * Additional resources that the command affects. The signer also needs the role for each of them.
+   */
   readonly alsoFor?: readonly string[];
-  /** Needs a valid signature with `signatures: log`, too. */
+  /** Requires a valid signature even with `signatures: log`. */
   readonly isStrict?: boolean;
 }
 
+/** What {@link Operators} needs from its node: the policy, a replay log and an audit log. */
 export interface OperatorsHost {
   policy(): SigningPolicy;
   self(): Pick<SerfMember, 'name' | 'tags'>;
   readonly used: { add(atMs: number, json: string, signer: string): Promise<string | undefined> };
   readonly audit: { write(entry: AuditEntry): Promise<void> };
-  /** Milliseconds since the epoch. Default: the clock of this machine. */
+  /** Returns milliseconds since the epoch. Defaults to the system clock. */
   clockMs?(): number;
-  /** Who may sign what. Default: the content of the policy's files. */
+  /** Returns who may sign what. Defaults to the contents of the policy's files. */
   trust?(): Promise<Trust>;
 }
 
-/** The files are read again after this time, so a change needs no reload. */
-const rereadMs = 200;
+/**
+ * How long the trust files are cached. It is short, so that changes take effect without a reload.
+ */
+const trustCacheMs = 200;
 
-/** Decides for one node which signed commands it carries out. The text of a command may be anything; no function rejects because of it. */
+/**
+ * Decides which signed commands a node executes. Command text is untrusted, and invalid text never
+ * causes a method to reject.
+ */
 export class Operators {
   readonly #host: OperatorsHost;
   #last: { atMs: number; files: TrustFiles; trust: Promise<Trust> } | undefined;
@@ -60,7 +71,10 @@ export class Operators {
     return this.#host.policy();
   }
 
-  /** Checks signature, role and trust domain of a command of any age, for any node. Its signer may have expired since. Records nothing. */
+  /**
+   * Checks a command's signature, role and trust domain, regardless of its age or target nodes. Its
+   * signer may have expired since. Does not write to the audit log.
+   */
   async verify(text: string, expected: Expected): Promise<Verdict> {
     const trust = await (this.#host.trust?.() ?? this.#readTrust()).catch(errorText);
     if (typeof trust === 'string') return { refusal: trust };
@@ -69,21 +83,24 @@ export class Operators {
     if (command === undefined || refusal !== undefined) return verdict;
     const aheadMs = command.atMs - this.#clockMs();
     if (aheadMs > commandLifetimeMs) {
-      const refusal = `the command is ${timeText(aheadMs)} in the future${clocks}`;
+      const refusal = `the command is ${timeText(aheadMs)} in the future${clockHint}`;
       return { ...verdict, refusal, isTooEarly: true };
     }
     return { ...verdict, refusal: await this.#mismatch(command, expected).catch(errorText) };
   }
 
   /**
-   * Decides whether this node begins to carry out a command now, and writes that into the audit log. Beyond `verify`, the command must be for
-   * this node and must not have been accepted before, and neither it nor its signer may have expired. Call `record` with the result afterwards.
+   * Decides whether this node may start executing a command now, and records the decision in the
+   * audit log. In addition to the checks of `verify`, the command must target this node and must
+   * not be a replay, and neither it nor its signer may have expired. Afterward, call `record` with
+   * the result.
    */
   async accept(text: string, expected: Expected): Promise<Verdict> {
     let verdict = await this.verify(text, expected);
     const { command, signer = '', signerExpiry } = verdict;
     if (command !== undefined && verdict.refusal === undefined) {
-      // The signer chooses the time in the command, so only this node's clock shows that the key is still valid.
+      // The signer chooses the command's timestamp, so only this node's clock can show that the key
+      // is still valid.
       const hasExpired = signerExpiry !== undefined && this.#clockMs() >= signerExpiry.atMs;
       const refusal = hasExpired
         ? signerExpiry.message
@@ -97,7 +114,7 @@ export class Operators {
     return isTolerated && reason !== undefined ? {} : verdict;
   }
 
-  /** Writes into the audit log. */
+  /** Writes an entry to the audit log. */
   record(entry: AuditEntry): Promise<void> {
     return this.#host.audit.write(entry);
   }
@@ -105,9 +122,9 @@ export class Operators {
   async #mismatch(command: SignedCommand, expected: Expected): Promise<string | undefined> {
     const { trustDomain } = this.policy;
     if (command.trustDomain !== trustDomain)
-      return `the command is for the trust domain '${command.trustDomain}', and this is '${trustDomain}'`;
+      return `the command is for the trust domain '${command.trustDomain}', but this node is in '${trustDomain}'`;
     if (command.action !== expected.action || command.resource !== expected.resource)
-      return 'the command is for something else';
+      return 'the command is for a different action or resource';
     return expected.check?.(command);
   }
 
@@ -128,7 +145,7 @@ export class Operators {
     const { files } = this.policy;
     const atMs = performance.now();
     const last = this.#last;
-    if (last && atMs - last.atMs < rereadMs && isDeepStrictEqual(last.files, files))
+    if (last && atMs - last.atMs < trustCacheMs && isDeepStrictEqual(last.files, files))
       return last.trust;
     const trust = readTrustFiles(files).then((texts) => parseTrust(texts, files));
     this.#last = { atMs, files, trust };
@@ -136,15 +153,15 @@ export class Operators {
   }
 }
 
-/** Why it is too late to begin a command; undefined if it is not. */
+/** Returns the reason why a command has expired, or undefined if it may still start. */
 export function expiry(
   { atMs, expiresMs }: SignedCommand,
   clockMs = Date.now(),
 ): string | undefined {
   const lateMs = clockMs - Math.min(expiresMs, atMs + commandLifetimeMs);
-  return lateMs > 0 ? `the command expired ${timeText(lateMs)} ago${clocks}` : undefined;
+  return lateMs > 0 ? `the command expired ${timeText(lateMs)} ago${clockHint}` : undefined;
 }
 
-const clocks = ' (is the clock of this node or of the signer wrong?)';
+const clockHint = ' (check the clocks of this node and of the signer)';
 
 const timeText = (ms: number) => formatGoDuration(Math.ceil(ms / 60_000) * 60_000);

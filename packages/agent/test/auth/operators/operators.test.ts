@@ -43,11 +43,11 @@ async function startNode(
 }
 
 test.for([
-  [{ trustDomain: 'staging' }, "for the trust domain 'staging', and this is 'test'"],
-  [{ resource: 'blog' }, 'for something else'],
+  [{ trustDomain: 'staging' }, "for the trust domain 'staging', but this node is in 'test'"],
+  [{ resource: 'blog' }, 'for a different action or resource'],
   [{ to: { role: 'db' } }, 'role=web does not match db'],
   [{ to: { role: '(' } }, 'invalid pattern'],
-  [{ atMs: Date.now() + hour }, 'in the future (is the clock'],
+  [{ atMs: Date.now() + hour }, 'in the future (check the clocks'],
   [{ atMs: Date.now() - hour }, 'ago (is the clock'],
   [{ atMs: Date.now() - hour, expiresMs: Date.now() + hour }, 'expired'],
 ] as const)('a signed command is refused: $1', async ([fields, reason]) => {
@@ -117,7 +117,7 @@ test('file changes apply without a reload, and untrusted files allow nothing', a
   rmSync(files.revokedKeys);
   await refuses(`cannot read ${files.revokedKeys}`);
   chmodSync(files.operators, 0o666);
-  await refuses('all users may change');
+  await refuses('is world-writable');
 });
 
 test("with 'signatures: log', the audit log and syslog say what would be refused", async () => {

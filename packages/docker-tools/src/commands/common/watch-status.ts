@@ -5,12 +5,12 @@ import { type PacketRate, statusTable } from './cluster-text.js';
 
 /** Renders the full screen, truncated to the terminal size. */
 export function renderStatus(
-  { look, last, clock }: View<ClusterStatus>,
+  { sample, last, clock }: View<ClusterStatus>,
   { rows, columns }: ScreenSize,
   paint: Paint,
 ): readonly string[] {
-  const { name, nodes, isComplete } = look.status;
-  const [heading = '', ...table] = statusTable(nodes, ratesBetween(last, look)).split('\n');
+  const { name, nodes, isComplete } = sample.status;
+  const [heading = '', ...table] = statusTable(nodes, ratesBetween(last, sample)).split('\n');
   const summary = isComplete ? 'all agents see all members alive' : 'incomplete';
   const above: Cell[][] = [
     [[`${name} · ${summary}`, isComplete ? paint.green : paint.red]],
@@ -24,7 +24,7 @@ export function renderStatus(
   return [...above, ...shown, ...below].slice(0, rows).map((line) => joinCells(line, columns));
 }
 
-type Look = View<ClusterStatus>['look'];
+type Look = View<ClusterStatus>['sample'];
 
 /** Computes packet rates from two samples of the interface counters. */
 function ratesBetween(last: Look | undefined, { status, atMs }: Look) {

@@ -41,8 +41,8 @@ export const command = defineAgentCommand({
       onStopSignal(io, () => ending.abort());
       await watch<readonly Row[]>(context, ending.signal, {
         read,
-        render: ({ look, clock }, { columns, rows }, paint) => [
-          ...uptimeLines(look.status, columns, paint).slice(0, rows - 1),
+        render: ({ sample, clock }, { columns, rows }, paint) => [
+          ...uptimeLines(sample.status, columns, paint).slice(0, rows - 1),
           clock,
         ],
         text,

@@ -7,7 +7,7 @@ import {
   verifyCommand,
 } from '@tserf/signing';
 
-/** What records are compared with. */
+/** The rules that records are checked against. */
 export interface Rules {
   readonly trust: Trust;
   readonly trustDomain: string | undefined;
@@ -15,24 +15,27 @@ export interface Rules {
   readonly sinceMs: number;
 }
 
-/** The result for one audit log. The numbers count records. */
+/** The result of checking one audit log. The numbers are record counts. */
 export interface LogReport {
   /** The path of the file. */
   readonly source: string;
   valid: number;
-  /** The node did not carry out these commands, so they need no valid signature. */
+  /** Commands that the node refused. They don't need a valid signature. */
   refused: number;
   invalid: number;
-  /** The first invalid records. Without a line: why the log was not read to its end. */
+  /**
+   * The first few invalid records. An entry without a line number explains why the log could not be
+   * read to the end.
+   */
   readonly problems: { readonly line: number | undefined; readonly problem: string }[];
 }
 
 const problemLimit = 100;
 
-/** More characters than any record has. The rest of a line is dropped. */
+/** Longer than any valid record. Lines are truncated to this length. */
 const lineLimit = 1_024 * 1_024;
 
-/** Checks an audit log, which may contain anything. Never rejects. */
+/** Checks an untrusted audit log. Never rejects. */
 export async function checkLog(
   source: string,
   chunks: AsyncIterable<Uint8Array>,
@@ -46,7 +49,7 @@ export async function checkLog(
       if (text === '') continue;
       const record = parseAuditRecord(text);
       if (record !== undefined && Date.parse(record.time) < rules.sinceMs) continue;
-      const problem = record ? problemOf(record, rules) : 'the line is no audit record';
+      const problem = record ? problemOf(record, rules) : 'not a valid audit record';
       report[problem ? 'invalid' : record?.result === 'refused' ? 'refused' : 'valid'] += 1;
       if (problem && report.invalid <= problemLimit)
         report.problems.push({ line, problem: problem.slice(0, 500) });
@@ -72,8 +75,8 @@ function problemOf(record: AuditRecord, { trust, trustDomain }: Rules): string |
   const isRefused = record.result === 'refused';
   if (isRefused && record.signer === undefined) return undefined;
   if (record.result === 'tolerated') return `executed although ${record.reason}`;
-  // Further lines would not be covered by the signature.
-  if (record.command.includes('\n')) return 'the command has several lines';
+  // Additional lines would not be covered by the signature.
+  if (record.command.includes('\n')) return 'the command spans multiple lines';
   const { command, signer, key, refusal } = verifyCommand(
     `${record.command}\n${record.signature}`,
     trust,
@@ -85,15 +88,15 @@ function problemOf(record: AuditRecord, { trust, trustDomain }: Rules): string |
     action: command.action,
     resource: recordedResource(command.resource),
   };
-  // A command may have been refused because it is for something else.
+  // The command may have been refused precisely because its action or resource did not match.
   const fields = [
     'signer',
     'key',
     ...(isRefused ? [] : (['action', 'resource'] as const)),
   ] as const;
-  const wrong = fields.find((field) => record[field] !== signed[field]);
-  if (wrong !== undefined)
-    return `the ${wrong} is '${record[wrong] ?? ''}' in the record, and '${signed[wrong]}' in the signed command`;
+  const mismatch = fields.find((field) => record[field] !== signed[field]);
+  if (mismatch !== undefined)
+    return `the ${mismatch} is '${record[mismatch] ?? ''}' in the record, and '${signed[mismatch]}' in the signed command`;
   if (isRefused || (trustDomain ?? command.trustDomain) === command.trustDomain) return undefined;
   return `the command is for the trust domain '${command.trustDomain}'`;
 }

@@ -4,14 +4,14 @@ export const verifyFlags = {
   verify: bool('Check the signatures in the given audit logs.', false),
   operators: text(
     'FILE',
-    'For -verify: the operators whom you trust. Default: the file that "tserf init" has written on this machine.',
+    'For -verify: the operators file to trust. Default: the one that "tserf init" created on this machine.',
   ),
   'revoked-keys': text(
     'FILE',
-    'For -verify: all commands signed by these keys are invalid, whatever their time.',
+    'For -verify: treat all commands signed by these keys as invalid, regardless of when they were signed.',
   ),
   'trust-domain': text(
     'NAME',
-    'For -verify: your trust domain. Commands signed for others are invalid.',
+    'For -verify: your trust domain. Commands signed for other domains are invalid.',
   ),
 } satisfies FlagTable;

@@ -16,7 +16,7 @@ import type { verifyFlags } from './verify-flags.js';
 
 type Context = AgentContext<typeof verifyFlags>;
 
-/** `tserf history -verify`. */
+/** Implements `tserf history -verify`. */
 export async function verifyHistory(context: Context, sinceMs: number): Promise<Result> {
   const { args, flags, io } = context;
   const operators = flags.operators ?? join(configDir(io.env), 'operators');
@@ -24,7 +24,7 @@ export async function verifyHistory(context: Context, sinceMs: number): Promise<
   const trust = await readTrustFiles(files)
     .then((texts) => parseTrust(texts, files))
     .catch((error) => {
-      const remedy = flags.operators ? '' : ' (name your own copy with -operators)';
+      const remedy = flags.operators ? '' : ' (specify your own copy with -operators)';
       throw new CommandError(errorText(error) + remedy);
     });
   const rules = { trust, sinceMs, trustDomain: flags['trust-domain'] };
@@ -40,7 +40,7 @@ function resultOf(logs: readonly LogReport[]): Result {
     problems.map(({ line, problem }) => `${source}${line ? `:${line}` : ''}: ${problem}`),
   );
   const ok = problems.length === 0;
-  const lines = ok ? ['No invalid record'] : problems;
+  const lines = ok ? ['No invalid records'] : problems;
   const table = formatTable(['LOG', 'VALID', 'REFUSED', 'INVALID'], rows);
   const text = [table, '', ...lines.map(showValue)].join('\n');
   return { text, json: toJson({ ok, logs }), exitCode: ok ? 0 : 1 };
