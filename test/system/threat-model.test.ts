@@ -86,7 +86,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     [
       transfer('a source that sends %s instead of a file is not asked again'),
       contentStore(
-        'rejects a batch that does not match its manifest, and keeps nothing of the upload',
+        'rejects a batch that does not match its manifest, and discards the upload',
       ),
     ],
   'start, perform, promote, cancel or undo a rollout, or make a failed one succeed': [
@@ -143,7 +143,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   ],
 
   'sign outside its roles, even by adding a file to a push that it may sign': [
-    verifyCommand('the options %s decide about an order for %s'),
+    verifyCommand('the options %s determine the verdict on a command for %s'),
     severalFiles('a directory needs the role for each file that is written, removed or previewed'),
   ],
   "link out of a release, except to the app's `links`": [
@@ -164,7 +164,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     [
       expiredSigners('an agent does not coordinate a backdated spec'),
       expiredSigners(
-        'a sensitive spec does not outlive its signer, and status says what to sign again',
+        'a sensitive spec does not outlive its signer, and status reports what to re-sign',
       ),
       trustFile('the operators and the configuration are sensitive, also through links'),
     ],

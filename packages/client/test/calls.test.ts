@@ -42,7 +42,7 @@ const protocol = defineProtocol({
 });
 const { run, done } = protocol.queries;
 
-/** An asker whose queries get these replies. */
+/** Creates an asker whose queries receive these replies. */
 function askerWith(replies: Readonly<Record<string, Uint8Array>>) {
   const sent: string[] = [];
   const asker = askerOver(async (name) => {
@@ -56,7 +56,7 @@ function askerWith(replies: Readonly<Record<string, Uint8Array>>) {
   return { ...asker, sent };
 }
 
-test('the types of inputs and outputs follow from the schemas', () => {
+test('infers input and output types from the schemas', () => {
   expectTypeOf<InputOf<typeof run>>().toEqualTypeOf<string>();
   expectTypeOf<OutputOf<typeof run>>().toEqualTypeOf<number>();
   expectTypeOf<OutputOf<typeof protocol.requests.prune>>().toEqualTypeOf<undefined>();
@@ -74,13 +74,13 @@ test.each([
   expect(() => defineProtocol({ plugin: 'backup', queries })).toThrow(message);
 });
 
-test('the name on the wire carries the permission, and nothing else parses as one', () => {
+test('the wire name includes the permission, and malformed names do not parse', () => {
   expect(parseWireName(wireName(run))).toMatchObject({ permission: 'plugin', plugin: 'backup' });
   for (const rest of ['read/a', 'read/a/b/c', 'all/a/b', 'read/a*/b'])
     expect(parseWireName(`_serf_tserf_plugin/${rest}`)).toBeUndefined();
 });
 
-test('bytes with line breaks survive in both directions', async () => {
+test('bytes that contain newlines survive the round trip', async () => {
   const bytes = Buffer.from('a\nb\n');
   const body = callBody('x\ny', { bytes, signedCommand: 'one\ntwo' });
   expect(decodeQuery(encodeQuery(body, true))).toEqual({ ...body, isOneWay: true });
@@ -108,7 +108,7 @@ test('a digest covers the call, its input and its bytes', () => {
   expect(new Set(digests).size).toBe(4);
 });
 
-test('replies of members that were not asked are ignored', async () => {
+test('ignores replies from members that were not queried', async () => {
   const refusal = encodeFailure({ code: 'REFUSED', message: 'no' });
   const { ask } = askerWith({ a: encodeSuccess(1), stranger: encodeSuccess(2), b: refusal });
   const replies = [];
@@ -119,7 +119,7 @@ test('replies of members that were not asked are ignored', async () => {
   ]);
 });
 
-test('an empty list of nodes reaches nobody', async () => {
+test('an empty list of nodes sends nothing', async () => {
   const { ask, tell, sent } = askerWith({});
   await ask(run, 'db', { nodes: [] }).next();
   await tell(done, 'db', { nodes: [] });

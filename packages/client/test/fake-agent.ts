@@ -1,19 +1,19 @@
 import { createServer, type Socket } from 'node:net';
 import { decodeMultiStream } from '@msgpack/msgpack';
 
-/** One request. */
+/** A received request. */
 interface Received {
   readonly command: string;
   readonly seq: number;
   readonly socket: Socket;
 }
 
-/** Answers a request. The bodies of requests are skipped. */
+/** Responds to a request. Request bodies are skipped. */
 export type Script = (request: Received) => void;
 
 export const ok = (seq: number) => header(seq, '');
 
-/** A response header in hex, for small numbers. */
+/** Returns a response header in hex. Works only for small sequence numbers. */
 export function header(seq: number, error: string): string {
   const text = Buffer.from(error);
   const length =
@@ -23,7 +23,7 @@ export function header(seq: number, error: string): string {
   return `82a54572726f72${length}${text.toString('hex')}a3536571${seq.toString(16).padStart(2, '0')}`;
 }
 
-/** An agent that sends what a test defines. It answers the handshake itself. */
+/** Starts a scripted agent. It handles the handshake itself. */
 export async function startFakeAgent(script: Script) {
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {

@@ -24,7 +24,7 @@ const runGroup = (...args: string[]) => invokeCommand(defineCommandGroup(definit
 const HELP =
   'Usage: tserf config <command> [<args>]\n\n  Looks at configuration files.\n\nCommands:\n\n    check    Checks files\n\n"tserf config <command> -h" explains a command.\n';
 
-test('a command of a group gets the arguments after its name', async () => {
+test('a subcommand receives the arguments after its name', async () => {
   expect(await runGroup('check', 'a', '-as=x', '--', '-b')).toEqual({
     code: 0,
     stdout: 'x: a -b\n',
@@ -36,7 +36,7 @@ test.each([
   [[], '"tserf config" needs a command'],
   [['chekc'], 'unknown command "config chekc". Did you mean "check"?'],
   [['-as=x', 'check'], 'unknown command "config -as=x"'],
-])('%j prints the commands of the group and then the reason', async (args, problem) => {
+])('%j lists the subcommands and then the error', async (args, problem) => {
   expect(await runGroup(...args)).toEqual({
     code: 1,
     stdout: '',
@@ -44,11 +44,11 @@ test.each([
   });
 });
 
-test.each([[['-h']], [['nosuch', '-h']]])('%j prints the commands of the group', async (args) => {
+test.each([[['-h']], [['nosuch', '-h']]])('%j lists the subcommands', async (args) => {
   expect(await runGroup(...args)).toEqual({ code: 0, stdout: '', stderr: HELP });
 });
 
-test('a group that is a command itself shows both in its help', async () => {
+test('a group with a fallback command shows both in its help', async () => {
   const { stderr } = await invokeCommand(defineCommandGroup({ ...definition, otherwise: check }), [
     '-h',
   ]);
@@ -58,7 +58,7 @@ test('a group that is a command itself shows both in its help', async () => {
 });
 
 test.each([[['check', '-h']], [['-h', 'check']]])(
-  '%j prints the help of the command',
+  '%j prints the subcommand’s help',
   async (args) => {
     const { code, stderr } = await runGroup(...args);
 
@@ -70,7 +70,7 @@ test.each([[['check', '-h']], [['-h', 'check']]])(
 test.each([
   [['web', '-h'], /^$/, /^Usage: tserf remote ssh/],
   [['web', 'df', '-h'], /^web df -h\n$/, /^$/],
-])('in %j, -h belongs to the program once that is named', async (args, stdout, stderr) => {
+])('in %j, -h belongs to the executable once it has been named', async (args, stdout, stderr) => {
   const ssh = defineCommand({
     usage: 'remote ssh [options] host [command ...]',
     description: 'Runs a program.',

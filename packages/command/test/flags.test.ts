@@ -69,7 +69,7 @@ describe('parseFlags accepts', () => {
     expect(parseFlags(table, args).values[flag]).toBe(value);
   });
 
-  test('no flags: the values are the fallbacks, or undefined', () => {
+  test('no flags, and uses the defaults or undefined', () => {
     expect(parseFlags(table, []).values).toEqual({
       format: 'text',
       name: undefined,
@@ -83,7 +83,7 @@ describe('parseFlags accepts', () => {
     });
   });
 
-  test('typed flags: the types of the values follow from the declarations', () => {
+  test('typed flags, and infers the value types from the declarations', () => {
     const { values } = parseFlags(table, []);
 
     expectTypeOf(values.format).toEqualTypeOf<string>();
@@ -124,7 +124,7 @@ describe('parseFlags accepts', () => {
   });
 });
 
-describe('parseFlags refuses, with the messages of Go', () => {
+describe('parseFlags rejects, with Go’s messages,', () => {
   test.each([
     [['-bogus'], 'flag provided but not defined: -bogus'],
     [['--bogus=3'], 'flag provided but not defined: -bogus'],
@@ -152,7 +152,7 @@ describe('parseFlags refuses, with the messages of Go', () => {
     expect(failure(...args)).toBe(message);
   });
 
-  test('every other command line, only with a FlagError', () => {
+  test('any other command line, and only ever throws a FlagError', () => {
     const argument = fc.oneof(
       fc.string(),
       fc.constantFrom('-format', '-tag=', '--detailed', '-timeout', '-', '--', '-relay-factor=1'),
@@ -170,13 +170,13 @@ describe('parseFlags refuses, with the messages of Go', () => {
 });
 
 test.each(['', '+-1', '0x1', '09', '1_0', '1.0', '1e3', ' 1', '99999999999999999999'])(
-  '%j is no integer',
+  '%j is not an integer',
   (text) => {
     expect(failure(`-relay-factor=${text}`)).toMatch(/parse error|out of range/);
   },
 );
 
-test('flags may stand before, between and behind arguments, up to "--"', () => {
+test('flags may appear before, between and after arguments, up to "--"', () => {
   const args = ['shop', '-detailed', '1.2.3', '-format=json', '-', '--', '-name'];
 
   expect(parseFlags(table, args)).toMatchObject({
@@ -185,7 +185,7 @@ test('flags may stand before, between and behind arguments, up to "--"', () => {
   });
 });
 
-test('a payload may look like a flag, but not like one of the command', () => {
+test('a payload may look like a flag, unless it is one of the command’s own', () => {
   const read = (...args: string[]) => parseFlags(table, args, { hasPayload: true }).rest;
 
   expect(read('deploy', '-5', '-detailed')).toEqual(['deploy', '-5']);
@@ -194,7 +194,7 @@ test('a payload may look like a flag, but not like one of the command', () => {
   expect(() => read('deploy', '-format=json')).toThrow(/^-format is an option, not a payload/);
 });
 
-test('where another program is started, all flags behind its name belong to it', () => {
+test('all flags after the name of another executable belong to that executable', () => {
   const read = (...args: string[]) => parseFlags(table, args, { startsProgram: true });
 
   expect(read('web', '-detailed', 'ls', '-name', '--')).toMatchObject({
@@ -204,13 +204,13 @@ test('where another program is started, all flags behind its name belong to it',
   expect(read('web', '--', '-name').rest).toEqual(['web', '-name']);
 });
 
-test('a pattern without a key is answered with the form that selects a node', () => {
+test('the error for a pattern without a key shows how to select a node', () => {
   expect(failure('-to', 'web-1')).toBe(
     'invalid value "web-1" for flag -to: expected KEY=PATTERN, such as role=web or name=web-1',
   );
 });
 
-test('the help lists the words of a choice, unless its text does', () => {
+test('the help lists the values of a choice, unless its description already does', () => {
   const flags = {
     state: choice('STATE', 'The position.', ['on', 'off'], 'off'),
     format: choice('FORMAT', '"text" or "json".', ['text', 'json']),

@@ -6,7 +6,7 @@ test.each([
   ['ssh://ada@corp.example@Web_1:2222/', '-l ada@corp.example -p 2222 -- Web_1', undefined],
   ['ssh://[2001:db8::5]:22/srv/my agent.sock', '-p 22 -- 2001:db8::5', '/srv/my agent.sock'],
   ['ssh://ada@[fe80::1%eth0]', '-l ada -- fe80::1%eth0', undefined],
-] as const)('%s becomes arguments of ssh', (address, args, socket) => {
+] as const)('converts %s to ssh arguments', (address, args, socket) => {
   expect(parseSshAddress(address)).toEqual({ destination: args.split(' '), socket });
 });
 

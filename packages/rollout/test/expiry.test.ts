@@ -7,7 +7,10 @@ const ran = (...periods: [from: number, to: number][]) => ({
   presence: periods.map(([from, to]) => ({ fromMs: from * hour, toMs: to * hour })),
 });
 
-/** A target that has always run gets a spec of hour 10 at hour 100. Its signer expired at hour 18. */
+/**
+ * A target that has always been online receives, at hour 100, a spec signed at hour 10. Its signer
+ * expired at hour 18.
+ */
 const usual: ExpiryFacts = {
   use: 'committed',
   signedMs: 10 * hour,
@@ -34,7 +37,7 @@ test.for<[string, Partial<ExpiryFacts>]>([
     'it is evidence for a rollback elsewhere',
     { use: 'evidence', isTarget: false, isRollback: true },
   ],
-])('a signature counts if %s', ([, facts]) => {
+])('a signature is valid if %s', ([, facts]) => {
   expect(isStillValid({ ...usual, ...facts })).toBe(true);
 });
 
@@ -49,6 +52,6 @@ test.for<[string, Partial<ExpiryFacts>]>([
   ['it is sensitive, on a node that was away', { isSensitive: true, ...justBack }],
   ['it is for other nodes, and long overdue', { isTarget: false }],
   ['it is evidence for a kept version elsewhere', { use: 'evidence', isTarget: false }],
-])('an expired signature does not count if %s', ([, facts]) => {
+])('an expired signature is rejected if %s', ([, facts]) => {
   expect(isStillValid({ ...usual, ...facts })).toBe(false);
 });

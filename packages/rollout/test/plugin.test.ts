@@ -153,7 +153,7 @@ test('a plugin without `files` accepts no upload, and has only the option `unsig
   );
 });
 
-test('readers may ask only for the status and the history, which have no output of failed steps', () => {
+test('read-only clients get only the status and history, without the output of failed steps', () => {
   const { requests, queries } = kind.protocol;
   const calls = [...Object.values(requests), ...Object.values(queries)];
 
@@ -184,7 +184,7 @@ test('a misspelled option is reported with a suggestion, even if the schema woul
   await expect(started).rejects.toThrow("did you mean 'drain'?");
 });
 
-test('the help of a command without examples has no heading for them', async () => {
+test('the help of a command without examples has no Examples heading', async () => {
   expect(await command.help()).not.toContain('Examples');
 });
 
@@ -201,7 +201,7 @@ test('content that `update` returns outside of `content` is not dropped silently
   await expect(invoked).rejects.toThrow("update returned the unknown key 'color'");
 }, 60_000);
 
-test('a rollout to all members names those that are down', async () => {
+test('a rollout to all members reports those that are down', async () => {
   await using cluster = await TestCluster.start(plainPlugin, {
     nodes: ['a', 'b'],
     options: { unsigned: true },
@@ -220,7 +220,7 @@ test('a rollout to all members names those that are down', async () => {
   });
 }, 60_000);
 
-test('a paused rollout can be canceled and promoted on any agent, and holds up others', async () => {
+test('a paused rollout can be canceled or promoted through any agent, and blocks others', async () => {
   const ada = new TestOperator('ada');
   await using cluster = await TestCluster.start(plainPlugin, {
     nodes: ['a', 'b'],

@@ -9,7 +9,7 @@ import { healthOf, serviceShape } from '../src/resource/service.js';
 
 const { signal } = new AbortController();
 
-/** The health of a service that redirects to HTTPS, behind which nothing runs. */
+/** The health check of a service that redirects to an HTTPS URL where nothing is listening. */
 async function redirectingService(options: object): Promise<ResourceHealth> {
   const server = createServer((_, response) =>
     response.writeHead(301, { location: 'https://127.0.0.1:1/' }).end(),

@@ -4,7 +4,7 @@ import { Verifier } from '../src/desired-state/verifier.js';
 import type { RolloutHost } from '../src/host/host.js';
 import { committed, seal } from './engine/world/rogue.js';
 
-test('a full store still takes the resources of another action', async () => {
+test('a full store still accepts resources with a different action', async () => {
   const { spec } = seal({ resource: 'junk', version: '1', to: {}, atMs: 1 }).envelope;
   const junk = Array.from({ length: 10_000 }, (_, index) => ({
     spec: { command: spec.command.replace('junk', `junk-${index}`) },

@@ -26,7 +26,7 @@ const record = {
 test.each([
   ['an operators report', parseOperatorsReport, report],
   ['an audit record', parseAuditRecord, record],
-])('%s is accepted only if every field has its type', (_, parse, valid) => {
+])('%s is accepted only if every field has the right type', (_, parse, valid) => {
   expect(parse(JSON.stringify(valid))).toEqual(valid);
   for (const [field, value] of Object.entries(valid))
     for (const wrong of [null, Array.isArray(value) ? [null] : [], {}, true])
@@ -34,6 +34,6 @@ test.each([
   for (const text of ['', '{', 'null', '[]', '{}', '7']) expect(parse(text)).toBeUndefined();
 });
 
-test('an audit record with an unknown result is not a record', () => {
+test('an audit record with an unknown result is rejected', () => {
   expect(parseAuditRecord(JSON.stringify({ ...record, result: 'fine' }))).toBeUndefined();
 });

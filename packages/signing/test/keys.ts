@@ -3,16 +3,16 @@ import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** An SSH key or a certificate, which OpenSSH itself makes and uses. */
+/** An SSH key or certificate that is created and used through real OpenSSH tools. */
 export class TestKey {
   /** For `-identity`. */
   readonly path: string;
   /** The public key, for the operators file. */
   readonly line: string;
 
-  /** `type` has arguments of ssh-keygen. */
-  static make(folder: string, name: string, type = '-t ed25519'): TestKey {
-    const path = join(folder, name);
+  /** `type` contains arguments for ssh-keygen. */
+  static make(dir: string, name: string, type = '-t ed25519'): TestKey {
+    const path = join(dir, name);
     execFileSync('ssh-keygen', ['-q', ...type.split(' '), '-N', '', '-C', name, '-f', path]);
     return new TestKey(path, `${path}.pub`);
   }
@@ -22,14 +22,20 @@ export class TestKey {
     this.line = readFileSync(publicPath, 'utf8').trim();
   }
 
-  /** A certificate for another key. `options` has arguments of ssh-keygen, such as `-n ada -V +8h`. */
+  /**
+   * Issues a certificate for another key. `options` contains arguments for ssh-keygen, such as `-n
+   * ada -V +8h`.
+   */
   certify({ path }: TestKey, options: string): TestKey {
     const args = ['-q', '-s', this.path, '-I', 'test', ...options.split(' '), `${path}.pub`];
     execFileSync('ssh-keygen', args);
     return new TestKey(`${path}-cert.pub`, `${path}-cert.pub`);
   }
 
-  /** A signed order: by default a new one, for the app `shop` on all nodes of the cluster `test`. */
+  /**
+   * Signs a command. By default, it is a fresh one for the app `shop` on all nodes of the cluster
+   * `test`.
+   */
   order(fields: Readonly<Record<string, unknown>> = {}, role?: string): string {
     const atMs = Number(fields['atMs'] ?? Date.now());
     const order = {

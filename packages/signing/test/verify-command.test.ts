@@ -17,31 +17,31 @@ import { sshStrings } from '../src/ssh/reader.js';
 import { roleMistakes } from '../src/trust/role-mistakes.js';
 import { TestKey } from './keys.js';
 
-const folder = mkdtempSync(join(tmpdir(), 'tserf-keys-'));
-afterAll(() => rmSync(folder, { recursive: true }));
-const ada = TestKey.make(folder, 'ada');
-const authority = TestKey.make(folder, 'authority', '-t ecdsa');
+const dir = mkdtempSync(join(tmpdir(), 'tserf-keys-'));
+afterAll(() => rmSync(dir, { recursive: true }));
+const ada = TestKey.make(dir, 'ada');
+const authority = TestKey.make(dir, 'authority', '-t ecdsa');
 const name = 'ada@example.com';
 const all = 'namespaces="*@tserf"';
 const everybody = `*@example.com cert-authority,namespaces="deploy.*@tserf" ${authority.line}`;
 
-/** The name of the signer, or the refusal. OpenSSH must come to the same decision. */
+/** Returns the signer's name or the refusal. OpenSSH must reach the same decision. */
 function decide(text: string, operators: string, revokedKeys = ''): string | undefined {
   const { refusal, signer } = verifyCommand(text, parseTrust({ operators, revokedKeys }));
   const { json, signature } = splitSignedText(text);
   const armored = `-----BEGIN SSH SIGNATURE-----\n${signature.toString('base64')}\n-----END SSH SIGNATURE-----`;
   const files = Object.entries({ s: armored, f: operators, r: `# keys\n${revokedKeys}` });
-  for (const [flag, content] of files) writeFileSync(join(folder, flag), `${content}\n`);
+  for (const [flag, content] of files) writeFileSync(join(dir, flag), `${content}\n`);
   const args = `-Y verify -s s -f f -r r -I ${name} -n ${roleFor(JSON.parse(json))}`;
-  const { status, stderr } = spawnSync('ssh-keygen', args.split(' '), { input: json, cwd: folder });
+  const { status, stderr } = spawnSync('ssh-keygen', args.split(' '), { input: json, cwd: dir });
   expect(status === 0, `${refusal}; ${stderr}`).toBe(refusal === undefined);
   return refusal ?? signer;
 }
 
 test.for(['ed25519', 'rsa -b 2048', 'ecdsa -b 256', 'ecdsa -b 384', 'ecdsa -b 521'])(
-  'a key of the type %s signs by itself, with a certificate, and as an authority',
+  'a %s key can sign directly, with a certificate, and as an authority',
   (type) => {
-    const key = TestKey.make(folder, type, `-t ${type}`);
+    const key = TestKey.make(dir, type, `-t ${type}`);
     const changed = key.order({ version: '1' }).replace('"1"', '"2"');
 
     expect(decide(key.order(), `${name} ${all} ${key.line}`)).toBe(name);
@@ -53,7 +53,9 @@ test.for(['ed25519', 'rsa -b 2048', 'ecdsa -b 256', 'ecdsa -b 384', 'ecdsa -b 52
   },
 );
 
-/** A signed command from an imitated FIDO device, and the line of its owner. */
+/**
+ * Returns a command signed by a simulated FIDO device, and its owner's line for the operators file.
+ */
 function signOnDevice(flags: number) {
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
   const type = 'sk-ssh-ed25519@openssh.com';
@@ -76,7 +78,7 @@ function signOnDevice(flags: number) {
   };
 }
 
-test('a key on a FIDO device signs', () => {
+test('a key on a FIDO device can sign', () => {
   const { text, operators } = signOnDevice(0x01);
 
   expect(decide(text, operators)).toBe(name);
@@ -104,7 +106,7 @@ test.for([
   [`${all},valid-after="209901011200"`, 'shop', `the key of ${name} is not valid yet`],
   [`${all},valid-before="20200102"`, 'shop', expect.stringContaining('expired at 2020-01')],
   ['cert-authority', 'shop', expect.stringContaining('is not in the operators file')],
-])('the options %s decide about an order for %s', ([options, resource, expected]) => {
+])('the options %s determine the verdict on a command for %s', ([options, resource, expected]) => {
   expect(decide(ada.order({ resource }), `# people\n\n${name} ${options} ${ada.line}`)).toEqual(
     expected,
   );
@@ -120,7 +122,7 @@ test.for([
   expect(decide(authority.certify(ada, options).order(), everybody)).toContain(reason);
 });
 
-test('a certificate that allows one command only cannot give orders', () => {
+test('a certificate with a forced command cannot sign commands', () => {
   const order = authority.certify(ada, `-n ${name} -O force-command=backup`).order();
 
   expect(verifyCommand(order, parseTrust({ operators: everybody })).refusal).toContain('critical');
@@ -130,7 +132,7 @@ test('a signature for another purpose, such as a commit, is refused', () => {
   expect(decide(ada.order({}, 'git'), `${name} ${all} ${ada.line}`)).toContain('does not match');
 });
 
-test('a revoked key is refused, also with a certificate, and so are those of a revoked authority', () => {
+test('a revoked key is refused, even with a certificate, as are those of a revoked authority', () => {
   const certified = authority.certify(ada, `-n ${name}`).order();
 
   expect(decide(ada.order(), `${name} ${all} ${ada.line}`, ada.line)).toContain('revoked');
@@ -157,18 +159,18 @@ test.for([
   `ada ${all} ${ada.line} ${authority.line}`,
   `ada namespaces="deploy.*@tserf,!deploy.db" ${ada.line}`,
   `ada namespaces="deploy.*@tserf, !deploy.db@tserf" ${ada.line}`,
-])('a mistake in the operators file gives no roles, but an error with its line (%#)', (line) => {
+])('an invalid operators file grants no roles, and the error includes the line (%#)', (line) => {
   expect(() => parseTrust({ operators: `# people\n${line}` })).toThrow('operators:2: invalid line');
 });
 
-test('a missing line break does not hide a revoked key', () => {
+test('a missing newline does not hide a revoked key', () => {
   const revokedKeys = ada.line + authority.line;
 
   expect(() => parseTrust({ operators: '', revokedKeys })).toThrow('revoked_keys:1: invalid line');
 });
 
 test.for(['', 'namespaces=""', 'valid-before="20990101"'])(
-  'a line with the options [%s] grants nothing, and is reported by its number',
+  'a line with the options [%s] grants nothing, and is reported with its line number',
   (options) => {
     const trust = parseTrust({ operators: `# people\nada ${options} ${ada.line}` });
 
@@ -203,14 +205,14 @@ test.for([
   ]);
 });
 
-test('wildcards, actions of plugins and namespaces of other programs are no mistakes', () => {
+test('wildcards, plugin actions and other tools’ namespaces are not reported', () => {
   const own =
     '*,*@tserf,deploy.*,deploy.sh?p@*,!exec@tserf,secret.*@tserf,secret.a/B@tserf,secret.a*@tserf,push./a@b.service@tserf';
 
   expect(mistakesIn(`${own},backup.db@tserf,git,file,deploy@example.com`)).toEqual([]);
 });
 
-/** The verdict on a push by an operator who has one line for each of these options. */
+/** Returns the verdict on a push by an operator who has one line for each of these options. */
 function verifyPush(resource: string, options: readonly string[], alsoFor?: readonly string[]) {
   const operators = options.map((each) => `${name} ${each} ${ada.line}`).join('\n');
   return verifyCommand(ada.order({ action: 'push', resource }), parseTrust({ operators }), alsoFor);
@@ -222,7 +224,7 @@ test.for([
   ['push./etc/a@tserf', 'push./etc/b@tserf'],
   ['push./etc/b@tserf', 'push./etc/a@tserf'],
   ['push./etc/*@tserf,!push./etc/b@tserf', 'push./etc/b@tserf'],
-] as const)('a push of several paths needs the role of each: %s', ([roles, lacking]) => {
+] as const)('a push of several paths requires the role for each: %s', ([roles, lacking]) => {
   const options = [`namespaces="${roles}"`];
   const refusal = lacking && expect.stringContaining(lacking);
 

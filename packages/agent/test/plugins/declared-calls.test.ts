@@ -275,7 +275,7 @@ describe.each(['main', 'thread'])('a plugin on node %s', (node) => {
       'the signature for another resource',
       'mail',
       () => ({ signedCommand: signedFor(queries.backup, 'db') }),
-      'something else',
+      'a different action or resource',
     ],
     [
       'the signature for another call',

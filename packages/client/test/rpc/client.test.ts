@@ -9,7 +9,7 @@ const deployEvent =
   '85a8436f616c65736365c3a54576656e74a475736572a54c54696d6502a44e616d65a66465706c6f79a75061796c6f6164c403616263';
 const logLine = '81a34c6f67a86f6e65206c696e65';
 
-test('records, late records and replies each reach their reader', async () => {
+test('dispatches records, late records and replies to the right reader', async () => {
   await using agent = await startFakeAgent(({ command, seq, socket }) => {
     if (command === 'stream') say(socket, ok(seq), ok(seq), deployEvent);
     // Two more records of the stopped stream arrive before and after the reply to `stop`.
@@ -61,7 +61,7 @@ test('an unexpected reply is skipped with its body', async () => {
   expect(await client.members()).toEqual([]);
 });
 
-test('an error with a body has the agent’s message', async () => {
+test('an error with a body carries the agent’s message', async () => {
   const text = '1 error occurred:\n\t* failed\n\n';
   await using agent = await startFakeAgent(({ seq, socket }) => {
     say(socket, header(seq, text), '81a34e756d00');
@@ -71,7 +71,7 @@ test('an error with a body has the agent’s message', async () => {
   await expect(client.join(['10.0.0.1'])).rejects.toThrow(new RpcError('REFUSED', text));
 });
 
-test('an error without its body is recognised at the next message', async () => {
+test('an error without its body is recognized when the next message arrives', async () => {
   await using agent = await startFakeAgent(({ command, seq, socket }) => {
     say(socket, header(seq, command === 'members' ? 'boom' : ''));
     if (command === 'stats') say(socket, '80');
@@ -98,7 +98,7 @@ test('replies may arrive one byte at a time', async () => {
   expect(await client.members()).toEqual([]);
 });
 
-test('replies reach their requests when many are pending', async () => {
+test('matches replies to their requests when many are pending', async () => {
   await using agent = await startFakeAgent(({ command, seq, socket }) => {
     if (command === 'members') say(socket, ok(seq), emptyList);
     else say(socket, header(seq, `no ${seq}`));
@@ -112,14 +112,14 @@ test('replies reach their requests when many are pending', async () => {
   expect(await Promise.all(lists)).toHaveLength(20);
 });
 
-test('a wrong argument is a TypeError, and nothing is sent', async () => {
+test('an invalid argument throws a TypeError, and nothing is sent', async () => {
   const commands: string[] = [];
   await using agent = await startFakeAgent(({ command, seq, socket }) => {
     commands.push(command);
     say(socket, ok(seq), emptyList);
   });
   await using client = await Client.connect(agent);
-  // As a program in JavaScript can call it.
+  // Call it the way untyped JavaScript could.
   // biome-ignore lint/suspicious/noExplicitAny: wrong types are the subject
   const untyped = client as any;
 
@@ -152,7 +152,7 @@ test('a wrong argument is a TypeError, and nothing is sent', async () => {
   expect(commands).toEqual(['members']);
 });
 
-test('a connection that ends before a reply is "client closed", and within it "EOF"', async () => {
+test('a connection that closes before a reply gives "client closed", and mid-reply gives "EOF"', async () => {
   await using agent = await startFakeAgent(({ command, seq, socket }) => {
     if (command === 'members') say(socket, ok(seq));
     socket.end();
@@ -166,7 +166,7 @@ test('a connection that ends before a reply is "client closed", and within it "E
   await expect(second.members()).rejects.toMatchObject({ code: 'CLOSED', message: 'EOF' });
 });
 
-test('a lost connection ends a stream with an error after its records', async () => {
+test('after a lost connection, a stream yields its queued records and then throws', async () => {
   await using agent = await startFakeAgent(({ seq, socket }) => {
     say(socket, ok(seq), ok(seq), logLine);
     setImmediate(() => socket.end());
@@ -193,7 +193,7 @@ test('closing the client ends its streams without an error', async () => {
   for await (const event of stream) throw new Error(`unexpected ${event.type}`);
 });
 
-test('a refused stream is an error', async () => {
+test('a refused stream rejects', async () => {
   await using agent = await startFakeAgent(({ seq, socket }) => {
     say(socket, header(seq, 'Invalid event filter'));
   });
@@ -219,7 +219,7 @@ test('events of unknown types are skipped', async () => {
   }
 });
 
-test('a slow reader loses records, and they are counted', async () => {
+test('drops and counts records when the reader is slow', async () => {
   const burst = (ok(2) + logLine).repeat(9_000);
   await using agent = await startFakeAgent(({ command, seq, socket }) => {
     if (command === 'monitor') say(socket, ok(seq), burst);
@@ -233,7 +233,7 @@ test('a slow reader loses records, and they are counted', async () => {
   expect(stream.dropped).toBe(9_000 - 8_192);
 });
 
-test('a late reply is a timeout, and is skipped when it arrives', async () => {
+test('a late reply times out, and is discarded when it arrives', async () => {
   let late = () => {};
   await using agent = await startFakeAgent(({ command, seq, socket }) => {
     if (command === 'stats') late = () => say(socket, ok(seq), '80');
@@ -248,7 +248,7 @@ test('a late reply is a timeout, and is skipped when it arrives', async () => {
   expect(await client.members()).toEqual([]);
 });
 
-test('the token is sent after the handshake, and a wrong one is refused', async () => {
+test('sends the token after the handshake, and fails if it is invalid', async () => {
   const commands: string[] = [];
   await using agent = await startFakeAgent(({ command, seq, socket }) => {
     commands.push(command);
@@ -265,7 +265,7 @@ test('the token is sent after the handshake, and a wrong one is refused', async 
 test.each([
   ['speaks another protocol', (socket: Socket) => socket.write('HTTP/1.1 400 Bad Request\r\n')],
   ['hangs up', (socket: Socket) => socket.end()],
-])('a peer that %s is "client closed"', async (_what, act) => {
+])('a peer that %s is reported as "client closed"', async (_what, act) => {
   const server = createServer((socket) => {
     socket.on('error', () => {}).on('data', () => act(socket));
   });
@@ -286,7 +286,7 @@ test.each([
     '\x82\xa5Error\xa0\xa3Seq\x02\xc1',
     /^not the RPC protocol: Unrecognized type byte: 0xc1/,
   ],
-])('%s of another protocol ends the connection', async (_what, bytes, message) => {
+])('%s from another protocol closes the connection', async (_what, bytes, message) => {
   await using agent = await startFakeAgent(({ socket }) => socket.write(bytes, 'latin1'));
   await using client = await Client.connect(agent);
 
@@ -325,7 +325,7 @@ test('members have readable addresses, and nil tags are empty', async () => {
   ]);
 });
 
-describe('an aborted signal ends', () => {
+describe('aborting the signal cancels', () => {
   const reason = new Error('no longer needed');
   const abortSoon = () => {
     const controller = new AbortController();
@@ -354,7 +354,7 @@ describe('an aborted signal ends', () => {
     silent.close();
   });
 
-  test('a stream, here and in the agent', async () => {
+  test('a stream, both locally and on the agent', async () => {
     const commands: string[] = [];
     await using agent = await startFakeAgent(({ command, seq, socket }) => {
       commands.push(command);
@@ -372,7 +372,7 @@ describe('an aborted signal ends', () => {
   });
 });
 
-test('a list that claims more than has arrived takes no memory', async () => {
+test('does not allocate memory for an array that has not fully arrived', async () => {
   await using agent = await startFakeAgent(({ seq, socket }) => {
     say(socket, ok(seq), '81a74d656d62657273', 'dd00ffffff'.repeat(10_000));
   });
@@ -381,7 +381,7 @@ test('a list that claims more than has arrived takes no memory', async () => {
   await expect(client.members()).rejects.toMatchObject({ code: 'PROTOCOL' });
 });
 
-test('an error about a field quotes little of what the sender has chosen', () => {
+test('a field error quotes only a short part of the sender’s value', () => {
   expect(() => number({ constructor: { name: 'forged' } })).toThrow(/got Object$/);
   expect(() => number('x'.repeat(8_000))).toThrow(/got x{64}$/);
 });

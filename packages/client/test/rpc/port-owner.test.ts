@@ -9,27 +9,27 @@ import { checkPortOwner } from '../../src/rpc/port-owner.js';
 
 const nobody = 65_534;
 
-/** Accepts one client, and then frees the port. */
+/** Accepts one client, then releases the port. */
 const squatter = `
   process.setuid(${nobody});
   const server = net.createServer((socket) => server.close() && socket.write('hello'));
   server.listen(0, process.argv[1] || undefined, () => console.log(String(server.address().port)));`;
 
 test.runIf(process.platform === 'linux' && process.geteuid?.() === 0).each(['127.0.0.1', ''])(
-  'where the service is installed, a listener of another user on "%s" is refused',
+  'if the service is installed, refuses another user’s listener on "%s"',
   { timeout: 60_000 },
   async (host) => {
-    const folder = mkdtempSync(join(tmpdir(), 'tserf-service-'));
+    const dir = mkdtempSync(join(tmpdir(), 'tserf-service-'));
     const child = spawn(process.execPath, ['-e', squatter, host]);
     const socket = connect(Number(await once(child.stdout, 'data')), '127.0.0.1');
     onTestFinished(
-      () => void [socket.destroy(), child.kill(), rmSync(folder, { recursive: true })],
+      () => void [socket.destroy(), child.kill(), rmSync(dir, { recursive: true })],
     );
     await once(socket, 'data');
 
-    await expect(checkPortOwner(socket, folder)).rejects.toThrow(`belongs to user ${nobody}`);
-    await checkPortOwner(socket, join(folder, 'not installed'));
-    chownSync(folder, nobody, nobody);
-    await checkPortOwner(socket, folder);
+    await expect(checkPortOwner(socket, dir)).rejects.toThrow(`belongs to user ${nobody}`);
+    await checkPortOwner(socket, join(dir, 'not installed'));
+    chownSync(dir, nobody, nobody);
+    await checkPortOwner(socket, dir);
   },
 );

@@ -57,7 +57,7 @@ test('records after the end of a query are skipped', async () => {
   expect(await client.members()).toEqual([]);
 });
 
-test('a refused query is an error with the agent’s message', async () => {
+test('a refused query rejects with the agent’s message', async () => {
   const refusal = 'query exceeds limit of 1024 bytes';
   await using agent = await startFakeAgent(({ seq, socket }) => say(socket, header(seq, refusal)));
   await using client = await Client.connect(agent);
@@ -68,7 +68,7 @@ test('a refused query is an error with the agent’s message', async () => {
   });
 });
 
-test('leaving a query sends nothing to the agent', async () => {
+test('breaking out of a query sends nothing to the agent', async () => {
   const commands: string[] = [];
   await using agent = await startFakeAgent(({ command, seq, socket }) => {
     commands.push(command);
@@ -86,7 +86,7 @@ test('leaving a query sends nothing to the agent', async () => {
   expect(commands).toEqual(['query', 'members']);
 });
 
-test('a lost connection ends a query with an error', async () => {
+test('a query throws when the connection is lost', async () => {
   await using agent = await startFakeAgent(({ seq, socket }) => {
     say(socket, ok(seq), ok(seq), record('alpha', nil, 'ack'));
     setImmediate(() => socket.end());
@@ -99,13 +99,13 @@ test('a lost connection ends a query with an error', async () => {
   });
 });
 
-test('with a reply timeout, a query ends when the agent stops answering', async () => {
+test('with a reply timeout, a query fails when the agent stops responding', async () => {
   let isFrozen = false;
   const commands: string[] = [];
   await using agent = await startFakeAgent(({ command, seq, socket }) => {
     commands.push(command);
     if (!isFrozen) say(socket, ok(seq));
-    // The agent answers the first check and then hangs.
+    // The agent responds to the first check and then hangs.
     if (command === 'stop') isFrozen = true;
   });
   await using client = await Client.connect({ ...agent, replyTimeoutMs: 500 });

@@ -7,7 +7,7 @@ const emptyList = '81a74d656d6265727390';
 const logLine = (digit: number) => `81a34c6f67a13${digit}`;
 const hangUp: Script = ({ socket }) => socket.destroy();
 
-/** An agent that uses a new script from its next request on. */
+/** Starts an agent that switches to the next script for each request. */
 async function scriptedAgent(...scripts: Script[]) {
   const fake = await startFakeAgent((request) => {
     const script = scripts.length > 1 ? scripts.shift() : scripts[0];
@@ -18,7 +18,7 @@ async function scriptedAgent(...scripts: Script[]) {
 
 const members: Script = ({ seq, socket }) => say(socket, ok(seq), emptyList);
 
-test('a request after a lost connection uses the next one', async () => {
+test('a request after a lost connection uses the new connection', async () => {
   await using agent = await scriptedAgent(hangUp, members);
   await using client = await Client.connect({ ...agent, reconnect: true });
 
@@ -27,7 +27,7 @@ test('a request after a lost connection uses the next one', async () => {
   expect(await client.members()).toEqual([]);
 });
 
-test('without the option, a lost connection stays lost', async () => {
+test('does not reconnect unless the option is set', async () => {
   await using agent = await scriptedAgent(hangUp, members);
   await using client = await Client.connect(agent);
 
@@ -36,7 +36,7 @@ test('without the option, a lost connection stays lost', async () => {
   await expect(client.members()).rejects.toMatchObject({ code: 'CLOSED' });
 });
 
-test('a stream continues and counts its gaps', async () => {
+test('a stream resumes and counts its gaps', async () => {
   const asked: string[] = [];
   let connections = 0;
   await using agent = await startFakeAgent(({ command, seq, socket }) => {
@@ -60,7 +60,7 @@ test('a stream continues and counts its gaps', async () => {
   expect(asked).toEqual(['monitor', 'monitor', 'monitor', 'stop']);
 });
 
-test('a stream ends with the message of an agent that refuses it', async () => {
+test('a stream fails with the agent’s message if resubscribing is refused', async () => {
   let connections = 0;
   await using agent = await startFakeAgent(({ seq, socket }) => {
     if (connections++ > 0) return say(socket, header(seq, 'Invalid event filter'));
@@ -80,7 +80,7 @@ test('a stream ends with the message of an agent that refuses it', async () => {
   });
 });
 
-test('a query ends with its connection', async () => {
+test('a query fails when its connection is lost', async () => {
   await using agent = await scriptedAgent(({ seq, socket }) => {
     say(socket, ok(seq));
     setImmediate(() => socket.destroy());
@@ -117,7 +117,7 @@ test('a request waits for a missing agent until its timeout', async () => {
   });
 });
 
-test('closing ends everything, also during a reconnect', async () => {
+test('closing stops everything, even during a reconnect', async () => {
   await using agent = await scriptedAgent(({ command, seq, socket }) => {
     if (command === 'monitor') say(socket, ok(seq));
     else socket.destroy();
@@ -136,7 +136,7 @@ test('closing ends everything, also during a reconnect', async () => {
   for await (const line of stream) throw new Error(`unexpected ${line}`);
 });
 
-test('an agent that accepts but does not answer is a timeout', async () => {
+test('times out if the agent accepts the connection but does not respond', async () => {
   const server = createServer((socket) => socket.on('error', () => {}));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as { port: number };

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ObjectReader } from '../../src/wire/object-reader.js';
 
-/** All objects in these chunks. */
+/** Decodes all objects in these chunks. */
 function read(chunks: Iterable<Uint8Array>, maxBytes = 1_000_000): unknown[] {
   const reader = new ObjectReader(maxBytes);
   const objects: unknown[] = [];
@@ -29,7 +29,7 @@ interface Recording {
   }[];
 }
 
-test('recorded sessions of Serf are read whole, for any size of the chunks', () => {
+test('decodes recorded Serf sessions completely, for any chunk size', () => {
   const file = new URL('../vectors/rpc.json', import.meta.url);
   const recordings = JSON.parse(readFileSync(file, 'utf8')) as Recording[];
   const options = { rawStrings: true, useBigInt64: true };
@@ -44,7 +44,7 @@ test('recorded sessions of Serf are read whole, for any size of the chunks', () 
   expect(count).toBeGreaterThan(500);
 });
 
-test('every value is read back, and nothing is read too early', () => {
+test('every value round-trips, and none is returned before it is complete', () => {
   const value = fc.array(
     fc.oneof(
       fc.jsonValue(),
@@ -69,11 +69,11 @@ test.each([
   ['lists in lists', '91'.repeat(33)],
   ['maps in maps', '81a161'.repeat(33)],
   ['a byte that begins no value', 'c1'],
-])('%s are refused at once', (_what, hex) => {
+])('%s are rejected immediately', (_what, hex) => {
   expect(() => read([Buffer.from(hex, 'hex')])).toThrow(DecodeError);
 });
 
-test('arbitrary bytes are objects or cause a DecodeError', () => {
+test('arbitrary bytes either decode or throw a DecodeError', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (noise) => {
       try {
@@ -85,13 +85,13 @@ test('arbitrary bytes are objects or cause a DecodeError', () => {
   );
 });
 
-/** Frees as the agent does. */
+/** Frees a buffer the way the agent does. */
 function free({ buffer, length }: Uint8Array): void {
   if (length >= 16 * 1_024 && 2 * length > buffer.byteLength)
     structuredClone(0, { transfer: [buffer as ArrayBuffer] });
 }
 
-test('a chunk is freed although a small object began it', () => {
+test('frees a chunk that starts with a small object', () => {
   const bytes = Buffer.concat([encode(Buffer.from('header')), encode(Buffer.alloc(100_000))]);
   const first = Buffer.alloc(65_536, bytes);
   const second = Buffer.from(bytes.subarray(65_536));
@@ -106,7 +106,7 @@ test('a chunk is freed although a small object began it', () => {
 });
 
 test.each([1_000, 65_536, 1_000_000])(
-  'large objects and copied chunks can be freed without harm to others (chunks of %i bytes)',
+  'freeing large objects and copied chunks does not corrupt others (chunks of %i bytes)',
   (size) => {
     const sent = [10, 200_000, 40_000, 10, 100_000].map((length) =>
       Buffer.alloc(length, `${length}`),

@@ -38,7 +38,7 @@ test.each([
 test.each([
   ['plain', 'create lab-001 (3/7, 40 ms)\n'],
   ['json', '{"name":"create","subject":"lab-001","took_ms":40,"index":3,"total":7}\n'],
-])('-progress=%s says how many steps there are, if that is known', (form, expected) => {
+])('-progress=%s shows the total number of steps if it is known', (form, expected) => {
   const { io, stderr } = recordIo();
 
   stepPrinter(io, form)({ name: 'create', subject: 'lab-001', tookMs: 40, index: 3, total: 7 });
@@ -64,7 +64,7 @@ test.each(['SIGINT', 'SIGTERM', 'SIGHUP'] as const)(
   },
 );
 
-test('a second interruption does not wait for the cleanup, but says what is left', async () => {
+test('a second interrupt skips the cleanup and reports what is left', async () => {
   const { io, signal, stderr } = recordIo();
   const leftovers = async () => 'lab-001 is left.';
   const forever = new Promise<number>(() => {});
@@ -77,7 +77,7 @@ test('a second interruption does not wait for the cleanup, but says what is left
   expect(stderr()).toBe('Interrupted again: lab-001 is left.\n');
 });
 
-test('an error says what was removed again, and what is left', async () => {
+test('an error reports what was rolled back and what is left', async () => {
   const { io, stderr } = recordIo();
 
   const code = await runOperation({ flags: { format: 'text' }, io }, '', async () => {

@@ -12,6 +12,6 @@ test.each([
   expect(showBytes(bytes)).toBe(text);
 });
 
-test('counts have separators', () => {
+test('counts have thousands separators', () => {
   expect(showCount(14_933)).toBe('14,933');
 });

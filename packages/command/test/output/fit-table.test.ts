@@ -20,14 +20,14 @@ test('the last column is wrapped between words', () => {
   ]);
 });
 
-test('optional columns make room for the last one', () => {
+test('optional columns are dropped to make room for the last one', () => {
   expect(fitTable(rows, { columns: 40, optional: [1] })).toEqual([
     ['NODE   REASON'],
     ['web-1  the connection was refused by the', '       server'],
   ]);
 });
 
-test('without enough room, the last column goes below its row', () => {
+test('without enough room, the last column moves below its row', () => {
   expect(fitTable(rows, { columns: 40 })[1]).toEqual([
     'web-1  99 %',
     '    the connection was refused by the',
@@ -35,7 +35,7 @@ test('without enough room, the last column goes below its row', () => {
   ]);
 });
 
-test('a word that is longer than its column goes below the row, and is not broken', () => {
+test('a word that is longer than its column moves below the row unbroken', () => {
   const url = 'https://example.com/a/very/long/path';
 
   expect(fitTable([['frankfurt-1', url]], { columns: 40 })).toEqual([

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { formatJson } from '../../src/output/json.js';
 
-test('objects keep their order, maps are sorted by bytes, and both are indented by two blanks', () => {
+test('objects keep their order, maps are sorted by bytes, and both are indented by two spaces', () => {
   const value = {
     name: 'n1',
     tags: new Map([
@@ -33,7 +33,7 @@ test("strings have Go's escapes", () => {
   expect(formatJson('\u2028\u2029\ufffd')).toBe('"\\u2028\\u2029\\ufffd"');
 });
 
-test('JSON.parse reads the value again', () => {
+test('the output round-trips through JSON.parse', () => {
   fc.assert(
     fc.property(fc.dictionary(fc.string({ unit: 'grapheme' }), fc.string()), (table) => {
       const read: unknown = JSON.parse(formatJson(new Map(Object.entries(table))));
@@ -42,6 +42,6 @@ test('JSON.parse reads the value again', () => {
   );
 });
 
-test('a member cannot send commands to the terminal through JSON', () => {
+test('a member cannot inject terminal escape sequences through JSON', () => {
   expect(formatJson('\x1b[2J\x9b2J')).toBe('"\\u001b[2J\\u009b2J"');
 });

@@ -41,7 +41,7 @@ function allow(name: string, line: string, options = 'namespaces="*@tserf"'): vo
   operators += `${name} ${options} ${line.trim()}\n`;
 }
 
-/** Starts an ssh-agent with these keys, and deletes their private halves. */
+/** Starts an ssh-agent with these keys, and deletes their private key files. */
 async function startAgent(...keys: string[]): Promise<void> {
   const SSH_AUTH_SOCK = join(home, 'agent socket');
   const agent = spawn('ssh-agent', ['-D', '-a', SSH_AUTH_SOCK]);
@@ -81,7 +81,7 @@ async function signer({ identity = '', passphrase = '' } = {}): Promise<string |
   return verdict.refusal ?? verdict.signer;
 }
 
-test('finds a key in the agent that only IdentityAgent names', async () => {
+test('finds a key in an agent that is configured only through IdentityAgent', async () => {
   makeKey('ada');
   allow('ada', read('ada.pub'));
   await startAgent('ada');
@@ -90,7 +90,7 @@ test('finds a key in the agent that only IdentityAgent names', async () => {
   expect(await signer()).toBe('ada');
 });
 
-test('with IdentitiesOnly, a public IdentityFile selects one key of the agent', async () => {
+test('with IdentitiesOnly, a public IdentityFile selects one of the agent’s keys', async () => {
   for (const name of ['bob', 'ada']) {
     makeKey(name);
     allow(name, read(`${name}.pub`));
@@ -147,7 +147,7 @@ test.each([
   },
 );
 
-test('asks for a passphrase, and moves on to the next key if it is wrong', async () => {
+test('prompts for a passphrase, and tries the next key if it is incorrect', async () => {
   makeKey('.ssh/id_ed25519', 'secret');
   allow('ada', read('.ssh/id_ed25519.pub'));
   rmSync(join(home, '.ssh/id_ed25519.pub'));
@@ -168,7 +168,7 @@ test('refuses a key that other users can read, as ssh does', async () => {
   await expect(signer({ identity: 'ada' })).rejects.toThrow(/ada: other users can .*chmod 600/);
 });
 
-test('names every key that cannot be used, with the reason', async () => {
+test('lists every unusable key with the reason', async () => {
   makeKey('.ssh/id_ed25519');
   makeKey('.ssh/work');
   allow('ada', read('.ssh/work.pub'), 'namespaces="exec@tserf"');

@@ -9,7 +9,7 @@ function open(terminal: { readonly isTTY?: boolean; readonly columns?: number })
   return { bar, written };
 }
 
-test('prints nothing into a pipe', () => {
+test('prints nothing to a pipe', () => {
   const { bar, written } = open({});
 
   bar.show('sending', 0.5);

@@ -6,7 +6,7 @@ import type { ClusterStatus, NodeStatus } from '../../src/index.js';
 
 const size = { columns: 120, rows: 24 };
 
-function look(atMs: number, ...nodes: readonly Partial<NodeStatus>[]): View<ClusterStatus>['look'] {
+function sample(atMs: number, ...nodes: readonly Partial<NodeStatus>[]): View<ClusterStatus>['sample'] {
   const all = nodes.map((node, at) => ({
     index: at + 1,
     name: `lab-00${at + 1}`,
@@ -33,10 +33,10 @@ const traffic = (packets: number) => ({
 });
 
 test('shows how many packets a node sends and receives per second', () => {
-  const last = look(0, { traffic: traffic(100) });
-  const next = look(2_000, { traffic: traffic(110) });
+  const last = sample(0, { traffic: traffic(100) });
+  const next = sample(2_000, { traffic: traffic(110) });
 
-  const lines = renderStatus({ look: next, last, clock: '10:00:00' }, size, noColors);
+  const lines = renderStatus({ sample: next, last, clock: '10:00:00' }, size, noColors);
 
   expect(lines[0]).toBe('lab · all agents see all members alive');
   expect(lines[2]).toMatch(/VETH +SENT +RECEIVED +SEEN ALIVE BY$/);
@@ -44,19 +44,19 @@ test('shows how many packets a node sends and receives per second', () => {
 });
 
 test('does not compare the counters of different interfaces', () => {
-  const last = look(0, { traffic: traffic(100) });
-  const restarted = look(1_000, { traffic: traffic(3), veth: 'veth2' });
+  const last = sample(0, { traffic: traffic(100) });
+  const restarted = sample(1_000, { traffic: traffic(3), veth: 'veth2' });
 
-  const lines = renderStatus({ look: restarted, last, clock: '10:00:00' }, size, noColors);
+  const lines = renderStatus({ sample: restarted, last, clock: '10:00:00' }, size, noColors);
 
   expect(lines[3]).toMatch(/ veth2 +1 of 1$/);
 });
 
 test('a small terminal shows the first nodes and the key hints', () => {
-  const crowd = look(0, {}, {}, {}, {});
+  const crowd = sample(0, {}, {}, {}, {});
 
   const lines = renderStatus(
-    { look: crowd, last: undefined, clock: '10:00:00' },
+    { sample: crowd, last: undefined, clock: '10:00:00' },
     { columns: 30, rows: 7 },
     noColors,
   );

@@ -7,11 +7,11 @@ import { afterAll, expect, test } from 'vitest';
 import { TestKey } from '../../../signing/test/keys.js';
 import { command } from '../../src/commands/history.js';
 
-const folder = mkdtempSync(join(tmpdir(), 'tserf-verify-'));
-afterAll(() => rmSync(folder, { recursive: true }));
-const ada = TestKey.make(folder, 'ada');
-const eve = TestKey.make(folder, 'eve');
-const operators = join(folder, 'operators');
+const dir = mkdtempSync(join(tmpdir(), 'tserf-verify-'));
+afterAll(() => rmSync(dir, { recursive: true }));
+const ada = TestKey.make(dir, 'ada');
+const eve = TestKey.make(dir, 'eve');
+const operators = join(dir, 'operators');
 writeFileSync(operators, `ada namespaces="deploy.shop@tserf" ${ada.line}`);
 
 function signed(text: string) {
@@ -35,7 +35,7 @@ function verify(changes: object, ...args: string[]) {
   return invokeCommand(command, ['-verify', `-operators=${operators}`, ...args, '-'], { input });
 }
 
-test('old orders are valid, and a refusal needs no signature', async () => {
+test('old commands are valid, and a refusal needs no signature', async () => {
   const { code, stdout } = await verify(
     { result: 'refused', signer: undefined, signature: '' },
     '-format=json',
@@ -57,7 +57,7 @@ test.each([
   ['multiple lines', { command: `${good.command}\n${good.signature}\n{}` }],
   ['executed although it expired', { result: 'tolerated', reason: 'it expired' }],
   ['not a valid audit record', { command: 5 }],
-])('an invalid record is named by its line: %s', async (problem, changes) => {
+])('reports an invalid record with its line number: %s', async (problem, changes) => {
   const { code, stdout } = await verify(changes, '-trust-domain=test');
 
   expect(code).toBe(1);
@@ -66,11 +66,11 @@ test.each([
 
 test('revoked keys and missing files fail the check, and -since skips records', async () => {
   expect((await verify({}, `-revoked-keys=${ada.path}.pub`)).stdout).toContain('ada is revoked');
-  expect((await verify({}, join(folder, 'missing'))).code).toBe(1);
+  expect((await verify({}, join(dir, 'missing'))).code).toBe(1);
   expect((await verify({ signer: 'bob' }, '-since=1h')).code).toBe(0);
 });
 
-test('without a file, it fails instead of reporting that nothing is invalid', async () => {
+test('fails without a file, instead of reporting no invalid records', async () => {
   const { code, stdout, stderr } = await invokeCommand(command, ['-verify']);
 
   expect(code).toBe(1);

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { openRolloutView } from '../../src/commands/progress-text.js';
 import type { NodeState, Progress } from '../../src/protocol/progress.js';
 
-test('without a terminal, each phase gets a line, and its percentage one every ten seconds', () => {
+test('without a terminal, prints one line per phase, and its percentage every ten seconds', () => {
   vi.useFakeTimers({ toFake: ['performance'] });
   onTestFinished(() => void vi.useRealTimers());
   const { io, stdout } = recordIo();

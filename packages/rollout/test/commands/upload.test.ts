@@ -18,7 +18,7 @@ test.for([
   await expect(uploading).rejects.toThrow('the agent keeps losing uploaded data');
 });
 
-test('the summary says what has changed, if that is known', () => {
+test('the summary lists the changes if they are known', () => {
   expect(uploadSummary(files, undefined, 91)).toBe('3 files, 91 bytes sent');
   expect(uploadSummary(files, { added: 1, changed: 1, removed: 4 }, 12_000)).toBe(
     '2 of 3 files changed, 4 removed, 12 kB sent',

@@ -34,7 +34,7 @@ test('an upload can be read, and repeating it sends nothing', async () => {
   expect(await upload(store, files)).toBe(0);
 });
 
-test('files stay until their spec is known, and then as long as they may be needed', async () => {
+test('files are retained until their spec is known, and then for as long as they may be needed', async () => {
   const files = randomFiles();
   await upload(store, files);
 
@@ -70,7 +70,7 @@ test('an abandoned upload is deleted when another one starts, unless its command
   expect(await has(waiting)).toBe(true);
 });
 
-test('the files of an old version stay for a command that waits to roll them out again', async () => {
+test('retains an old version’s files for a queued command that rolls them out again', async () => {
   const files = randomFiles();
   needed = () => [files.manifest];
   await upload(store, files);
@@ -83,7 +83,7 @@ test('the files of an old version stay for a command that waits to roll them out
   expect(await has(files)).toBe(true);
 });
 
-test('rejects a batch that does not match its manifest, and keeps nothing of the upload', async () => {
+test('rejects a batch that does not match its manifest, and discards the upload', async () => {
   const files = randomFiles();
   const { manifest } = files;
   for (const batch of [[0], [1]])
@@ -95,7 +95,7 @@ test('rejects a batch that does not match its manifest, and keeps nothing of the
   expect(packs()).toEqual([]);
 });
 
-test('rejects files above the limit before their content is sent, and keeps nothing of them', async () => {
+test('rejects and discards files above the limit before their content is sent', async () => {
   const files = fileSet({ large: Buffer.alloc(limits.maxBytes + 1) });
 
   await expect(upload(store, files)).rejects.toThrow('large exceeds the limit of 16 MiB');
@@ -111,7 +111,7 @@ test('the number of uploads is bounded, even if a client never asks what is miss
   expect(packs()).toHaveLength(20);
 });
 
-test('a command sends a chunk again whose copy is damaged', async () => {
+test('a command re-sends a chunk whose stored copy is corrupt', async () => {
   const files = randomFiles();
   await upload(store, files);
   flipByte(packs()[0] as string);
@@ -119,7 +119,7 @@ test('a command sends a chunk again whose copy is damaged', async () => {
   expect(await upload(store, files)).toBe(1);
 });
 
-test('garbage collection deletes nothing of an upload that is running', async () => {
+test('garbage collection spares an upload in progress', async () => {
   const files = randomFiles();
   const { manifest } = files;
 
@@ -131,12 +131,12 @@ test('garbage collection deletes nothing of an upload that is running', async ()
   expect(await has(files)).toBe(true);
 });
 
-test('garbage collection deletes nothing of a fetch that is running', async () => {
+test('garbage collection spares a fetch in progress', async () => {
   const web = await network.start('web');
   const files = randomFiles();
   await upload(web, files);
   network.answer('web', async (request, from) => {
-    // The first collection since the start is never skipped.
+    // The first collection after startup is never skipped.
     if (request.batch.includes(2)) await store.prune();
     return web.transfer.read(request, from);
   });
@@ -146,7 +146,7 @@ test('garbage collection deletes nothing of a fetch that is running', async () =
   expect(network.asked.flatMap(({ batch }) => batch)).toEqual([0, 1, 2]);
 });
 
-test('garbage collection spares files that came into use while it was asking what is needed', async () => {
+test('garbage collection spares files that came into use while it was computing references', async () => {
   const files = randomFiles();
   await upload(await network.start('web'), files);
   needed = async () => {
@@ -160,7 +160,7 @@ test('garbage collection spares files that came into use while it was asking wha
   expect(await has(files)).toBe(true);
 });
 
-test('garbage collection never overlaps with another job, and is repeated if it had to yield', async () => {
+test('garbage collection never overlaps another job, and is retried if it had to yield', async () => {
   const running: string[] = [];
   const overlaps: string[][] = [];
   let whileRunning: (name: string) => unknown = () => {};

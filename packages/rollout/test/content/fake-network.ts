@@ -16,16 +16,16 @@ interface MemberOptions
   readonly run?: typeof runJob;
 }
 
-/** Is never aborted. */
+/** Never aborted. */
 export const { signal } = new AbortController();
-// Every waiting fetch listens.
+// Every waiting fetch adds a listener.
 setMaxListeners(0, signal);
 
-/** Members in one process that only exchange files. Create it inside a test. */
+/** In-process members that only exchange files. Create it inside a test. */
 export class FakeNetwork {
-  /** The requests for batches. */
+  /** The batch requests so far. */
   readonly asked: (BatchRequest & { readonly to: string })[] = [];
-  /** Members whose next reply to the question for a manifest gets lost. */
+  /** Members whose next reply to a `locate` query is lost. */
   readonly losesReply = new Set<string>();
   readonly #dir = tempDir();
   readonly #sentBytes = new Map<string, number>();
@@ -33,7 +33,7 @@ export class FakeNetwork {
   readonly #stores = new Map<string, ContentStore>();
   readonly #dead = new Set<string>();
 
-  /** Starts a member, or restarts it with what it has stored. */
+  /** Starts a member, or restarts it with its stored data. */
   async start(name: string, options: MemberOptions = {}): Promise<ContentStore> {
     const { run = runInline, ...rules } = options;
     const store = new ContentStore(this.#host(name), {
@@ -54,7 +54,7 @@ export class FakeNetwork {
     return join(this.#dir, name);
   }
 
-  /** The size of all batches that a member has sent. */
+  /** The total size of the batches that a member has sent. */
   sentBytes(name: string): number {
     return this.#sentBytes.get(name) ?? 0;
   }

@@ -29,7 +29,10 @@ export function tempDir(): string {
   return dir;
 }
 
-/** Runs a job of the store in this thread, but as a job thread would: later, and on a copy of its input. */
+/**
+ * Runs a store job in this thread, but like a job thread would: asynchronously, and on a copy of
+ * its input.
+ */
 export const runInline = (async (_module: URL, name: string, input: unknown) => {
   const copy = structuredClone(input);
   await new Promise(setImmediate);
@@ -41,7 +44,7 @@ export function fileSet(files: Readonly<Record<string, string | Uint8Array>>): F
   return FileSet.of(new Map(bytes), { maxEntries: 100_000, maxBytes: 2 ** 30 });
 }
 
-/** A batch as a command sends it. */
+/** Encodes a batch the way a command does. */
 export function batchBytes(files: Sendable, batch: Batch): Buffer {
   const chunks = chunksIn(batch, files.chunks) ?? [];
   return compress(Buffer.concat(chunks.map(({ sha256 }) => files.read(sha256))));
@@ -71,20 +74,20 @@ export function fillStore(storeDir: string, files: Sendable): void {
   }
 }
 
-/** Stands in for a restart: this thread has no index of the copy. */
+/** Simulates a restart, because this thread has no index for the copy. */
 export function copyOfStore(storeDir: string): string {
   const copy = tempDir();
   cpSync(storeDir, copy, { recursive: true });
   return copy;
 }
 
-/** The paths of the files in a store, the largest first. */
+/** Returns the paths of the files in a store, largest first. */
 export function packsIn(dir: string): string[] {
   const paths = readdirSync(dir).map((name) => join(dir, name));
   return paths.sort((one, other) => statSync(other).size - statSync(one).size);
 }
 
-/** Changes one byte of a file. A negative position counts from its end. */
+/** Flips one byte of a file. A negative position counts from the end. */
 export function flipByte(path: string, position = -1): void {
   const bytes = readFileSync(path);
   const at = position < 0 ? bytes.length + position : position;

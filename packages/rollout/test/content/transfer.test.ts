@@ -37,7 +37,7 @@ test.each([0, 1, chunkBytes, 2 * chunkBytes + 5])('fetches a file of %i bytes', 
   expect(fetched.equals(content)).toBe(true);
 });
 
-test('only the root, one page and the changed file of a second version travel', async () => {
+test('a second version transfers only the root, one page and the changed file', async () => {
   const web = await network.start('web');
   const db = await network.start('db');
   const texts = Object.fromEntries(Array.from({ length: 500 }, (_, at) => [`f${at}`, `${at}`]));
@@ -53,7 +53,7 @@ test('only the root, one page and the changed file of a second version travel', 
   expect(network.asked.flatMap(({ batch }) => batch)).toHaveLength(3);
 });
 
-test('the list of files can be fetched without their content', async () => {
+test('the file list can be fetched without the contents', async () => {
   const manifest = await add(await network.start('web'), randomBytes(50_000));
   const db = await network.start('db');
 
@@ -64,7 +64,7 @@ test('the list of files can be fetched without their content', async () => {
   expect(await db.transfer.has(manifest)).toBe(false);
 });
 
-test('a part of the files does not keep the disk full', async () => {
+test('a partial fetch does not keep the disk full', async () => {
   const manifest = await add(await network.start('web'), randomBytes(2 * chunkBytes));
   const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
   const run: typeof runJob = (module, name, ...rest) =>
@@ -78,7 +78,7 @@ test('a part of the files does not keep the disk full', async () => {
   expect(packsIn(network.storeDir('db'))).toEqual([]);
 });
 
-test('a member that got the files is a source for others', async () => {
+test('a member that has fetched the files serves them to others', async () => {
   const content = randomBytes(9);
   const manifest = await add(await network.start('web'), content);
   await fetch(await network.start('db'), manifest);
@@ -89,7 +89,7 @@ test('a member that got the files is a source for others', async () => {
   expect(fetched).toEqual(content);
 });
 
-test('members get large content from each other, and its owner sends it twice', async () => {
+test('members fetch large content from each other, and the origin sends it only twice', async () => {
   const sizeBytes = 2 * chunkBytes;
   const manifest = await add(await network.start('web'), randomBytes(sizeBytes));
   const names = Array.from({ length: 8 }, (_, index) => `db-${index}`);
@@ -122,7 +122,7 @@ test('a coordinator that may not read files finds their holders, but cannot fetc
   await expect(fetch(balancer, manifest, { from: [] })).rejects.toThrow('no live member has');
 });
 
-test('files are found on any member, even if its first reply gets lost', async () => {
+test('finds files on any member, even if its first reply is lost', async () => {
   await Promise.all(Array.from({ length: 40 }, (_, index) => network.start(`db-${index}`)));
   const content = randomBytes(9);
   const manifest = await add(await network.start('balancer'), content);
@@ -131,7 +131,7 @@ test('files are found on any member, even if its first reply gets lost', async (
   expect(await fetch(await network.start('cache'), manifest, { from: [] })).toEqual(content);
 });
 
-test('a member whose threads are busy still says that it has the files', async () => {
+test('a member whose threads are busy still reports that it has the files', async () => {
   let isBusy = false;
   const run: typeof runJob = (...args) => (isBusy ? new Promise(() => {}) : runInline(...args));
   const manifest = await add(await network.start('web', { run }), randomBytes(10));
@@ -142,7 +142,7 @@ test('a member whose threads are busy still says that it has the files', async (
   expect(await db.transfer.locate(manifest)).toEqual(['web']);
 });
 
-test('a fetch fails at once if only dead members have the files', async () => {
+test('a fetch fails immediately if only dead members have the files', async () => {
   const manifest = await add(await network.start('web'), randomBytes(9));
   const db = await network.start('db');
   network.kill('web');
@@ -151,7 +151,7 @@ test('a fetch fails at once if only dead members have the files', async () => {
   await expect(fetch(db, manifest)).rejects.toThrow('no live member has the content');
 });
 
-test('damaged copies neither hide an intact one, nor delay the failure without one', async () => {
+test('corrupt copies neither hide an intact one nor delay the failure if there is none', async () => {
   const content = randomBytes(9);
   const manifest = await add(await network.start('web'), content);
   for (let index = 0; index < 12; index += 1) {
@@ -167,7 +167,7 @@ test('damaged copies neither hide an intact one, nor delay the failure without o
   );
 });
 
-test('a member that finds its own copy damaged stops offering it', async () => {
+test('a member stops offering its copy once it finds that it is corrupt', async () => {
   const web = await network.start('web');
   const manifest = await add(web, randomBytes(5_000));
   flipByte(packsIn(network.storeDir('web'))[0] as string);
@@ -176,7 +176,7 @@ test('a member that finds its own copy damaged stops offering it', async () => {
   expect(await web.transfer.stateFor(manifest, 'web')).toBe('missing');
 });
 
-test('asks the next member when one does not have the files', async () => {
+test('tries the next member if one does not have the files', async () => {
   const content = randomBytes(1);
   const manifest = await add(await network.start('web'), content);
   await add(await network.start('db'), randomBytes(2));
@@ -187,7 +187,7 @@ test('asks the next member when one does not have the files', async () => {
   expect(network.asked.map(({ to }) => to)).not.toContain('cache');
 });
 
-test('several fetches of one manifest share the work, and one of them can give up', async () => {
+test('concurrent fetches of a manifest share the work, and one of them can be aborted', async () => {
   const manifest = await add(await network.start('web'), randomBytes(2 * chunkBytes));
   const db = await network.start('db');
   const aborter = new AbortController();
@@ -201,7 +201,7 @@ test('several fetches of one manifest share the work, and one of them can give u
   expect(network.asked.flatMap(({ batch }) => batch)).toEqual([0, 1, 2, 3]);
 });
 
-test('an interrupted fetch resumes, also after a restart', async () => {
+test('an interrupted fetch resumes, even after a restart', async () => {
   const manifest = await add(await network.start('web'), randomBytes(4 * chunkBytes));
   const aborter = new AbortController();
   const onProgress = (fraction: number) => fraction >= 0.5 && aborter.abort();
@@ -217,7 +217,7 @@ test('an interrupted fetch resumes, also after a restart', async () => {
   expect(network.asked.flatMap(({ batch }) => batch)).toEqual([4, 5]);
 });
 
-test('progress grows with each batch of files', async () => {
+test('progress increases with each batch of files', async () => {
   const manifest = await add(await network.start('web'), randomBytes(2 * chunkBytes));
   const progress: number[] = [];
 
@@ -248,7 +248,7 @@ test.each([
   expect(lies).toBe(2);
 });
 
-test('a damaged copy is fetched again', async () => {
+test('a corrupt copy is fetched again', async () => {
   const content = randomBytes(5_000);
   const manifest = await add(await network.start('web'), content);
   const db = await network.start('db');
@@ -271,7 +271,7 @@ test('files that were fetched and deleted are fetched again', async () => {
   expect(await fetch(db, manifest)).toEqual(content);
 });
 
-test('a long list of silent sources does not keep a fetch from the member that has the files', async () => {
+test('a long list of unresponsive sources does not stop a fetch from finding the files', async () => {
   const content = randomBytes(1);
   const manifest = await add(await network.start('web'), content);
   const from = Array.from({ length: 100 }, (_, index) => `silent-${index}`);

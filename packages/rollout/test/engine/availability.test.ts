@@ -6,7 +6,7 @@ import type { Query } from './world/network.js';
 
 const lastServing = { result: 'failed', code: 'last-serving-node' };
 
-describe('with one of two servers out', () => {
+describe('with one of two servers unavailable', () => {
   test('the one that is down changes first, and the other follows once it serves again', async () => {
     const { world, clock, web, begin, versions } = await runningCluster(2);
     web[1].service().sicken('until restarted');
@@ -34,7 +34,7 @@ describe('with one of two servers out', () => {
     expect(web[0].service().started).toEqual(['1']);
   });
 
-  test('a bad release is condemned by a server that its previous release has revived', async () => {
+  test('a bad release fails if a server recovers on its previous release', async () => {
     const { clock, web, deploy } = await runningCluster(3);
     web[1].service().sicken('until restarted');
     await clock.run(20 * second);
@@ -77,7 +77,7 @@ describe('with one of two servers out', () => {
     },
   );
 
-  test('-allow-downtime takes the last serving node', async () => {
+  test('-allow-downtime takes down the last serving node', async () => {
     const { web, deploy, versions } = await runningCluster(2);
     web[1].isDrained = true;
 
@@ -86,7 +86,7 @@ describe('with one of two servers out', () => {
     expect(versions()).toEqual(['2', '2']);
   });
 
-  test('a server that has left on purpose does not count', async () => {
+  test('a server that has left gracefully does not count', async () => {
     const { clock, web, deploy } = await runningCluster(2);
     web[1].leave();
     await clock.run(10 * second);
@@ -94,7 +94,7 @@ describe('with one of two servers out', () => {
     expect((await deploy('2')).end?.result).toBe('succeeded');
   });
 
-  test('a reconciliation waits, says why, and continues when the other one is back', async () => {
+  test('a reconciliation waits, reports why, and continues once the other server is back', async () => {
     const { world, clock, web, client, deploy, versions } = await runningCluster(2);
     await deploy('2', { to: { zone: 'b' } });
     web[1].isDrained = true;
@@ -110,7 +110,7 @@ describe('with one of two servers out', () => {
   });
 });
 
-test('a hotfix is not held up when the service is down everywhere', async () => {
+test('a hotfix is not blocked when the service is down everywhere', async () => {
   const { clock, web, deploy, versions } = await runningCluster(3);
   for (const machine of web) machine.service().sicken('until restarted');
   await clock.run(20 * second);
@@ -120,7 +120,7 @@ test('a hotfix is not held up when the service is down everywhere', async () => 
   expect(versions()).toEqual(['2', '2', '2']);
 });
 
-test('a rollout after which no node is healthy has failed', async () => {
+test('a rollout fails if no node is healthy afterward', async () => {
   const { clock, web, deploy, versions } = await runningCluster(2);
   for (const machine of web) machine.service().sicken('lasting');
   await clock.run(20 * second);
@@ -194,10 +194,10 @@ test('a node without a release is drained before it has heard from any peer', as
   expect(web[0].agent?.services.drained).toEqual(['shop']);
 });
 
-describe('a decision is not acted on after its facts have changed', () => {
+describe('a stale decision is not acted on', () => {
   const isApply = ({ name, input }: Query) => name === 'step' && input['step'] === 'apply';
 
-  test('a step that was lost is not repeated once its node has become the last', async () => {
+  test('a lost step is not retried once its node has become the last one serving', async () => {
     const { world, clock, web, begin, latest } = await runningCluster(2);
     world.network.drops = isApply;
     const progress = begin('shop', '2');
@@ -211,7 +211,7 @@ describe('a decision is not acted on after its facts have changed', () => {
     expect(web[0].service().started).toEqual(['1']);
   });
 
-  test('a step that was withdrawn does not start when its message arrives after all', async () => {
+  test('a withdrawn step does not start if its message arrives late', async () => {
     const { world, web, begin, latest } = await runningCluster(2);
     const heldBack: Query[] = [];
     world.network.drops = (query) =>
@@ -230,7 +230,7 @@ describe('a decision is not acted on after its facts have changed', () => {
     expect((await world.finish(progress)).end?.result).toBe('succeeded');
   });
 
-  test('a restarted coordinator does not overlook a bystander that has yet to answer', async () => {
+  test('a restarted coordinator does not overlook a bystander that has not responded yet', async () => {
     const { world, clock, web, ops, begin, latest } = await runningCluster(2);
     world.isContentEverywhere = true;
     void begin('shop', '2', { to: { zone: 'a' } });
@@ -244,7 +244,7 @@ describe('a decision is not acted on after its facts have changed', () => {
     expect(web[0].service().started).toEqual(['1']);
   });
 
-  test('a reconciliation looks at the other nodes last, however long its peers take', async () => {
+  test('a reconciliation checks the other nodes last, no matter how long its peers take', async () => {
     const { world, clock, web, deploy } = await runningCluster(3);
     await deploy('2', { to: { zone: 'b' } });
     await clock.run(30 * second);

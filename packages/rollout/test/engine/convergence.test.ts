@@ -64,7 +64,7 @@ test('after scaling to zero, a new node gets the content from the coordinator', 
   await world.until(() => versions()[1] === '1', 2 * minute);
 });
 
-test('a rollback whose content nobody has fails at once, and changes nothing', async () => {
+test('a rollback whose content no member has fails immediately and changes nothing', async () => {
   const { world, clock, web, deploy, rollback, versions } = await runningCluster(2);
   await deploy('2');
   for (const { disk } of world.machines) disk.content.delete('deploy 1');
@@ -77,7 +77,7 @@ test('a rollback whose content nobody has fails at once, and changes nothing', a
   await world.until(() => versions()[0] === '2', minute);
 });
 
-test('a rollback that succeeds on no node has failed, and does not become the desired state', async () => {
+test('a rollback that succeeds on no node fails, and does not become the desired state', async () => {
   const { web, ops, deploy, rollback, versions } = await runningCluster(2);
   await deploy('2');
   for (const { disk } of web) disk.isFull = true;
@@ -103,13 +103,13 @@ test('a failed reconciliation alerts once, shows its output, backs off, and drai
     problem: expect.stringContaining('connection refused'),
     output: 'no such table',
   });
-  // At once, and after one and three minutes.
+  // Immediately, after one minute, and after three minutes.
   expect(web[1].service('shop').started.filter((version) => version === '1')).toHaveLength(3);
   expect(web[1].agent?.services.drained).toEqual(['shop']);
   expect(web[1].service('blog').isServing).toBe(true);
 });
 
-test('a change by hand stays until an operator rolls the version out again', async () => {
+test('a manual change persists until an operator rolls the version out again', async () => {
   const { clock, web, deploy } = await runningCluster(2);
   web[1].service().isChangedByHand = true;
 

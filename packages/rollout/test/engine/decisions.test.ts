@@ -15,7 +15,10 @@ const limits: Limits = { canary: 1, batch: 2, maxFailures: 0, allowDowntime: fal
 
 const availabilities = ['pending', 'down', 'drained', 'empty', 'changing', 'unknown', 'gone'];
 
-/** Nodes a, b, c … from a list such as `done canary, waiting down, bystander`. By default, a node is serving. */
+/**
+ * Builds nodes a, b, c … from a list such as `done canary, waiting down, bystander`. Nodes are
+ * serving by default.
+ */
 function nodesOf(list: string): PlanNode[] {
   return list.split(', ').map((text, index) => {
     const words = text.split(' ');
@@ -34,7 +37,7 @@ function nodesOf(list: string): PlanNode[] {
   });
 }
 
-/** A decision as words, such as `apply a b`. */
+/** Formats a decision, such as `apply a b`. */
 const textOf = (decision: object) => Object.values(decision).flat().join(' ').trim();
 
 type Row = [behavior: string, nodes: string, decision: string, limits?: Partial<Limits>];
@@ -234,7 +237,7 @@ describe('a node', () => {
     }
   });
 
-  test.for(types)('accepts only the proof of exactly this %s', (type) => {
+  test.for(types)('accepts only a proof for exactly this %s', (type) => {
     const statement = statementOf(type);
     const variants =
       'node' in statement
@@ -257,7 +260,7 @@ describe('a node', () => {
   });
 });
 
-test('of the specs for the same targets, the newest is remembered', () => {
+test('keeps only the newest spec for the same targets', () => {
   const old = specOf(1);
   const specs = remember([old, specOf(2, { role: 'db' })], specOf(3));
 
@@ -265,7 +268,7 @@ test('of the specs for the same targets, the newest is remembered', () => {
   expect(remember(specs, old)).toBe(specs);
 });
 
-test('members that know the same specs remember the same ones, however many there are', () => {
+test('members that receive the same specs keep the same ones, no matter how many there are', () => {
   const all = Array.from({ length: specsLimit + 5 }, (_, index) =>
     specOf(index + 1, { role: `${index}` }),
   );

@@ -44,7 +44,7 @@ test('a dry run shows what each target would do, and changes nothing', async () 
   expect(world.network.traffic.get('acquire')?.count).toBe(leases);
 });
 
-test('a failed validation and a target that stops answering are reported', async () => {
+test('reports a failed validation and a target that stops responding', async () => {
   const { world, client } = await runningCluster(2);
   world.network.drops = ({ name, to }) => name === 'preview' && to.name === 'web-2';
 
@@ -87,7 +87,7 @@ test.each<[string, Partial<Plan>, (machine: Machine) => void]>([
   expect(Math.max(...batches.map(({ length }) => length))).toBe(mostAtOnce);
 });
 
-test('a dry run names the last serving node, and the rollout that goes first', async () => {
+test('a dry run reports the last serving node and the rollout that is ahead', async () => {
   const { world, clock, client, web, begin } = await runningCluster(2);
   const first = begin('shop', '2');
   await clock.run(3 * second);
@@ -132,7 +132,7 @@ test('the signature of a dry run can neither start a rollout nor be committed', 
   expect(versions()).toEqual(['1']);
 });
 
-test('the signature of a dry run is no evidence for a kept version or a rollback', async () => {
+test('a dry run’s signature is not valid evidence for a kept version or a rollback', async () => {
   const { rogue, fields, dry } = await startVictim();
   const admit = async (claim: object, evidence: object) => {
     const sealed = seal({ ...fields, ...claim });
@@ -157,7 +157,7 @@ test('only the holder of its key can read the result of a dry run', async () => 
   expect(await preview(dry)).toMatchObject({ preview: { changes: [{ diff: '-1' }] } });
 
   expect(await preview({ ...dry, key: new RolloutKey() })).toMatchObject(refusal);
-  // Another target knows the proof that it has received itself.
+  // Another target knows the proof that it received.
   expect(await preview(dry, 'web-2')).toMatchObject(refusal);
 });
 

@@ -11,7 +11,7 @@ const bob = new TestOperator('bob');
 
 const expired = { code: 'unauthorized', message: expect.stringContaining('of bob expired at') };
 
-/** Version 1 runs on two servers. The key of `expiring` is valid for a short while longer. */
+/** Version 1 runs on two servers. The key of `expiring` will expire soon. */
 async function startCluster(expiring = bob, validMs = 3 * minute) {
   const cluster = await runningCluster(2);
   const { world, clock, web, ops } = cluster;
@@ -38,7 +38,7 @@ async function startCluster(expiring = bob, validMs = 3 * minute) {
   };
 }
 
-test('a node that was present neither admits nor stores a backdated spec, even after a crash', async () => {
+test('a node that was online neither admits nor stores a backdated spec, even after a crash', async () => {
   const { clock, web, rogue, expire, backdated, versions } = await startCluster();
   await expire();
   web[0].crash(second);
@@ -54,7 +54,7 @@ test('a node that was present neither admits nor stores a backdated spec, even a
   expect(versions()).toEqual(['1', '1']);
 });
 
-test('status warns of a version whose signer has been removed, although the nodes have it', async () => {
+test('status warns about a version whose signer was removed, even though the nodes have it', async () => {
   const { world, client } = await startCluster();
 
   world.trust = parseTrust({ operators: bob.line });
@@ -87,7 +87,7 @@ test('an agent does not coordinate a backdated spec', async () => {
   await expect(world.finish(started)).rejects.toThrow('of bob expired at');
 });
 
-test('a release reaches a node that was away, and a new one, after its signer has expired', async () => {
+test('a release reaches an offline node and a new node after its signer has expired', async () => {
   const { clock, web, deploy, expire, versions } = await startCluster(ada, 5 * minute);
   web[1].crash();
   await clock.run(2 * minute);
@@ -102,7 +102,7 @@ test('a release reaches a node that was away, and a new one, after its signer ha
   expect(versions()).toEqual(['2', '2']);
 });
 
-test('a sensitive spec does not outlive its signer, and status says what to sign again', async () => {
+test('a sensitive spec does not outlive its signer, and status reports what to re-sign', async () => {
   const { world, clock, web, expire, versions, problems, deploy } = await startCluster(ada);
   const { trust } = world;
   world.isSensitive = true;
@@ -137,7 +137,7 @@ test('a sensitive spec that was admitted and abandoned cannot be committed after
   expect(await rogue.send('commit', { envelope: committed(sealed) })).toMatchObject(expired);
 });
 
-test('status says that a release of a removed operator must be signed again', async () => {
+test('status reports that a removed operator’s release must be signed again', async () => {
   const { world, clock, web, problems } = await startCluster();
   world.trust = parseTrust({ operators: bob.line });
 
@@ -150,7 +150,7 @@ test('status says that a release of a removed operator must be signed again', as
   ]);
 });
 
-test('a rollout that began in time ends, although its signer expires meanwhile', async () => {
+test('a rollout that started in time finishes, even if its signer expires in the meantime', async () => {
   const { world, web, ops, deploy, versions } = await startCluster(ada, 3 * second);
   world.isSensitive = true;
 
@@ -163,7 +163,7 @@ test('a rollout that began in time ends, although its signer expires meanwhile',
     expect(machine.engine().parts.store.newest('shop')?.version).toBe('2');
 });
 
-test.for(['original', 'undoes'] as const)('a backdated %s is no evidence', async (field) => {
+test.for(['original', 'undoes'] as const)('a backdated %s is not valid evidence', async (field) => {
   const { ops, rogue, expire, backdated } = await startCluster();
   await expire();
   const flag = field === 'original' ? { isKept: true } : { isRollback: true };
@@ -177,7 +177,7 @@ test.for(['original', 'undoes'] as const)('a backdated %s is no evidence', async
   expect(await rogue.send('commit', { envelope: committed(sealed) })).toMatchObject(expired);
 });
 
-test('specs that a node has seen in time remain evidence for a rollback', async () => {
+test('specs that a node saw before the expiry remain valid evidence for a rollback', async () => {
   const { world, ops, web, rogue, deploy, expire } = await startCluster(ada);
   const { store } = web[0].engine().parts;
   const original = store.newest('shop')?.envelope.spec;

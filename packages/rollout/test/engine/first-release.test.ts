@@ -16,7 +16,7 @@ async function withNewNode() {
 }
 
 describe('the first release on a node', () => {
-  test('waits for a file that is slow to come, says so, and starts without backoff', async () => {
+  test('waits for a slow file, reports that, and starts without backoff', async () => {
     const { world, service, problem } = await withNewNode();
     service.refusals.files = 'it is not a recipient';
     await world.clock.run(3 * minute);
@@ -28,7 +28,7 @@ describe('the first release on a node', () => {
     expect(service.started).toEqual(['a', '1']);
   });
 
-  test('waits until the other plugin knows which files there are', async () => {
+  test('waits until the other plugin knows which files exist', async () => {
     const { world, web, service, problem } = await withNewNode();
     world.network.drops = ({ plugin, from, name }) =>
       plugin === 'files' && from === web[2] && name === 'specs';
@@ -41,7 +41,7 @@ describe('the first release on a node', () => {
     expect(service.started).toEqual(['a', '1']);
   });
 
-  test('is left out of a deploy while it lacks a file, and follows by itself', async () => {
+  test('is excluded from a deploy while a file is missing, and then reconciles', async () => {
     const { world, service, deploy } = await withNewNode();
     service.refusals.files = 'it is not a recipient';
     await world.clock.run(minute);
@@ -57,7 +57,7 @@ describe('the first release on a node', () => {
     expect(service.started).toEqual(['a', '2']);
   });
 
-  test('is not held up by a file that cannot reload a service without a release', async () => {
+  test('is not blocked by a file that cannot reload a service without a release', async () => {
     const { world, web, service } = await withNewNode();
     await world.until(() => web[2].agent?.isStarted);
     const start = () => Promise.reject(new Error('shop is not running'));

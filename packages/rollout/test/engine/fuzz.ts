@@ -23,17 +23,21 @@ import { epochMs, second } from './world/clock.js';
 import { committed, Rogue, type Sealed, seal } from './world/rogue.js';
 import { World } from './world/world.js';
 
-/** A node that has stored the newest spec ignores much. So a new one starts after this many inputs. */
+/**
+ * A node ignores most input once it has stored the newest spec, so it is replaced after this many
+ * inputs.
+ */
 const nodeInputs = 50;
 
 /**
- * Gives a node all that members and clients can send about rollouts, with damage in the spec or anywhere else. The sender even has the
- * rollout keys. The node must not throw, and may only store or carry out what an operator has really signed.
+ * Feeds a node every rollout message that members and clients can send, with corruption in the spec
+ * or anywhere else. The sender even has the rollout keys. The node must not throw, and may only
+ * store or execute what an operator really signed.
  */
 export const rolloutMessages: FuzzTarget = async (keys, verifier) => {
   const operators = await withoutFiles(verifier);
   const specs = signSpecs(keys);
-  // It is not among the specs that the node may accept.
+  // The node must never accept this spec.
   const dryRun = seal({ atMs: Date.now(), version: 'dry', isDryRun: true }, (all) =>
     pick(keys).order(all),
   );
@@ -62,20 +66,20 @@ export const rolloutMessages: FuzzTarget = async (keys, verifier) => {
   };
 };
 
-/** Reading a file takes real time, for which the virtual clock would not wait. */
+/** Reading a file takes real time, which the virtual clock would not wait for. */
 async function withoutFiles({ policy }: Operators): Promise<Operators> {
   const trust = parseTrust(await readTrustFiles(policy.files));
   return new Operators({
     policy: () => policy,
     self: () => ({ name: 'web-1', tags: {} }),
     trust: async () => trust,
-    // Otherwise a damaged signature that passes would be refused as a replay.
+    // Otherwise a corrupt signature that passes verification would be refused as a replay.
     used: { add: async () => undefined },
     audit: { write: async () => {} },
   });
 }
 
-/** A deploy by each key, and a rollback that is based on two of them. */
+/** Signs a deploy with each key, and a rollback based on two of them. */
 function signSpecs(keys: readonly TestKey[]): Sealed[] {
   const startMs = Date.now() - keys.length - 1;
   const sign = (key: TestKey, index: number, fields = {}) =>
@@ -95,7 +99,7 @@ function damaged({ envelope, key }: Sealed): Sealed {
   return { id: specIdOf(spec), envelope: { ...envelope, spec }, key };
 }
 
-/** `start` is the request of a client. The reply to `specs` takes the same path as a `commit`. */
+/** `start` is a client request. The reply to `specs` takes the same code path as a `commit`. */
 type InputName = MessageName | 'start';
 
 function inputsWith(sealed: Sealed, rogue: Rogue): [InputName, object][] {
@@ -162,7 +166,7 @@ async function startNode(operators: Operators, signed: readonly Sealed[]) {
   ];
   const world = new World({ machines, operators });
   const victim = world.machine('web-1');
-  // The verifier of the fuzzer has the real clock.
+  // The fuzzer's verifier uses the real clock.
   victim.clockErrorMs = Date.now() - epochMs;
   world.isContentEverywhere = true;
   await world.clock.run(second);
@@ -190,7 +194,7 @@ async function startNode(operators: Operators, signed: readonly Sealed[]) {
     return true;
   }
 
-  /** Resolves to whether the input could be read. */
+  /** Resolves to whether the input could be parsed. */
   async function take(name: InputName, text: string): Promise<boolean> {
     const isRead = await world.finish(deliver(name, text));
     for (const { envelope } of engine.specs) check(envelope);

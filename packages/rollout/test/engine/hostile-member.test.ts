@@ -17,7 +17,7 @@ const mallory = new TestOperator('mallory');
 
 const rejected = (code: string) => ({ status: 'rejected', code, message: expect.any(String) });
 
-/** What a member knows of a rollout that it does not coordinate. */
+/** What a member knows about a rollout that it does not coordinate. */
 const withoutKey = (sealed: Sealed): Sealed => ({ ...sealed, key: new RolloutKey() });
 
 async function startVictim(options: { readonly isSigned?: boolean } = {}) {
@@ -41,7 +41,7 @@ async function startVictim(options: { readonly isSigned?: boolean } = {}) {
   };
 }
 
-test('a member that knows a spec but not its key can neither start, perform, undo nor end its rollout', async () => {
+test('a member that knows a spec but not its key cannot start, run, undo or finish its rollout', async () => {
   const { clock, rogue, spec, started } = await startVictim();
   await rogue.deploy(spec('1'));
   const next = spec('2');
@@ -75,7 +75,7 @@ test('a spec that no operator has signed is rejected and audited, despite a vali
   expect(audit.map(({ result }) => result)).toEqual(['refused', 'refused']);
 });
 
-test('a spec that has succeeded is neither undone nor applied over a change by hand', async () => {
+test('a committed spec can neither be undone nor reapplied over a manual change', async () => {
   const { victim, rogue, spec, started, audit } = await startVictim();
   await rogue.deploy(spec('1'));
   const current = spec('2');
@@ -92,7 +92,7 @@ test('a spec that has succeeded is neither undone nor applied over a change by h
 });
 
 test.for([false, true])(
-  'undoing a spec for the version that runs does not bring an older one (drift: %s)',
+  'undoing a spec for the running version does not restore an older one (drift: %s)',
   async (hasDrift) => {
     const { victim, rogue, spec } = await startVictim();
     await rogue.deploy(spec('1'));
@@ -108,7 +108,7 @@ test.for([false, true])(
   },
 );
 
-test('a spec that was held back cannot replace a newer one', async () => {
+test('a withheld spec cannot replace a newer one', async () => {
   const { rogue, spec, started } = await startVictim();
   const older = spec('1');
   await rogue.deploy(spec('2'));
@@ -126,7 +126,7 @@ test('an unsigned spec from the far future is not stored, because nothing could 
   expect(await rogue.send('commit', { envelope })).toEqual(rejected('clock-skew'));
 });
 
-test('a recorded unlock does not stop later deploys', async () => {
+test('a replayed unlock does not stop later deploys', async () => {
   const { world, clock, client, begin } = await runningCluster(2);
   const recorded: Query[] = [];
   world.network.drops = (query) => query.name === 'unlock' && recorded.push(query) === 0;
@@ -144,7 +144,7 @@ test('a recorded unlock does not stop later deploys', async () => {
   expect((await world.finish(later)).end?.result).toBe('succeeded');
 });
 
-test.for(['cancel', 'unlock'] as const)('%s needs the signature of an operator', async (verb) => {
+test.for(['cancel', 'unlock'] as const)('%s requires an operator’s signature', async (verb) => {
   const { world, ops, client } = await runningCluster(2);
   const started = await world.finish(client.update('shop', '2'));
   const fields = { verb, action: 'deploy', resource: 'shop', rollout: started.rollout, by: 'ada' };
@@ -158,7 +158,7 @@ test.for(['cancel', 'unlock'] as const)('%s needs the signature of an operator',
   expect((await world.finish(client.follow(started))).end?.result).toBe('succeeded');
 });
 
-test('a member cannot install a failed release later, even on a node that missed the end', async () => {
+test('a member cannot install a failed release later, even on a node that missed the abort', async () => {
   const { world, clock, web, deploy, versions } = await runningCluster(3);
   const recorded: Query[] = [];
   world.network.drops = (query) => {
@@ -185,7 +185,7 @@ test('a member cannot install a failed release later, even on a node that missed
   expect(versions()).toEqual(['1', '1', '1']);
 });
 
-test('a step that was held back is void once its lease has expired', async () => {
+test('a withheld step is invalid once its lease has expired', async () => {
   const { clock, rogue, spec, started } = await startVictim();
   const sealed = spec('1');
   await rogue.lease(sealed);
@@ -197,21 +197,21 @@ test('a step that was held back is void once its lease has expired', async () =>
   expect(started).toEqual([]);
 });
 
-test('a spec that is padded beyond the size of a message is not read', () => {
+test('a spec that is padded beyond the message size limit is rejected', () => {
   const { envelope } = seal({ version: '1', atMs: 1 });
 
   expect(readSpec(envelope)).toBeDefined();
   expect(readSpec({ ...envelope, previous: { command: '\x01'.repeat(20_000) } })).toBeUndefined();
 });
 
-test('a reply is read only up to its first mistake', () => {
+test('a reply is parsed only up to its first error', () => {
   const check = vi.fn(() => false);
 
   expect(readJson(z.array(z.custom(check)), '[1,2,3]')).toBeUndefined();
   expect(check).toHaveBeenCalledTimes(1);
 });
 
-test('made-up resources and history entries are not remembered', async () => {
+test('fabricated resources and history entries are not stored', async () => {
   const { victim, rogue, spec } = await startVictim();
   const current = spec('1');
   await rogue.deploy(current);
@@ -236,7 +236,7 @@ test('made-up resources and history entries are not remembered', async () => {
   expect(victim.engine().parts.history.idsOf('rollouts', 0)).toEqual([]);
 });
 
-test('the last message of a rollout can be sent, whatever reason a node gives', async () => {
+test('a rollout’s final message can be sent, no matter what reason a node gives', async () => {
   const { world, web, begin, latest } = await runningCluster(2);
   const rollout = begin('shop', '2');
   await world.until(() => latest()?.nodes[0]?.state === 'preparing');
@@ -248,7 +248,7 @@ test('the last message of a rollout can be sent, whatever reason a node gives', 
 });
 
 describe('a member that replays the spec of a repeated command', () => {
-  /** Deploys a version, and makes `web-1` pretend that it is still doing so. */
+  /** Deploys a version, and makes `web-1` pretend that the deploy is still running. */
   async function replaying(version: string) {
     const cluster = await runningCluster(2);
     const { world, web } = cluster;
@@ -268,7 +268,7 @@ describe('a member that replays the spec of a repeated command', () => {
     return { ...cluster, faked, repeat };
   }
 
-  test('gets no command to attach to a rollout that has been committed', async () => {
+  test('cannot make a command attach to a committed rollout', async () => {
     const { repeat } = await replaying('2');
 
     await expect(repeat()).rejects.toThrow('is ahead in the queue');
@@ -287,7 +287,7 @@ describe('a member that replays the spec of a repeated command', () => {
   });
 });
 
-test('no sequence of messages starts a forged spec, goes back behind a success, or repeats without end', async () => {
+test('no sequence of messages starts a forged spec, reverts a success, or repeats forever', async () => {
   let starts = 0;
   for (let seed = 1; seed <= 5; seed += 1) {
     const dice = new Clock(seed);
@@ -316,7 +316,7 @@ test('no sequence of messages starts a forged spec, goes back behind a success, 
   expect(starts).toBeGreaterThan(5);
 });
 
-test('no damaged message makes a node throw, or store what was not signed', async () => {
+test('no corrupt message makes a node throw or store something unsigned', async () => {
   const outcomes = await fuzz(rolloutMessages, 1_000);
 
   expect(outcomes.get('message: damaged, but read')).toBeGreaterThan(30);

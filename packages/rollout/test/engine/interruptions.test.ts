@@ -9,7 +9,7 @@ describe('a target whose plugin stops while its agent keeps the lease', () => {
   test.for([
     ['preparing', 'unreachable'],
     ['applying', 'failed'],
-  ] as const)('while it is %s does not hold up the rollout forever', async ([state, end]) => {
+  ] as const)('while it is %s does not block the rollout forever', async ([state, end]) => {
     const { world, web, begin, latest } = await runningCluster(3);
     const rollout = begin('shop', '2');
     await world.until(() =>
@@ -49,7 +49,7 @@ test('a target does not apply if a reload has moved the resource to a service th
   expect(web[2].service().installed.files).toBeUndefined();
 });
 
-test('a step ends even if its outcome cannot be audited', async () => {
+test('a step finishes even if its outcome cannot be audited', async () => {
   const { web, deploy, versions } = await runningCluster(2);
   vi.spyOn(web[0].disk.audit, 'push').mockImplementation((entry) => {
     if (entry.result !== 'accepted') throw new Error('input/output error');
@@ -75,7 +75,7 @@ test('a rollback after a deploy whose coordinator has died keeps the good releas
   await world.until(() => versions().every((version) => version === '2'), 2 * minute);
 });
 
-test('an unlock that comes after the commit says so', async () => {
+test('an unlock that arrives after the commit reports that', async () => {
   const { world, ops, client } = await runningCluster(2);
   world.network.drops = ({ name }) => name === 'commit';
   const rollout = await world.finish(client.update('shop', '2'));
@@ -97,7 +97,7 @@ test('a hotfix for a service that flaps everywhere is not rolled back', async ()
   expect(versions()).toEqual(['2', '2']);
 });
 
-test('a canary that has died during the pause proves nothing', async () => {
+test('a canary that died during the pause proves nothing', async () => {
   const { world, clock, web, client, latest } = await runningCluster(6);
   const plan = { batch: '100%', pauseMs: 5 * minute };
   const rollout = await world.finish(client.update('shop', '2', { plan }));
@@ -114,7 +114,7 @@ test('a canary that has died during the pause proves nothing', async () => {
 });
 
 describe('a command does not attach', () => {
-  test('to a rollout that a member has made up', async () => {
+  test('to a rollout that a member has fabricated', async () => {
     const { world, web, ops, client, latest } = await runningCluster(2);
     const change = { type: 'update', resource: 'shop', version: '2', content: {}, to: {} } as const;
     const { id, ...earlier } = latest() as NonNullable<ReturnType<typeof latest>>;
@@ -137,7 +137,7 @@ describe('a command does not attach', () => {
     expect(turn.status).toBe('waiting');
   });
 
-  test('to a rollout that has ended, but has left a lease behind', async () => {
+  test('to a finished rollout that has left a lease behind', async () => {
     const { world, clock, client } = await runningCluster(2);
     world.network.drops = ({ name }) => name === 'release';
     const first = await world.finish(client.update('shop', '2'));
@@ -150,7 +150,7 @@ describe('a command does not attach', () => {
   });
 });
 
-test('a rollout whose commit nobody accepts has not succeeded', async () => {
+test('a rollout does not succeed if no member accepts its commit', async () => {
   const { world, web, ops, begin, versions } = await runningCluster(2);
   const progress = begin('shop', '2');
   await world.until(() => versions().every((version) => version === '2'));

@@ -46,7 +46,7 @@ test.for(Object.keys(faults))(
 );
 
 test.for(['running', 'failed', 'shut down'])(
-  'a deploy does not take the only other server while one in maintenance is %s',
+  'a deploy does not take down the only other server while one in maintenance is %s',
   async (fault) => {
     const { clock, web, deploy } = await runningCluster(2);
     beginMaintenance(web[1]);

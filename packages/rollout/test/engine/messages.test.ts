@@ -3,8 +3,8 @@ import { engineMessages, type MessageName } from '../../src/protocol/messages.js
 import { isProven } from '../../src/protocol/rollout-key.js';
 import { readSpec, type Spec } from '../../src/protocol/spec.js';
 
-// What members of protocol version 1 send. A cluster is updated node by node, so later releases must understand it: new fields are
-// optional, and nothing here ever changes.
+// Messages as sent by members with protocol version 1. A cluster is upgraded node by node, so later
+// releases must understand them. New fields must be optional, and nothing here may ever change.
 
 const command =
   '{"atMs":5,"resource":"shop","to":{"role":"web"},"version":"1.2","content":{},"by":"ada@ops","plan":{"canary":1,"batch":"25%","maxFailures":0},"before":{"version":"1.1","content":{}},"rolloutKey":"iojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1w"}';
@@ -59,7 +59,7 @@ test.for<[MessageName, input: object, reply: unknown]>([
   ['historyIds', { sinceMs: 0, log: 'rollouts' }, [id]],
   ['historyEntries', { ids: [id] }, [entry]],
 ])(
-  '%s of version 1 is understood, with unknown fields too, and of another version is not',
+  '%s is accepted in version 1, even with unknown fields, and rejected in other versions',
   ([message, fields, reply]) => {
     const { input, output } = engineMessages[message];
 
@@ -72,7 +72,7 @@ test.for<[MessageName, input: object, reply: unknown]>([
   },
 );
 
-test('specs and proofs of version 1 are understood', () => {
+test('specs and proofs from version 1 are accepted', () => {
   const spec = readSpec(envelope) as Spec;
 
   expect(spec).toMatchObject({ id, version: '1.2', before: { version: '1.1' } });

@@ -7,12 +7,12 @@ import { minute, second } from './world/clock.js';
 import { runningCluster, statesOf } from './world/cluster.js';
 import { Rogue, seal } from './world/rogue.js';
 
-/** Version 1 has migrated on `web-1`. `later` lists the migrations since then. */
+/** Version 1 has been migrated on `web-1`. `later` lists the migrations since then. */
 async function migratingCluster(size: number, migrateMs = 20 * second) {
   const cluster = await runningCluster(size, { migrateMs });
   const { world, client } = cluster;
   const later = () => world.database.log.slice(1);
-  /** Starts a deploy of version 2, and resolves when its migration runs. */
+  /** Starts a deploy of version 2, and resolves once its migration is running. */
   async function untilMigrating() {
     const rollout = await world.finish(client.update('shop', '2'));
     await world.until(() => later().length > 0);
@@ -112,7 +112,7 @@ describe('a migration', () => {
     expect(later()).toEqual([]);
   });
 
-  test('that fails stops the deploy with its output, whatever failures are allowed', async () => {
+  test('that fails stops the deploy with its output, regardless of the allowed failures', async () => {
     const { world, deploy, versions, later } = await migratingCluster(3);
     world.database.failures.set('2', new StepError('exit status 1', 'duplicate column'));
 
@@ -126,7 +126,7 @@ describe('a migration', () => {
     expect(later()).toHaveLength(2);
   });
 
-  test.for(['web-1', 'ops'])('does not start if %s cannot write that down', async (name) => {
+  test.for(['web-1', 'ops'])('does not start if %s cannot persist its record', async (name) => {
     const { world, begin, latest, later } = await migratingCluster(2);
     const progress = begin('shop', '2');
     await world.until(() => latest()?.version === '2' && latest()?.nodes[0]?.state === 'preparing');
@@ -148,7 +148,7 @@ describe('a migration', () => {
   });
 });
 
-describe('an interrupted migration has an unknown outcome, and only the command runs it again', () => {
+describe('an interrupted migration has an unknown outcome, and reruns only if the command is repeated', () => {
   type Cluster = Awaited<ReturnType<typeof migratingCluster>>;
 
   test.for<[string, (cluster: Cluster) => void]>([
@@ -193,7 +193,7 @@ describe('an interrupted migration has an unknown outcome, and only the command 
 });
 
 describe('a running migration', () => {
-  test('is followed to its end by a coordinator that has restarted', async () => {
+  test('is tracked to completion by a restarted coordinator', async () => {
     const { world, ops, client, later, untilMigrating } = await migratingCluster(2);
     const rollout = await untilMigrating();
 
@@ -203,7 +203,7 @@ describe('a running migration', () => {
     expect(later()).toHaveLength(1);
   });
 
-  test('is unknown to a coordinator that was down for long, and its success counts', async () => {
+  test('is reported as unknown after a long coordinator outage, but its success still counts', async () => {
     const { world, ops, client, deploy, later, untilMigrating } = await migratingCluster(2);
     const rollout = await untilMigrating();
 
@@ -232,7 +232,7 @@ describe('a running migration', () => {
   test.for([
     ['2', ['2 on web-1']],
     ['3', ['2 on web-1', '3 on web-2']],
-  ] as const)('holds up a deploy of %s to other nodes after an unlock', async ([version, runs]) => {
+  ] as const)('blocks a deploy of %s to other nodes after an unlock', async ([version, runs]) => {
     const { world, web, client, later, untilMigrating } = await migratingCluster(3, 2 * minute);
     await world.finish(client.operator.control('unlock', 'shop', await untilMigrating()));
     const other = new Client(web[2]);

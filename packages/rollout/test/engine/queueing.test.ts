@@ -6,7 +6,7 @@ import { runningCluster } from './world/cluster.js';
 
 const quick = { canary: 0, batch: '100%' };
 
-test('of simultaneous deploys that do not wait, exactly one runs', async () => {
+test('exactly one of several concurrent deploys runs if none of them waits', async () => {
   const { world, clock, web, ops } = await runningCluster(3, { isSigned: false });
 
   for (let race = 0; race < 25; race += 1) {
@@ -30,7 +30,7 @@ test('of simultaneous deploys that do not wait, exactly one runs', async () => {
   }
 });
 
-test('simultaneous deploys that wait both succeed, and a rollback leads to the first', async () => {
+test('concurrent deploys that wait both succeed, and a rollback restores the first', async () => {
   const { world, web, rollback, versions } = await runningCluster(2);
 
   for (let race = 0; race < 5; race += 1) {
@@ -47,7 +47,7 @@ test('simultaneous deploys that wait both succeed, and a rollback leads to the f
   }
 });
 
-test('commands get their turn in the order of their arrival', async () => {
+test('queued commands run in order of arrival', async () => {
   const { world, clock, web, ops, begin } = await runningCluster(3);
   const commands = [begin('shop', '2')];
 
@@ -61,7 +61,7 @@ test('commands get their turn in the order of their arrival', async () => {
   expect(web[1].service().started).toEqual(['1', '2', '3', '4', '5']);
 });
 
-test('repeating a command that is running attaches to it, also through another agent', async () => {
+test('repeating a running command attaches to it, even through another agent', async () => {
   const { world, web, client } = await runningCluster(2);
   const first = await world.finish(client.update('shop', '2'));
 
@@ -70,7 +70,7 @@ test('repeating a command that is running attaches to it, also through another a
   expect(repeated).toEqual({ ...first, isAttached: true });
 });
 
-test('a command that stops waiting does not hold up the one behind it', async () => {
+test('a command that stops waiting does not block the next one', async () => {
   const { world, clock, web, begin, versions } = await runningCluster(2);
   void begin('shop', '2');
   await clock.run(second);
@@ -108,7 +108,7 @@ test('a rollback does not queue behind another deploy of its app, which it would
   expect(versions()).toEqual(['3', '2']);
 });
 
-test('a deploy that finds all leases taken gives up at once, whichever ID is lower', async () => {
+test('a deploy that finds all leases taken gives up immediately, whichever ID is lower', async () => {
   const { world, clock, web, client } = await runningCluster(2);
   const late = new Client(web[1]);
   const { start } = late.requests;

@@ -10,7 +10,7 @@ const startsOf = (web: readonly Machine[]) => web.map((each) => each.service().s
 const settingsOf = (web: readonly Machine[]) => web.map((each) => each.service().appliedSettings);
 
 describe('a restart', () => {
-  test('starts the version that each node has, and leaves the desired state alone', async () => {
+  test('starts each node’s installed version, and leaves the desired state unchanged', async () => {
     const { world, web, ops, deploy, restart } = await runningCluster(3);
     await deploy('2', { to: { zone: 'a' } });
     const digestsOf = () => world.machines.map((each) => each.engine().parts.store.digest);
@@ -60,7 +60,7 @@ describe('a restart', () => {
     expect(world.monitor.announcements).toEqual([]);
   });
 
-  test('does not count a node that is not meant to have a release as a server', async () => {
+  test('does not count a node as a server if it is not meant to have a release', async () => {
     const { deploy, restart } = await emptyCluster(2);
     await deploy('1', { to: { zone: 'a' } });
 
@@ -74,7 +74,7 @@ describe('a restart', () => {
     expect((await restart()).end?.code).toBe('last-serving-node');
   });
 
-  test('leaves out a node that refuses the version that it has', async () => {
+  test('excludes a node that refuses its installed version', async () => {
     const { web, restart } = await runningCluster(3);
     web[1].refusal = 'it lacks a secret';
 
@@ -82,7 +82,7 @@ describe('a restart', () => {
     expect(startsOf(web)).toEqual(['1,1', '1', '1,1']);
   });
 
-  test('shows in the status, and waits for a running one instead of following it', async () => {
+  test('appears in the status, and waits for a running restart instead of attaching to it', async () => {
     const { world, web, client, restart } = await runningCluster(2);
     await world.finish(client.restart('shop'));
     await world.until(() => !web[0].service().isServing);
@@ -107,7 +107,7 @@ describe('a restart', () => {
     expect(statesOf(progress)).toEqual({ 'web-1': 'done', 'web-2': 'waiting', 'web-3': 'waiting' });
   });
 
-  test('is completed by a node whose agent has crashed during it', async () => {
+  test('is completed by a node whose agent crashed during it', async () => {
     const { world, web, client } = await runningCluster(2);
     const progress = client.follow(client.restart('shop'));
     await world.until(() => web[0].service().started.length === 2);
@@ -117,7 +117,7 @@ describe('a restart', () => {
     expect(statesOf(await world.finish(progress))).toEqual({ 'web-1': 'done', 'web-2': 'done' });
   });
 
-  test('cannot be committed, and confirms neither content nor targets', async () => {
+  test('cannot be committed, and is not evidence for content or targets', async () => {
     const { web } = await runningCluster(2);
     const atMs = web[0].clockMs();
     const restart = seal({ version: '9', atMs, isRestart: true });
@@ -137,7 +137,7 @@ describe('a restart', () => {
 });
 
 describe('a rollback', () => {
-  test('does not take a failed restart for a failed deploy', async () => {
+  test('does not mistake a failed restart for a failed deploy', async () => {
     const { web, deploy, restart, rollback, versions } = await runningCluster(2);
     await deploy('2');
     web[0].service().settings = 'bad';
@@ -149,7 +149,7 @@ describe('a rollback', () => {
     expect(versions()).toEqual(['1', '1']);
   });
 
-  test('still knows of a failed deploy after a restart', async () => {
+  test('still detects a failed deploy after a restart', async () => {
     const { deploy, restart, rollback } = await runningCluster(2);
     await deploy('2');
     await deploy('bad');
@@ -158,7 +158,7 @@ describe('a rollback', () => {
     await expect(rollback()).rejects.toThrow('nothing to roll back: shop bad did not succeed');
   });
 
-  test('still knows of a deploy whose coordinator has died after a restart', async () => {
+  test('still detects a deploy whose coordinator died, even after a restart', async () => {
     const { world, web, ops, client, deploy, versions } = await runningCluster(2);
     await deploy('2');
     await world.finish(client.update('shop', '3'));
@@ -199,13 +199,13 @@ describe.for(['restart', 'repeated deploy'])('a %s that applies new settings', (
   });
 });
 
-describe('a node that refreshes an app by itself', () => {
+describe('a node that refreshes an app automatically', () => {
   function changeSettings(machine: Machine, settings: string): void {
     Object.assign(machine.service(), { settings, refreshesSettings: true });
     machine.engine().refresh();
   }
 
-  test('restores the same version after a failure, says so, and backs off', async () => {
+  test('restores the same version after a failure, reports it, and backs off', async () => {
     const { world, web, deploy } = await runningCluster(2);
     await deploy('2');
 

@@ -5,7 +5,7 @@ import { runningCluster, statesOf } from './world/cluster.js';
 
 describe('rollback', () => {
   test.for([true, false])(
-    'leads to the previous version, also when repeated (signed: %s)',
+    'restores the previous version, even when repeated (signed: %s)',
     async (isSigned) => {
       const { deploy, rollback, versions } = await runningCluster(3, { isSigned });
       expect((await deploy('2')).end).toEqual({ result: 'succeeded', atMs: expect.any(Number) });
@@ -22,7 +22,7 @@ describe('rollback', () => {
     ['a new version', '3', {}, '2'],
     ['the same version again', '2', {}, '1'],
     ['other content under the same name', '2', { size: 1 }, '2'],
-  ] as const)('after %s leads to what ran before it', async ([, version, content, back]) => {
+  ] as const)('after %s restores what ran before it', async ([, version, content, back]) => {
     const { world, client, deploy } = await runningCluster(1);
     await deploy('2');
     const change = { type: 'update', resource: 'shop', version, content, to: {} } as const;
@@ -32,7 +32,7 @@ describe('rollback', () => {
     expect(turn).toMatchObject({ draft: { before: { version: back, content: {} } } });
   });
 
-  test('does nothing after a deploy that was rolled back automatically, unless it names the version', async () => {
+  test('does nothing after an automatic rollback, unless the version is specified', async () => {
     const { world, web, deploy, rollback, versions } = await runningCluster(2);
     await deploy('2');
     await deploy('bad');
@@ -79,7 +79,7 @@ describe('a node that dies', () => {
     ['crash', 3],
     ['leave', 3],
   ] as const)(
-    '(%s) while it waits for its turn is skipped and named, with %i servers',
+    '(%s) while waiting for its turn is skipped and reported, with %i servers',
     async ([how, size]) => {
       const { world, web, begin, versions } = await runningCluster(size);
       const rollout = begin('shop', '2');
@@ -95,7 +95,7 @@ describe('a node that dies', () => {
     },
   );
 
-  test('during its step has failed as soon as the cluster knows', async () => {
+  test('during its step counts as failed as soon as the cluster detects it', async () => {
     const { world, web, ops, begin, latest } = await runningCluster(3);
     void begin('shop', '2');
     await world.until(() => !web[0].service().isServing);
@@ -106,7 +106,7 @@ describe('a node that dies', () => {
     await world.until(() => latest()?.nodes[0]?.state === 'failed', 4 * second);
   });
 
-  test('with most others interrupts the rollout, and the rest returns to the desired state', async () => {
+  test('along with most others interrupts the rollout, and the rest return to the desired state', async () => {
     const { world, web, begin, versions } = await runningCluster(5);
     const rollout = begin('shop', '2');
     await world.until(() => versions()[0] === '2');
@@ -122,7 +122,7 @@ describe('a node that dies', () => {
 });
 
 describe('a coordinator that restarts', () => {
-  test('every ten seconds keeps its leases, and still names the signer', async () => {
+  test('every ten seconds keeps its leases, and still reports the signer', async () => {
     const { world, clock, ops, begin, versions } = await runningCluster(8);
     const rollout = begin('shop', '2');
     await world.until(() => versions()[0] === '2');
@@ -156,9 +156,9 @@ describe('a coordinator that restarts', () => {
 });
 
 describe('a target that restarts', () => {
-  test('just before the end stores the spec all the same', async () => {
+  test('just before the end still stores the spec', async () => {
     const { world, web, begin, latest } = await runningCluster(3);
-    // Only the coordinator's last message may tell them.
+    // They must only learn it from the coordinator's final message.
     world.network.drops = ({ name }) => name === 'digest';
     const rollout = begin('shop', '2');
     await world.until(() => latest()?.nodes[2]?.phase === 'healthy for 3 of 4 s');
@@ -203,7 +203,7 @@ describe('a target that restarts', () => {
     },
   );
 
-  test('after a crash repeats its command once more, and waits for open requests first', async () => {
+  test('after a crash retries its command once, after draining', async () => {
     const { world, clock, web, begin } = await runningCluster(2);
     const { started } = web[0].service();
     const rollout = begin('shop', '2');
@@ -239,7 +239,7 @@ test.for(['inspect', 'survey', 'acquire', 'admit', 'step', 'poll', 'commit', 're
   },
 );
 
-test('a node that is on its way to another version gets the desired one', async () => {
+test('a node that is switching to another version ends up with the desired one', async () => {
   const { world, web, client, deploy, versions } = await runningCluster(2);
   const rollout = await world.finish(client.update('shop', '2'));
   await world.until(() => !web[0].service().isServing);
@@ -249,7 +249,7 @@ test('a node that is on its way to another version gets the desired one', async 
   expect(versions()).toEqual(['1', '1']);
 });
 
-test('a node that a new coordinator could not reach a moment ago takes part in the next rollout', async () => {
+test('a node that a new coordinator just failed to reach takes part in the next rollout', async () => {
   const { world, clock, web, ops, deploy, versions } = await runningCluster(2);
   web[1].isDeafTo.add(ops);
   ops.recreate(0);
@@ -263,7 +263,7 @@ test('a node that a new coordinator could not reach a moment ago takes part in t
   expect(versions()).toEqual(['2', '2']);
 });
 
-test('a failed node has the others undone', async () => {
+test('a failed node causes the others to be undone', async () => {
   const { web, deploy, versions } = await runningCluster(3);
   web[2].disk.isFull = true;
 
@@ -275,7 +275,7 @@ test('a failed node has the others undone', async () => {
   expect(web[2].service().started).toEqual(['1']);
 });
 
-test('a version that fills the disk is taken back', async () => {
+test('a version that fills the disk is rolled back', async () => {
   const { world, web, begin, versions } = await runningCluster(2);
   const rollout = begin('shop', '2');
   await world.until(() => versions()[0] === '2');
@@ -297,7 +297,7 @@ test.for([
   [1, 'succeeded', '2'],
   [2, 'failed', '1'],
 ] as const)(
-  'a spec that is in the future for %i of 3 nodes has %s',
+  'a spec that is dated in the future for %i of 3 nodes has %s',
   async ([count, result, version]) => {
     const { web, deploy, versions } = await runningCluster(3);
     for (const machine of web.slice(0, count)) machine.clockErrorMs = -60 * minute;
@@ -308,7 +308,7 @@ test.for([
   },
 );
 
-test('a node that refuses the content is left out and named', async () => {
+test('a node that refuses the content is excluded and reported', async () => {
   const { web, deploy, versions } = await runningCluster(3);
   web[1].refusal = 'wrong architecture';
 
@@ -335,7 +335,7 @@ describe('a rollout that pauses after its canary', () => {
     ['promote', { result: 'succeeded' }, '2'],
     ['cancel', { result: 'canceled', reason: 'canceled by ada' }, '1'],
     [undefined, { result: 'canceled', code: 'pause-expired' }, '1'],
-  ] as const)('after %s ends as %o', async ([verb, end, version]) => {
+  ] as const)('after %s finishes as %o', async ([verb, end, version]) => {
     const { world, web, client, rollout, versions } = await paused();
 
     if (verb) await world.finish(new Client(web[2]).operator.control(verb, 'shop', rollout));
@@ -344,7 +344,7 @@ describe('a rollout that pauses after its canary', () => {
     expect(versions()).toEqual([version, version, version]);
   });
 
-  test('fails if the canary becomes unhealthy meanwhile', async () => {
+  test('fails if the canary becomes unhealthy during the pause', async () => {
     const { world, web, client, rollout, versions } = await paused();
 
     web[0].service().sicken('until restarted');

@@ -8,7 +8,8 @@ import { World } from './world/world.js';
 
 const title = 'deploy, status and history work on %i nodes with 63-character names';
 
-// 260 nodes need a second page of progress. From about 950 on, their names alone would exceed the limit of a message.
+// 260 nodes need a second page of progress. From about 950 nodes, the names alone would exceed the
+// message size limit.
 test.for([260])(title, { timeout: 300_000 }, checkLargeCluster);
 test.for([2_000])(title, { timeout: 600_000, tags: ['nightly'] }, checkLargeCluster);
 
@@ -42,7 +43,7 @@ async function checkLargeCluster(size: number): Promise<void> {
   expect(history.entries).toMatchObject([{ result: 'succeeded', nodes: { count: size } }]);
 }
 
-test('history transfers each entry once, however many nodes have it', async () => {
+test('history transfers each entry once, no matter how many nodes have it', async () => {
   const { world, clock, web, ops, deploy } = await runningCluster(10, { isSigned: false });
   const plan = { canary: 0, batch: '100%' };
   for (const version of ['2', '3']) await deploy(version, { plan });

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { minute, second } from './world/clock.js';
 import { runningCluster } from './world/cluster.js';
 
-describe('a dead server keeps the last live one from being taken', () => {
+describe('a dead server prevents the last live one from being taken down', () => {
   const lastServing = { result: 'failed', code: 'last-serving-node' };
 
   test('if the live one was recreated, and has reconciled', async () => {
@@ -31,7 +31,7 @@ describe('a dead server keeps the last live one from being taken', () => {
   });
 
   test.for(['reconciliation', 'rollout'])(
-    'if the live one got its release by a %s while the other was down',
+    'if the live one got its release through a %s while the other was down',
     async (way) => {
       const { clock, web, deploy, versions } = await runningCluster(3);
       web[1].crash();
@@ -84,7 +84,7 @@ test('without -to, status lists a failed server, but no failed member that never
   ]);
 });
 
-test('without -to, status lists a failed server that the others have no room to remember', async () => {
+test('without -to, status lists a failed server that does not fit in the others’ peer lists', async () => {
   const { world, clock, web, client, deploy } = await runningCluster(10, { isSigned: false });
   await deploy('2', { to: {}, plan: { batch: '100%' } });
   world.machine('web-9').crash();

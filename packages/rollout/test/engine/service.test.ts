@@ -10,13 +10,13 @@ function open(settings: object, printed = '') {
   return health;
 }
 
-test('the reason of a failure names the address', async () => {
+test('the failure reason includes the URL', async () => {
   await expect(open({ health: 'tcp://127.0.0.1:1' }).check(signal)).rejects.toThrow(
     'tcp://127.0.0.1:1: connection refused',
   );
 });
 
-test('a failed command shows what it printed', async () => {
+test('a failed command shows its output', async () => {
   const { check } = open({ health: 'echo no database; exit 3' });
 
   await expect(check(signal)).rejects.toMatchObject({
@@ -35,7 +35,7 @@ test('the output of a service comes from its log, or from the command that start
   expect(await open({ health }).output(signal)).toContain("Set the 'log' option");
 });
 
-test('the reason has neither the login nor the query of the address', async () => {
+test('the reason omits the URL’s credentials and query string', async () => {
   const health = 'http://ada:secret@127.0.0.1:1/health?key=secret';
   const service = healthOf(z.strictObject(serviceShape).parse({ health }));
 

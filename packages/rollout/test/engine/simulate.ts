@@ -18,17 +18,17 @@ const settleLimitMs = 40 * minute;
 const lookMs = 5 * second;
 
 export interface SimulationResult {
-  /** The broken invariants, with the first occurrence of each. */
+  /** The violated invariants, with the first occurrence of each. */
   readonly violations: Readonly<Record<string, string>>;
-  /** How often each kind of thing has happened, such as `update succeeded` or `fault: crash`. */
+  /** Counts by kind of event, such as `update succeeded` or `fault: crash`. */
   readonly counts: ReadonlyMap<string, number>;
 }
 
 /**
- * Runs operators against a random cluster in which everything goes wrong for a while. Then the faults end, all nodes must converge, and
- * one more deploy must succeed. The same seed always tells the same story.
+ * Runs operators against a random cluster while injecting faults. Once the faults stop, all nodes
+ * must converge, and one more deploy must succeed. The run is deterministic for a given seed.
  *
- * @param tell Gets each line of the story.
+ * @param tell Called with each line of the trace.
  */
 export function simulate(seed: number, tell?: (line: string) => void): Promise<SimulationResult> {
   return new Simulation(seed, tell).run();
@@ -114,7 +114,7 @@ class Simulation {
       this.#world.violate('a deploy without faults fails', `${end?.result}: ${end?.reason}`);
   }
 
-  /** Often several people act at the same time. */
+  /** Several operators often act concurrently. */
   #keepOperating(): void {
     const { clock } = this.#world;
     clock.after(clock.between(5, 80) * second, () => {
@@ -172,7 +172,7 @@ class Simulation {
       : client.update(resource, version, options);
   }
 
-  /** Mostly a new version. Some have been sent before, which must not migrate again. */
+  /** Usually a new version. Some are repeats, which must not be migrated again. */
   #someVersion(resource: string): string {
     const { clock, database } = this.#world;
     const earlier = database.runs.filter(({ spec }) => spec.resource === resource);
@@ -186,7 +186,7 @@ class Simulation {
     return version;
   }
 
-  /** Promotes most rollouts that pause, and cancels or unlocks a few at any time. */
+  /** Promotes most paused rollouts, and cancels or unlocks a few at random times. */
   #intervene({ operator }: Client, resource: string, rollout: RolloutRef): void {
     const world = this.#world;
     const { clock } = world;
@@ -197,7 +197,7 @@ class Simulation {
         () =>
           operator.control(verb, resource, rollout).then(
             () => world.count(verb, rollout.rollout.slice(0, 6)),
-            // The rollout may be over, or its coordinator down.
+            // The rollout may have finished, or its coordinator may be down.
             () => undefined,
           ),
       );
@@ -210,7 +210,10 @@ class Simulation {
   }
 }
 
-/** Mostly few servers, because that is where the last one matters. Some lack a plugin or an app. */
+/**
+ * Favors small clusters, where the last serving node matters. Some machines lack a plugin or an
+ * app.
+ */
 function randomMachines(dice: Clock, services: readonly string[]): MachineOptions[] {
   const servers = Array.from({ length: dice.pick([2, 2, 3, 3, 4, 5, 8]) }, (_, index) => ({
     name: `web-${index + 1}`,

@@ -12,7 +12,7 @@ import { simulate } from './simulate.js';
 
 const seeds = Array.from({ length: 12 }, (_, index) => index + 1);
 
-/** What the seeds must have exercised between them, and at least how often. */
+/** The minimum coverage that the seeds must achieve together. */
 const minimums = {
   'update succeeded': 60,
   'update failed': 10,
@@ -43,7 +43,7 @@ const minimums = {
 };
 
 // To see what happens in one seed: npm run simulate -- --rollouts --story --from=SEED
-test('rollouts succeed and keep their invariants, whatever goes wrong', {
+test('rollouts succeed and keep their invariants under faults', {
   timeout: 300_000,
 }, async () => {
   const totals = new Map<string, number>();

@@ -14,7 +14,7 @@ test('an overloaded node that keeps its lease gets time to admit the spec', asyn
   expect(versions()).toEqual(['2', '2']);
 });
 
-test('a rollout that no node admits in time names one of them', async () => {
+test('a rollout that no node admits in time reports one of those nodes', async () => {
   const { world, deploy } = await runningCluster(2);
   world.network.drops = ({ name }) => name === 'admit';
 

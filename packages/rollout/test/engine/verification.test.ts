@@ -5,14 +5,17 @@ import { runningCluster, statesOf } from './world/cluster.js';
 
 const damage = '1 file differs';
 
-/** Two servers that run version 1. Its files are damaged on `web-1`, which nobody knows yet. */
+/**
+ * Two servers that run version 1. Its files on `web-1` are damaged, but that has not been detected
+ * yet.
+ */
 async function damagedCluster(verifyMs = 3 * second) {
   const cluster = await runningCluster(2, { verifyMs });
   const { world, client, web } = cluster;
   const [victim] = web;
   victim.service().damage = damage;
 
-  /** Does what `status -verify` does. */
+  /** The equivalent of `status -verify`. */
   async function verify(id: string) {
     for (;;) {
       const { running, silent } = await world.finish(client.requests.verify({ id }));
@@ -40,7 +43,7 @@ test('after an unclean shutdown, a node finds damage and repairs it by reconcili
   expect(await problems()).toEqual([undefined, undefined]);
 });
 
-test('an intact node verifies itself after an unclean shutdown only, and restarts nothing', async () => {
+test('an intact node verifies itself only after an unclean shutdown, and restarts nothing', async () => {
   const { clock, victim, service, starts } = await damagedCluster();
   service.damage = undefined;
 
@@ -54,7 +57,7 @@ test('an intact node verifies itself after an unclean shutdown only, and restart
   expect(starts()).toEqual([1, 1]);
 });
 
-test('a clean stop does not cancel a verification or a repair that is due', async () => {
+test('a clean stop does not cancel a pending verification or repair', async () => {
   const { world, clock, victim, service, problems } = await damagedCluster();
   victim.refusal = 'not now';
 
@@ -70,7 +73,7 @@ test('a clean stop does not cancel a verification or a repair that is due', asyn
   expect(service.verifications).toBe(2);
 });
 
-test('what an operator finds is reported across restarts, and left for the operator to repair', async () => {
+test('damage that an operator finds is reported across restarts, and not repaired automatically', async () => {
   const { clock, victim, service, verify, problems, starts } = await damagedCluster();
   expect(await problems()).toEqual([undefined, undefined]);
 
@@ -87,14 +90,14 @@ test('what an operator finds is reported across restarts, and left for the opera
   expect(await problems()).toEqual([undefined, undefined]);
 });
 
-test('a node that does not answer a verification is named', async () => {
+test('reports a node that does not respond to a verification', async () => {
   const { ops, victim, verify } = await damagedCluster();
   victim.isDeafTo.add(ops);
 
   expect(await verify('first')).toEqual(['web-1']);
 });
 
-test('a flood of requests is served by two verifications', async () => {
+test('a flood of requests is coalesced into two verifications', async () => {
   const { clock, victim, service } = await damagedCluster();
 
   for (let count = 0; count < 30; count += 1) {
@@ -121,7 +124,7 @@ test.each([0, 40 * second, 150 * second])(
   },
 );
 
-test('a change does not wait for a verification, and outdates its result even if it is undone', async () => {
+test('a change does not wait for a verification, and invalidates its result even if it is undone', async () => {
   const { clock, victim, deploy, service, problems } = await damagedCluster(2 * minute);
   void victim.engine().messages.verify({ id: 'first' }, { from: 'ops' });
   const beganMs = clock.nowMs;

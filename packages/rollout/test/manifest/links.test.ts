@@ -9,7 +9,7 @@ import { directory, file, link, sorted } from './entries.js';
 
 const external = (...entries: Entry[]) => externalLinks(sorted(entries));
 
-test.each(['leak', '...'])('`..` behind a link to the top leaves the tree (%s)', (name) => {
+test.each(['leak', '...'])('`..` after a link to the root escapes the tree (%s)', (name) => {
   const target = `${'a/'.repeat(15)}${'../'.repeat(15)}etc/passwd`;
 
   const found = external(directory('etc'), file('etc/passwd'), link('a', '.'), link(name, target));
@@ -17,11 +17,11 @@ test.each(['leak', '...'])('`..` behind a link to the top leaves the tree (%s)',
   expect(found).toEqual([{ path: name, destination: `${'../'.repeat(15)}etc/passwd` }]);
 });
 
-test('a name that only starts with two dots is inside the tree', () => {
+test('a name that merely starts with two dots is inside the tree', () => {
   expect(external(directory('...'), link('a', '...'), link('b', '..c'))).toEqual([]);
 });
 
-test('each link of a chain that ends outside is reported, as in a venv', () => {
+test('reports each link in a chain that ends outside the tree, as in a venv', () => {
   const found = external(
     directory('bin'),
     link('bin/python', 'python3'),
@@ -40,7 +40,7 @@ test.each(['missing/..', 'file/..', 'usr/..', '/usr/../etc', '../shared/../x'])(
   },
 );
 
-test('a chain is followed as far as Linux follows it, and a loop leads nowhere', () => {
+test('follows a chain as far as Linux does, and treats a loop as dangling', () => {
   const chain = Array.from({ length: 40 }, (_, at) => link(`${at}`, at === 0 ? '/' : `${at - 1}`));
 
   expect(external(...chain)).toHaveLength(40);
@@ -78,10 +78,10 @@ function create(top: string, entries: readonly Entry[]): void {
   }
 }
 
-/** Where the system says that a path leads; undefined if it leads nowhere. */
+/** Resolves a path on the real file system. Returns undefined if it is dangling. */
 function realDestination(path: string): string | undefined {
   try {
-    // `realpath` is the C library's, so the kernel confirms that the path resolves.
+    // `realpath` comes from the C library, so also have the kernel confirm that the path resolves.
     statSync(path);
     return realpathSync.native(path);
   } catch {
@@ -98,7 +98,7 @@ function externalOrRefused(entries: readonly Entry[]) {
   }
 }
 
-test.skipIf(process.platform === 'win32')('links lead where the file system says', () => {
+test.skipIf(process.platform === 'win32')('links resolve as they do on the real file system', () => {
   const outside = join(realpathSync(tempDir()), 'outside');
   const top = join(outside, 'release');
   // Outside the tree, most names exist, so that a link that escapes is not merely dangling.

@@ -63,21 +63,21 @@ test.each([
   expect(() => decodeRoot(Buffer.from(root))).toThrow(ManifestError);
 });
 
-test('refuses a root whose pages would fill the memory, and a page that is not a list', () => {
+test('refuses a root whose pages would exhaust memory, and a page that is not an array', () => {
   const pages = Array(101).fill({ sha256: hash, size: chunkBytes });
 
   expect(() => decodeRoot(Buffer.from(JSON.stringify({ pages })))).toThrow('too large');
   expect(() => decodePage(Buffer.from('{"length":1e9}'))).toThrow(ManifestError);
 });
 
-test('equal content is one chunk, and cannot have two sizes', () => {
+test('identical content is a single chunk, and cannot have two sizes', () => {
   const a = file('a', 'same');
 
   expect(fileChunks([a, file('b', 'same')])).toEqual([chunkOf(Buffer.from('same'))]);
   expect(() => fileChunks([a, { ...a, path: 'b', size: 1 }])).toThrow('b has an invalid size');
 });
 
-test('batches have only missing chunks, and are bounded in size and number', () => {
+test('batches contain only missing chunks, and are bounded in size and count', () => {
   const chunks = (sizes: number[]) => sizes.map((size) => ({ sha256: hash, size }));
   const mixed = chunks([chunkBytes - 1, 7, 1, 1, chunkBytes]);
   const tiny = chunks(Array(batchChunksLimit + 1).fill(1));
@@ -86,7 +86,7 @@ test('batches have only missing chunks, and are bounded in size and number', () 
   expect(batchesOf(tiny, () => true).map(({ length }) => length)).toEqual([batchChunksLimit, 1]);
 });
 
-test('a change of content, mode or target is a change, and a new directory is not', () => {
+test('a different content, mode or target counts as a change, but a new directory does not', () => {
   const before = [file('a'), file('b'), link('c', 'a'), file('d'), file('same')];
   const after = [
     file('a', 'new'),

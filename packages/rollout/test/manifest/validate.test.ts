@@ -7,7 +7,7 @@ const limits = { maxEntries: 5, maxBytes: 2 * 1_024 ** 2, hint: 'see limits' };
 const hash = 'a'.repeat(64);
 const validate = (...values: unknown[]) => validateManifest(values, limits);
 
-test('counts files and links, and drops fields that it does not know', () => {
+test('counts files and links, and drops unknown fields', () => {
   const entries = [directory('a'), file('a/b', 'four'), file('a.txt', ''), link('c', 'a/b')];
 
   expect(validate(...entries.map((entry) => ({ ...entry, owner: 'root' })))).toEqual({
@@ -77,7 +77,7 @@ test.each([
   expect(() => validate(...entries)).toThrow(problem);
 });
 
-test('names the first entry beyond a limit', () => {
+test('reports the first entry that exceeds a limit', () => {
   const five = [...'abcde'].map((name) => file(name));
   const full = { ...file('a'), size: limits.maxBytes, sha256: [hash, hash, hash] };
 

@@ -29,7 +29,7 @@ function write(dir: string, files: Readonly<Record<string, string>>): string {
 const tree = (files: Readonly<Record<string, string>>) => write(tempDir(), files);
 const entriesIn = (dir: string) => readDirectory(dir, limits).contents.entries;
 
-test('lists files, empty directories and links, with modes that only the owner can write', () => {
+test('lists files, empty directories and links, with modes that only let the owner write', () => {
   const dir = tree({ run: 'run', secret: 'secret' });
   mkdirSync(join(dir, 'empty'));
   symlinkSync('/etc', join(dir, 'etc'));
@@ -44,7 +44,7 @@ test('lists files, empty directories and links, with modes that only the owner c
   ]);
 });
 
-test('the manifest depends neither on times nor on the order in which files were created', () => {
+test('the manifest depends on neither timestamps nor file creation order', () => {
   const one = tree({ 'a/b': '1', 'a.b': '2' });
   const other = tree({ 'a.b': '2', 'a/b': '1' });
   utimesSync(join(other, 'a.b'), 1, 1);
@@ -52,13 +52,13 @@ test('the manifest depends neither on times nor on the order in which files were
   expect(readDirectory(one, limits).manifest).toBe(readDirectory(other, limits).manifest);
 });
 
-test('`.git` is never sent, whatever `.tserfignore` says', () => {
+test('`.git` is never sent, regardless of `.tserfignore`', () => {
   const dir = tree({ '.git/config': '', 'sub/.git': '', 'sub/a': '', '.tserfignore': '!.git' });
 
   expect(entriesIn(dir).map(({ path }) => path)).toEqual(['sub', 'sub/a']);
 });
 
-test('names a special file, unless it is ignored', () => {
+test('reports a special file, unless it is ignored', () => {
   const dir = tree({ a: '' });
   execFileSync('mkfifo', [join(dir, 'pipe')]);
 
@@ -66,7 +66,7 @@ test('names a special file, unless it is ignored', () => {
   expect(entriesIn(write(dir, { '.tserfignore': 'pipe' }))).toHaveLength(1);
 });
 
-test('names a file beyond the limit before anything is read, and a missing directory', () => {
+test('reports a missing directory, and a file beyond the limit before reading anything', () => {
   const dir = tree({ a: 'a', large: '' });
   truncateSync(join(dir, 'large'), limits.maxBytes + 1);
 
@@ -78,7 +78,7 @@ test.each([
   ['grows', (path: string) => appendFileSync(path, 'x')],
   ['shrinks', (path: string) => truncateSync(path, 1)],
   ['is overwritten in place', (path: string) => writeFileSync(path, 'y', { flag: 'r+' })],
-])('names a file that %s while it is hashed', (_, change) => {
+])('reports a file that %s while it is being hashed', (_, change) => {
   const dir = tree({ log: 'x'.repeat(chunkBytes + 1) });
   const path = join(dir, 'log');
   utimesSync(path, 1, 1);
@@ -88,7 +88,7 @@ test.each([
   );
 });
 
-test('names a file that changes or disappears between hashing and sending', () => {
+test('reports a file that changes or disappears between hashing and sending', () => {
   const dir = tree({ a: 'one', b: 'two' });
   const files = readDirectory(dir, limits);
   expect(`${files.read(sha256Of('one'))}`).toBe('one');
@@ -109,7 +109,7 @@ const patterns = [
   ...['a', 'a/', '/a', 'b/', 'a/b', 'a/*', 'a/**', '**/b', 'a/**/x.log', '*/x.log', 'x.log/'],
 ];
 
-/** Ignore files by their directory. In the first case, an inner one takes a directory back in. */
+/** Ignore files, keyed by directory. In the first case, an inner one re-includes a directory. */
 function ignoreCases(): Record<string, string>[] {
   const random = new Clock(1);
   const line = () => (random.chance(0.4) ? '!' : '') + random.pick(patterns);
@@ -127,7 +127,7 @@ test('`.tserfignore` ignores what Git would', () => {
 
   for (const texts of ignoreCases()) {
     for (const [prefix, text] of Object.entries(texts)) {
-      // A manifest must have a file.
+      // A manifest needs at least one file.
       const rules = `${text}\n!/.gitignore\n`;
       write(dir, { [`${prefix}.gitignore`]: rules, [`${prefix}.tserfignore`]: rules });
     }

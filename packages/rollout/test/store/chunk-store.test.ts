@@ -35,7 +35,7 @@ const missing = (files: { manifest: string }) =>
   jobs.findMissing({ ...inputFor(files), withFiles: true, scrubs: true }).batches;
 const storedBytes = () => packsIn(storeDir).reduce((sum, path) => sum + statSync(path).size, 0);
 
-/** A manifest that no command would make, without the content of its files. */
+/** Forges a manifest that no command would create, without its file contents. */
 function forged(entries: readonly object[]) {
   const { root, pages } = encodeManifest(entries as never);
   const own = [root, ...pages];
@@ -68,7 +68,7 @@ test('a body that expands to more than a chunk is refused, even if it has the ri
   expect(jobs.writeBatch({ ...input, batch: [0], bytes: compress(bomb) })).toBe(false);
 });
 
-test('sends any batch of a manifest, but none that is too large or reaches beyond it', () => {
+test('sends any batch of a manifest, unless it is too large or out of range', () => {
   const files = fileSet({ a: 'one', b: 'two', c: Buffer.alloc(chunkBytes) });
   fillStore(storeDir, files);
   const read = (batch: Batch) => jobs.readBatch({ ...inputFor(files), batch });
@@ -78,7 +78,7 @@ test('sends any batch of a manifest, but none that is too large or reaches beyon
   expect(read([5])).toBeUndefined();
 });
 
-test('a manifest cannot get around the limits by understating the size of a stored chunk', () => {
+test('a manifest cannot bypass the limits by understating the size of a stored chunk', () => {
   const text = 'x'.repeat(10_000);
   fillStore(storeDir, fileSet({ a: text }));
   const lie = forged([{ ...file('a', text), size: 1 }]);
@@ -110,7 +110,7 @@ test('a manifest that was valid is refused after the limits were lowered', () =>
   expect(() => jobs.summarize(lowered)).toThrow('b exceeds the limit');
 });
 
-test('a manifest in the store of another plugin does not count', () => {
+test('a manifest in another plugin’s store does not count', () => {
   const files = fileSet({ a: 'one' });
   fillStore(tempDir(), files);
 
@@ -124,7 +124,7 @@ test.each<[string, (path: string) => void]>([
   ['its body', (path) => flipByte(path)],
   ['its end', (path) => truncateSync(path, 1_000)],
   ['everything', (path) => truncateSync(path)],
-])('after a restart, a pack with damage to %s is found missing, and replaced', (_, damage) => {
+])('after a restart, a pack with damage to %s is detected and replaced', (_, damage) => {
   const files = fileSet({ a: randomBytes(5_000) });
   fillStore(storeDir, files);
   damage(packsIn(storeDir)[0] as string);
@@ -136,7 +136,7 @@ test.each<[string, (path: string) => void]>([
   expect(jobs.readEntries(inputFor(files))[0]?.bytes).toHaveLength(5_000);
 });
 
-test('a full disk leaves no part of a pack behind', () => {
+test('a full disk leaves no partial pack behind', () => {
   vi.mocked(writeFileSync).mockImplementationOnce((path) => {
     writeFileSync(path, 'part');
     throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
@@ -146,7 +146,7 @@ test('a full disk leaves no part of a pack behind', () => {
   expect(packsIn(storeDir)).toEqual([]);
 });
 
-test('garbage collection keeps shared chunks, shrinks sparse packs, and deletes drafts', () => {
+test('garbage collection keeps shared chunks, compacts sparse packs, and deletes temporary files', () => {
   const shared = randomBytes(1_000);
   const old = fileSet({ large: randomBytes(100_000), shared });
   const kept = fileSet({ shared, small: 'new' });

@@ -81,7 +81,7 @@ function repair(dir: string): string {
   return asideDir;
 }
 
-/** Whether a file system has reflinks or not, a clone looks like a copy. */
+/** Simulates reflinks with copies, since a clone is indistinguishable from a copy. */
 function pretendReflinks(): void {
   vi.mocked(copyFileSync).mockImplementation((from, to) => {
     writeFileSync(to, readFileSync(from), { flag: 'wx' });
@@ -93,7 +93,7 @@ function replace(path: string, create: (path: string) => unknown): void {
   create(path);
 }
 
-test('modes and times are those of the manifest and the spec, whatever the umask', () => {
+test('modes and times come from the manifest and the spec, regardless of the umask', () => {
   const umask = process.umask(0o077);
   try {
     install('1');
@@ -118,7 +118,7 @@ test('writing to a file changes neither its twin nor another release', () => {
   expect(verify(second).map(({ path }) => path)).toEqual(['lib/a', 'run']);
 });
 
-test('work that takes long is cut into slices', () => {
+test('long-running work is split into slices', () => {
   const clock = vi.spyOn(performance, 'now');
   clock.mockImplementation(() => 1_000 * clock.mock.calls.length);
   const dir = install('1');
@@ -149,7 +149,7 @@ const damages: [name: string, path: string, kind: string, damage: (path: string)
   ],
 ];
 
-test.each(damages)('%s is found, not copied, and repaired', (_, path, kind, damage) => {
+test.each(damages)('%s is detected, not copied, and repaired', (_, path, kind, damage) => {
   const dir = install('1');
   damage(join(dir, path));
 
@@ -162,7 +162,7 @@ test.each(damages)('%s is found, not copied, and repaired', (_, path, kind, dama
   expect(verify(dir)).toEqual([]);
 });
 
-test('a file with other permissions is not cloned, because its clone would have them at first', () => {
+test('a file with different permissions is not cloned, because the clone would briefly have them', () => {
   const dir = install('1');
   chmodSync(join(dir, 'run'), 0o4777);
   pretendReflinks();
@@ -174,7 +174,7 @@ test('a file with other permissions is not cloned, because its clone would have 
   expect(sources).not.toContain(join(dir, 'run'));
 });
 
-test('a large file is put together from what is intact in the previous release and in the store', () => {
+test('a large file is assembled from intact chunks in the previous release and the store', () => {
   const files = fileSet({ large: `${'x'.repeat(chunkBytes)}end` });
   fillStore(storeDir, files);
   const dir = install('1', undefined, files);
@@ -211,7 +211,7 @@ test('a repair does not write through a link that has replaced a directory', () 
   expect(readdirSync(elsewhere).sort()).toEqual(['sub', 'twin']);
 });
 
-test('a full disk is reported with the name of the file and its code', () => {
+test('a full disk is reported with the file name and the error code', () => {
   vi.mocked(writeFileSync).mockImplementationOnce(() => {
     throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
   });

@@ -27,7 +27,10 @@ interface Entry {
   returnedMs: number;
 }
 
-/** Gathers the facts about services as an agent does, in virtual time. The verdicts come from the agent's own pure functions. */
+/**
+ * Tracks services the way an agent does, in virtual time. Decisions come from the agent's own pure
+ * functions.
+ */
 export class AgentServices {
   readonly #agent: Agent;
   readonly #entries = new Map<string, Entry>();
@@ -46,12 +49,12 @@ export class AgentServices {
     this.#watch(agent.clock.between(0, watch.everyMs));
   }
 
-  /** The services that plugins have put into the tag `drain`. */
+  /** The services that plugins have added to the `drain` tag. */
   get drained(): string[] {
     return [...this.#entries].flatMap(([name, entry]) => (isDrained(entry) ? name : []));
   }
 
-  /** Whether the tags `drain` or `down` keep requests away. */
+  /** Whether the `drain` or `down` tag takes the service out of rotation. */
   isOut(name: string): boolean {
     return this.#entries.get(name)?.isOut ?? false;
   }
@@ -82,7 +85,7 @@ export class AgentServices {
     this.announce();
   }
 
-  /** Brings the tags up to date. */
+  /** Updates the tags. */
   announce(): void {
     for (const entry of this.#entries.values()) {
       const isOut = this.#isDrained(entry) || (entry.state?.isDown ?? false);

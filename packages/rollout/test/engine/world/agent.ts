@@ -14,7 +14,10 @@ import { trustDomain } from './trust.js';
 /** As in the real host. */
 const parallelLimit = 100;
 
-/** One run of the agent on a machine, with an engine for each plugin. After a crash, nothing that it has begun continues. */
+/**
+ * One run of the agent on a machine, with an engine for each plugin. A crash abandons all of its
+ * work in progress.
+ */
 export class Agent {
   readonly machine: Machine;
   readonly clock: Clock;
@@ -25,7 +28,7 @@ export class Agent {
   /** Whether its plugins have started. */
   isStarted = false;
   readonly #stopping = new AbortController();
-  /** Rejects what is waiting when the agent stops gracefully. */
+  /** Rejects pending waits when the agent stops gracefully. */
   readonly #waiting = new Set<(reason: unknown) => void>();
   #hasExited = false;
 
@@ -124,7 +127,7 @@ export class Agent {
       operators: world.isSigned ? (world.operators ?? this.#operators()) : undefined,
       action: () => plugin,
       isSensitive: () => world.isSensitive,
-      // As directories do: `shop/` has `shop/a` in it.
+      // Like directories: `shop/` contains `shop/a`.
       overlaps: (one, other) => one.split('/')[0] === other.split('/')[0],
       members: () => machine.members(),
       member: (name) => machine.member(name),
@@ -176,7 +179,7 @@ export class Agent {
     return (...query: Parameters<typeof send>) => limit(send, ...query);
   }
 
-  /** A write takes a constant time, so writes stay in order, and a crash can lose the last ones. */
+  /** Writes take a constant time, so they stay in order, and a crash can lose the last ones. */
   async #write(plugin: PluginName, name: string, text: string | undefined): Promise<void> {
     const { disk } = this.machine;
     await new Promise<void>((resolve) => this.clock.after(5, () => this.#hasExited || resolve()));

@@ -20,7 +20,7 @@ export interface UpdateOptions extends Partial<SubmitOptions> {
 
 const defaultPlan: Plan = { canary: 1, batch: '1', maxFailures: 0 };
 
-/** The command line of an operator who uses the agent on one machine. */
+/** Simulates the CLI of an operator who is connected to one machine's agent. */
 export class Client {
   readonly operator: Operator;
   readonly requests: EngineRequests;
@@ -50,7 +50,7 @@ export class Client {
     });
   }
 
-  /** Uploads a version and starts its rollout: one node after another, on all web servers. */
+  /** Uploads a version and starts rolling it out to all web servers, one node at a time. */
   update(resource: string, version: string, options: UpdateOptions = {}) {
     const { to = { role: 'web' }, plan, waits = true, onWait } = options;
     const upload = () => this.#machine.agent?.contentOf(this.#plugin).add({ version });
@@ -84,14 +84,14 @@ export class Client {
     );
   }
 
-  /** Resolves to the final progress of a rollout. It waits for a coordinator that is down. */
+  /** Resolves to a rollout's final progress. Waits if the coordinator is down. */
   async follow(started: RolloutRef | Promise<RolloutRef>): Promise<Progress> {
     const { rollout, coordinator } = await started;
     const { world } = this.#machine;
     for (;;) {
       await world.clock.pause(second);
       const engine = world.machine(coordinator).agent?.engines.get(this.#plugin);
-      // Reading the progress every second would only cost time.
+      // Polling the progress every second would just slow down the simulation.
       if (engine === undefined || engine.parts.coordinator.running(rollout)) continue;
       const progress = await readProgress(this.requests, { rollout, coordinator });
       if (progress === undefined) throw new Error('the coordinator has forgotten the rollout');

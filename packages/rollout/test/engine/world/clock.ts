@@ -3,18 +3,18 @@ import { createHash } from 'node:crypto';
 export const second = 1_000;
 export const minute = 60_000;
 
-/** The time of day at which each simulation begins. */
+/** The wall-clock time at which each simulation starts. */
 export const epochMs = Date.UTC(2030, 0, 1);
 
 export interface Timer {
   readonly atMs: number;
-  /** Timers that are due at the same time fire in the order of their creation. */
+  /** Timers that are due at the same time fire in creation order. */
   readonly order: number;
   /** Undefined once it is canceled. */
   fire: (() => void) | undefined;
 }
 
-/** Virtual time, and randomness from a seed. */
+/** Virtual time and seeded randomness. */
 export class Clock {
   nowMs = 0;
   /** A binary min-heap. */
@@ -69,7 +69,7 @@ export class Clock {
     return new Promise((resolve) => this.after(ms, resolve));
   }
 
-  /** Lets `ms` pass, or less if `isDone` returns true after a timer. */
+  /** Advances time by `ms`, or less if `isDone` returns true after a timer. */
   async run(ms: number, isDone?: () => unknown): Promise<void> {
     const endMs = this.nowMs + ms;
     await new Promise(setImmediate);
@@ -78,7 +78,8 @@ export class Clock {
       this.nowMs = timer?.atMs ?? endMs;
       if (timer === undefined) return;
       timer.fire?.();
-      // A tick comes after all pending promise jobs, and is much cheaper than a turn of the event loop.
+      // A tick runs after all pending promise jobs, and is much cheaper than an event loop
+      // iteration.
       await new Promise(fired % 10_000 === 0 ? setImmediate : process.nextTick);
     }
   }

@@ -11,7 +11,10 @@ interface ClusterOptions extends Omit<WorldOptions, 'machines'> {
   readonly services?: readonly string[];
 }
 
-/** The servers `web-1`, `web-2` … without a release, and `ops`, which coordinates. The test fails if an invariant is broken. */
+/**
+ * Creates the servers `web-1`, `web-2` … without a release, and the coordinator `ops`. The test
+ * fails if an invariant is violated.
+ */
 export async function emptyCluster(
   size: number,
   { services = ['shop'], ...options }: ClusterOptions = {},
@@ -33,7 +36,7 @@ export async function emptyCluster(
   const client = new Client(ops);
   const web = world.machines.slice(0, size) as [Machine, Machine, Machine, ...Machine[]];
 
-  /** Starts a rollout. The result settles while the test lets time pass. */
+  /** Starts a rollout. The result settles as the test advances time. */
   function begin(resource: string, version: string, update?: UpdateOptions) {
     const own = new Client(ops, pluginOf(resource));
     return own.follow(own.update(resource, version, update));
@@ -57,7 +60,7 @@ export async function emptyCluster(
       web.map(
         (machine) => machine.service(resource.replace('.conf', '')).installed[pluginOf(resource)],
       ),
-    /** The progress of the latest rollout of `ops`. */
+    /** The progress of the latest rollout that `ops` coordinated. */
     latest: () => ops.agent?.engines.get('deploy')?.parts.coordinator.rollouts.at(-1),
   };
 }

@@ -4,10 +4,10 @@ import type { Agent } from './agent.js';
 import { minute } from './clock.js';
 import type { Machine, PluginName } from './machine.js';
 
-/** How long content stays without a spec that needs it. */
+/** How long unreferenced content is retained. */
 const pendingMs = 2 * minute;
 
-/** Stands in for the file transfer. Content lives only on machines, so it can be lost. */
+/** Simulates the file transfer. Content is stored only on machines, so it can be lost. */
 export class Content {
   readonly #agent: Agent;
   readonly #machine: Machine;
@@ -19,7 +19,10 @@ export class Content {
     this.#plugin = plugin;
   }
 
-  /** The members that have a version and would send it to this node, or with `includesRestricted` to a target. */
+  /**
+   * The members that have a version and would send it to this node or, with `includesRestricted`,
+   * to a target.
+   */
   holders(version: Version, { includesRestricted = false } = {}): string[] {
     const self = this.#machine;
     const key = this.#key(version);

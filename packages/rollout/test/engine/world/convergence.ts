@@ -16,12 +16,12 @@ interface Place {
   readonly desired: Spec | undefined;
 }
 
-/** Checks what the engine must do sooner or later. */
+/** Checks the engine's liveness properties. */
 export class Convergence {
   readonly #world: World;
   /** The specs whose success was reported to an operator. */
   #promised: Spec[] = [];
-  /** Since when each machine could have fetched a spec, by their names. */
+  /** When each machine first could have fetched a spec, keyed by both names. */
   #ableSinceMs = new Map<string, number>();
 
   constructor(world: World) {
@@ -33,7 +33,7 @@ export class Convergence {
     if (end?.result === 'succeeded' && end.code === undefined) this.#promised.push(spec);
   }
 
-  /** A success may be forgotten together with the last disk that has it. */
+  /** A success may be lost along with the last disk that recorded it. */
   losingData(lost: Machine): void {
     const isOn = ({ disk }: Machine, { resource, rolloutKey }: Spec) =>
       disk.state[pluginOf(resource)].get('specs')?.includes(rolloutKey);
@@ -42,7 +42,7 @@ export class Convergence {
     );
   }
 
-  /** Call it every few seconds. */
+  /** Must be called every few seconds. */
   look(): void {
     const world = this.#world;
     const { nowMs } = world.clock;
@@ -64,7 +64,7 @@ export class Convergence {
     this.#ableSinceMs = ableSinceMs;
   }
 
-  /** What has not settled yet, as pairs of an invariant and a detail. */
+  /** Returns what has not converged yet, as pairs of an invariant and a detail. */
   unsettled(): [string, string][] {
     const problems: [string, string][] = [];
     for (const machine of this.#world.machines) {
@@ -102,7 +102,8 @@ export class Convergence {
     if (service.installed[plugin] === desired.version || this.#world.isSplit) return false;
     if (this.#awaitsFile(place)) return false;
     const executor = machine.engine(plugin).parts.executors.find(resource);
-    // A rollout that has the resource decides what comes next, and a failure has its backoff.
+    // A rollout that holds the resource's lease determines what happens next, and a failure is
+    // subject to backoff.
     const isLeased = machine.agent?.leases.holderOf([
       resourceKey(machine.engine(plugin).parts.host, resource),
     ]);
@@ -110,7 +111,10 @@ export class Convergence {
     return machine.agent?.contentOf(plugin).holders(desired).length !== 0;
   }
 
-  /** Whether a node rightly lacks its version: the content is lost, an unchecked file is bad, or the service cannot spare the node. */
+  /**
+   * Whether a node legitimately lacks its version, because the content is lost, an unchecked file
+   * is bad, or the service cannot spare the node.
+   */
   #mustWait(place: Place, desired: Spec): boolean {
     const { machine, service, plugin } = place;
     if (this.#awaitsFile(place)) return true;
@@ -122,7 +126,10 @@ export class Convergence {
     return service.isServing && others.length > 0 && !others.some(({ isServing }) => isServing);
   }
 
-  /** Whether an app without a release lacks its file. The file has its own place, which must converge. */
+  /**
+   * Whether an app without a release is missing its file. The file is checked for convergence
+   * separately.
+   */
   #awaitsFile({ machine, service, plugin }: Place): boolean {
     if (plugin !== 'deploy' || service.installed.deploy !== undefined) return false;
     const store = machine.agent?.engines.get('files')?.parts.store;

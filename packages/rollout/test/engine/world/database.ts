@@ -11,16 +11,16 @@ import type { World } from './world.js';
 interface Run {
   readonly spec: Spec;
   readonly agent: Agent;
-  /** Missing while it runs, and after an interruption. */
+  /** Undefined while it is running, and after an interruption. */
   result?: 'succeeded' | 'failed';
   /** The machines that knew of its success when a node first switched to the version. */
   witnesses?: readonly { readonly machine: Machine; readonly disk: object }[];
 }
 
-/** What the apps of a cluster migrate. It checks the invariants of migrations. */
+/** The shared database that a cluster's apps migrate. It checks the migration invariants. */
 export class Database {
   readonly runs: Run[] = [];
-  /** Versions whose migration fails with this error. */
+  /** Maps versions to the error with which their migration fails. */
   readonly failures = new Map<string, StepError>();
   readonly #world: World;
 
@@ -28,7 +28,7 @@ export class Database {
     this.#world = world;
   }
 
-  /** Such as `2 on web-1`, for each run. */
+  /** One entry per run, such as `2 on web-1`. */
   get log(): string[] {
     return this.runs.map(({ spec, agent }) => `${spec.version} on ${agent.machine.name}`);
   }
@@ -45,7 +45,7 @@ export class Database {
     if (failure !== undefined) throw failure;
   }
 
-  /** An app is switching to a version. */
+  /** Called when an app switches to a version. */
   activating({ name, machine }: Service, spec: Spec | undefined, step: EngineStep): void {
     const world = this.#world;
     if (world.migrateMs === undefined || spec === undefined || step.isRollingBack) return;
@@ -70,7 +70,7 @@ export class Database {
     if (actionOf(spec) !== 'update') world.violate(`a ${actionOf(spec)} migrates`, detail);
     if (this.runs.some((run) => run.spec.id === spec.id))
       world.violate('a rollout migrates twice', detail);
-    // Without consensus, a coordinator knows only what the nodes that it can reach have seen.
+    // Without consensus, a coordinator knows only what the reachable nodes have seen.
     world.monitor.noteNetwork();
     if (world.monitor.splitMs > world.clock.nowMs - 2 * minute) return;
     for (const run of this.runs.filter((each) => each.spec.resource === spec.resource)) {

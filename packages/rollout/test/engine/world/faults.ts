@@ -6,15 +6,18 @@ import type { Query } from './network.js';
 import type { World } from './world.js';
 
 interface Fault {
-  /** The average time between two occurrences. */
+  /** The mean time between occurrences. */
   readonly everyMs: number;
-  /** A fault that lasts passes the function that ends it to `later`. */
+  /** A lasting fault passes its cleanup function to `later`. */
   inject(machine: Machine, later: (end: () => void) => void): void;
 }
 
-/** Injects random faults into a world until `heal`. Each seed leaves some kinds out, so that the others have room to interact. */
+/**
+ * Injects random faults into a world until `heal` is called. Each seed disables some kinds, so that
+ * the others get a chance to interact.
+ */
 export class Faults {
-  /** Called before a machine loses what it has not saved, or its disk. */
+  /** Called before a machine loses unsaved data or its disk. */
   onDataLoss: (machine: Machine) => void = () => {};
   readonly #world: World;
   readonly #recorded: Query[] = [];
@@ -34,7 +37,7 @@ export class Faults {
       if (clock.chance(0.7)) this.#repeat(name, fault);
   }
 
-  /** Ends all faults, and starts the machines that are down. */
+  /** Clears all faults, and starts the machines that are down. */
   heal(): void {
     this.#isHealed = true;
     for (const end of this.#endings) end();

@@ -17,10 +17,10 @@ export interface MachineOptions {
   readonly plugins: readonly PluginName[];
 }
 
-/** What survives a crash. */
+/** The state that survives a crash. */
 class Disk {
   isFull = false;
-  /** It may lack what its agent knows. */
+  /** If set, the disk may be missing state that the agent has in memory. */
   wasFull = false;
   readonly state = { deploy: new Map<string, string>(), files: new Map<string, string>() };
   /** When each version arrived. */
@@ -40,15 +40,15 @@ export class Machine {
   disk = new Disk();
   /** Undefined while it is down. */
   agent: Agent | undefined;
-  /** Its agent has stopped gracefully. */
+  /** Whether its agent stopped gracefully. */
   hasLeft = false;
   /** Its side of a partition. */
   side = 0;
   /** Gossip still reaches it from these machines, but queries and replies do not. */
   readonly isDeafTo = new Set<Machine>();
-  /** The members that it does not take to be alive. */
+  /** The members that it does not consider alive. */
   readonly missing = new Map<Machine, 'failed' | 'left' | 'unknown'>();
-  /** Limits its member list, which makes a very large cluster affordable. */
+  /** Limits its member list, which makes very large clusters cheap to simulate. */
   knowsOnly: readonly Machine[] | undefined;
   clockErrorMs = 0;
   /** Why it refuses all specs. */
@@ -111,7 +111,7 @@ export class Machine {
     return status === 'unknown' ? undefined : other.as(status);
   }
 
-  /** Whether gossip flows between the two. */
+  /** Whether gossip flows between the two machines. */
   reaches(other: Machine): boolean {
     return this.agent !== undefined && other.agent !== undefined && this.side === other.side;
   }
@@ -127,7 +127,9 @@ export class Machine {
     void this.agent.start();
   }
 
-  /** Starts the agent again. It takes the members in its snapshot for failed ones until it has met them. */
+  /**
+   * Restarts the agent. It considers the members in its snapshot failed until it hears from them.
+   */
   start(): void {
     if (this.agent !== undefined) return;
     for (const other of this.world.machines)
@@ -138,7 +140,7 @@ export class Machine {
     this.world.gossip();
   }
 
-  /** Kills the agent. With `ms`, it starts again after that time. */
+  /** Kills the agent. If `ms` is given, it restarts after that delay. */
   crash(ms?: number): void {
     this.agent?.kill();
     this.#goDown(ms);

@@ -8,46 +8,55 @@ import type { Query } from './network.js';
 import { isBad, resourceOf, type Service } from './service.js';
 import type { World } from './world.js';
 
-/** How old the facts behind a decision may be: the age of a report, of its check, and its way. */
+/**
+ * The maximum staleness behind a decision: the age of a report, plus the age of its check, plus
+ * network delay.
+ */
 const blindMs = 6 * second;
 
-/** The time in which one plugin declares a service as changing. */
+/** The period during which one plugin declares a service as changing. */
 interface Change {
   readonly service: Service;
   readonly plugin: PluginName;
   readonly beganMs: number;
   /** The last rollout that the node had admitted by then. */
   readonly admitted: Spec | undefined;
-  /** It continues what a restart of the agent has interrupted, or has been judged already. */
+  /** Whether it resumes an interrupted change, or has already been checked. */
   isJudged: boolean;
-  /** The state of the cluster when the service went out. */
+  /** The state of the cluster when the service became unavailable. */
   outage?: { readonly wasServing: boolean; readonly isLast: boolean };
   rollout?: string;
 }
 
-/** What has been seen of a rollout. */
+/** The observed history of a rollout. */
 interface Trace {
   readonly beganMs: number;
   readonly targets: Set<Machine>;
-  /** When the message was sent that has started each node's latest step. */
+  /** The send time of the message that started each node's latest step. */
   readonly decided: Map<Machine, number>;
   firstChangeMs?: number;
   /** The first serving node that got its bad version. */
   victim?: { readonly service: Service; readonly atMs: number };
 }
 
-/** Checks at every step what the engine must never do, against the truth rather than the engine's reports. */
+/**
+ * Checks the engine's safety properties at every step, against ground truth rather than the
+ * engine's reports.
+ */
 export class Monitor {
   /** What coordinators and reconciling nodes have announced. */
   readonly announcements: HistoryEntry[] = [];
-  /** When the network was last split, or a member list wrong. Without consensus, both sides may act then. */
+  /**
+   * When the network was last partitioned, or a member list was inaccurate. Without consensus, both
+   * sides may act at such times.
+   */
   splitMs = Number.NEGATIVE_INFINITY;
   readonly #world: World;
   readonly #changes = new Map<Service, Change[]>();
   readonly #traces = new Map<string, Trace>();
-  /** When each rollout that did not succeed has ended. */
+  /** When each unsuccessful rollout finished. */
   readonly #abortedMs = new Map<string, number>();
-  /** The rollout that has changed each service last. */
+  /** The rollout that last changed each service. */
   readonly #lastRollouts = new Map<string, Trace>();
   /** The nodes that have granted their lease to each rollout. */
   readonly #leased = new Map<string, Set<Machine>>();
@@ -60,7 +69,7 @@ export class Monitor {
     this.#world = world;
   }
 
-  /** Call it every few seconds. */
+  /** Must be called every few seconds. */
   noteNetwork(): void {
     if (this.#world.isSplit) this.splitMs = this.#world.clock.nowMs;
   }
@@ -73,13 +82,13 @@ export class Monitor {
     return this.#fetched.get(service)?.has(id) ?? false;
   }
 
-  /** A node has granted a lease. */
+  /** Called when a node grants a lease. */
   leased({ to, input }: Query): void {
     const { id, isPreemptible } = input['holder'] as LeaseHolder;
     if (!isPreemptible) this.#leased.set(id, (this.#leased.get(id) ?? new Set<Machine>()).add(to));
   }
 
-  /** A target has admitted a rollout. */
+  /** Called when a target admits a rollout. */
   admitted({ to, input, sentMs }: Query): void {
     const rollout = specIdOf((input['envelope'] as Envelope).spec);
     const trace = this.#traces.get(rollout) ?? {
@@ -91,7 +100,7 @@ export class Monitor {
     trace.targets.add(to);
   }
 
-  /** A target has started a step, now or earlier. */
+  /** Called when a target reports that it has started a step, possibly earlier. */
   started({ from, to, input, sentMs }: Query): void {
     const { rollout, step, resource } = input as Record<'rollout' | 'step' | 'resource', string>;
     const decided = this.#traces.get(rollout)?.decided;
@@ -132,7 +141,7 @@ export class Monitor {
     for (const service of machine.services.values()) this.#changes.delete(service);
   }
 
-  /** The service is drained or stopped now. */
+  /** Called when the service is drained or stopped. */
   takingOut(service: Service, plugin: PluginName): void {
     const change = this.#changeOf(service, plugin);
     if (change === undefined || change.outage !== undefined) return;
@@ -156,7 +165,7 @@ export class Monitor {
     this.takingOut(service, plugin);
     const change = this.#changeOf(service, plugin);
     if (change === undefined) world.violate('an undeclared change', nameOf(service));
-    // Only the first switch of a change is a decision. A later one takes back a failed step.
+    // Only the first switch of a change is a decision. Later ones roll back a failed step.
     if (change === undefined || change.isJudged) return;
     change.isJudged = true;
     this.noteNetwork();
@@ -205,7 +214,7 @@ export class Monitor {
     if (others.length > 0) this.#world.violate('the last serving node is taken', nameOf(service));
   }
 
-  /** A server that cannot be asked counts only if the node remembers it, and every member has heard of it. */
+  /** An unreachable server counts only if the node remembers it and every member knows about it. */
   #isKnownServer({ machine, installed }: Service, node: Machine): boolean {
     if (this.#countsAsLeft(machine) || installed.deploy === undefined) return false;
     if (machine.agent !== undefined && this.splitMs < this.#world.clock.nowMs - minute) return true;
@@ -215,7 +224,10 @@ export class Monitor {
     return !isStranger && (node.disk.peers?.includes(`"${machine.name}"`) ?? false);
   }
 
-  /** A member that restarts after leaving, and crashes before any other has noticed, has still left for all of them. */
+  /**
+   * If a member leaves, restarts and crashes before anyone notices, all others still consider it to
+   * have left.
+   */
   #countsAsLeft(machine: Machine): boolean {
     const running = this.#world.machines.filter(({ agent }) => agent !== undefined);
     return machine.hasLeft || running.every(({ missing }) => missing.get(machine) === 'left');
@@ -237,7 +249,9 @@ export class Monitor {
       );
   }
 
-  /** A rollout that changes a service before and after another one has overlapped with it. */
+  /**
+   * If a rollout changes a service both before and after another one does, the two have overlapped.
+   */
   #checkExclusion(service: string, trace: Trace): void {
     const last = this.#lastRollouts.get(service);
     const isInterleaved = trace.firstChangeMs !== undefined && last !== trace;

@@ -16,7 +16,7 @@ const replyLimitMs = 3_000;
 export interface Query {
   readonly from: Machine;
   readonly to: Machine;
-  /** `agent` stands for the lease table. */
+  /** `agent` refers to the lease table. */
   readonly plugin: PluginName | 'agent';
   readonly name: string;
   readonly input: Readonly<Record<string, unknown>>;
@@ -25,11 +25,11 @@ export interface Query {
 
 /** Carries queries as JSON, through their real schemas and within the real size limits. */
 export class Network {
-  /** The probability that a message is lost. A fifth as many are delayed by seconds. */
+  /** The probability that a message is lost. A fifth as many are delayed by several seconds. */
   loss = 0;
-  /** Sees each query that is sent, and loses it by returning true. */
+  /** Called for each query that is sent. Return true to drop it. */
   drops: (query: Query) => boolean = () => false;
-  /** By the name of the query. */
+  /** Keyed by query name. */
   readonly traffic = new Map<string, { count: number; replyBytes: number }>();
   readonly #world: World;
 
@@ -53,7 +53,7 @@ export class Network {
     });
   }
 
-  /** Hands a query to its recipient at once. Attackers replay and forge messages with it. */
+  /** Delivers a query immediately. Attackers use this to replay and forge messages. */
   async deliver(query: Query): Promise<Answer<never>> {
     const { from, to, plugin, name, input } = query;
     const { agent } = to;

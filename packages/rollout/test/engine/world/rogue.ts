@@ -15,7 +15,7 @@ export interface Sealed {
   readonly key: RolloutKey;
 }
 
-/** Has an operator sign a spec for `shop` on all nodes. */
+/** Signs a spec for `shop` on all nodes, as an operator. */
 export function seal(
   fields: Pick<SpecFields, 'version' | 'atMs'> & Partial<SpecFields>,
   sign: (fields: { action: string; resource: string }) => string = (all) => ada.sign(all),
@@ -34,7 +34,10 @@ export function committed({ id, envelope, key }: Sealed): Envelope {
   return { ...envelope, commit: key.prove(id, { type: 'commit' }) };
 }
 
-/** A member that sends a node whatever it likes. It can prove only what the key in a `Sealed` allows. */
+/**
+ * A malicious member that can send a node anything. It can only create proofs with the key in a
+ * `Sealed`.
+ */
 export class Rogue {
   fencingToken = 'none';
   readonly #victim: Machine;
@@ -47,7 +50,7 @@ export class Rogue {
     return this.#ask('deploy', name, input);
   }
 
-  /** Takes the lease on `shop` in the name of a rollout, which any member can do. */
+  /** Acquires the lease on `shop` on behalf of a rollout, which any member can do. */
   async lease({ id }: Pick<Sealed, 'id'>, claimed?: LeaseHolder): Promise<void> {
     const scope = scopeOf(this.#victim.engine().parts.host, 'shop', ['shop']);
     const holder = claimed ?? {
@@ -86,7 +89,7 @@ export class Rogue {
     return reply;
   }
 
-  /** Does what an honest coordinator does. */
+  /** Acts as an honest coordinator. */
   async deploy(sealed: Sealed): Promise<void> {
     await this.lease(sealed);
     await this.admit(sealed);

@@ -5,17 +5,22 @@ import type { Agent } from './agent.js';
 import { second } from './clock.js';
 import type { Machine, PluginName } from './machine.js';
 
-/** A version whose name starts like this never becomes healthy, or only for a moment. */
+/** A version with this prefix never becomes healthy, or only briefly. */
 export const isBad = (version: string | undefined) => version?.startsWith('bad') ?? false;
 
-/** The plugin `deploy` manages the app `shop`, and the plugin `files` its file `shop.conf`. */
+/**
+ * The `deploy` plugin manages the app `shop`, and the `files` plugin manages its file `shop.conf`.
+ */
 export const resourceOf = (plugin: PluginName, service: string) =>
   plugin === 'deploy' ? service : `${service}.conf`;
 
 export const pluginOf = (resource: string): PluginName =>
   resource.endsWith('.conf') ? 'files' : 'deploy';
 
-/** The truth about a service on a machine, whatever the engine believes. It outlives the agent. */
+/**
+ * The ground truth about a service on a machine, regardless of what the engine believes. It
+ * outlives the agent.
+ */
 export class Service {
   readonly name: string;
   readonly machine: Machine;
@@ -26,17 +31,23 @@ export class Service {
   /** Why the app or the file refuses all specs. */
   readonly refusals: Partial<Record<PluginName, string | undefined>> = {};
   isChangedByHand = false;
-  /** What the app is configured with. The next activation applies it, and the app is unhealthy if it is like a bad version. */
+  /**
+   * The app's configuration. The next activation applies it, and a value that is named like a bad
+   * version makes the app unhealthy.
+   */
   settings = 'initial';
   appliedSettings = 'initial';
-  /** Whether the node is to apply new settings by itself. */
+  /** Whether the node applies new settings automatically. */
   refreshesSettings = false;
-  /** What only a verification of the app finds. */
+  /** Damage that only a verification can detect. */
   damage: string | undefined;
   verifications = 0;
-  /** When a fault last began or ended here. The engine cannot know that at once. */
+  /** When a fault last started or stopped here. The engine cannot detect that immediately. */
   disturbedMs = Number.NEGATIVE_INFINITY;
-  /** The file that was installed before the app. No check could have shown it to be bad, so it is not. */
+  /**
+   * The file that was installed before the app. No check could have detected that it is bad, so it
+   * is treated as good.
+   */
   #uncheckedFile: string | undefined;
   #settingsBefore = 'initial';
   #sickness: 'lasting' | 'until restarted' | undefined;
@@ -60,13 +71,13 @@ export class Service {
     return isBad(deploy) || (isBad(files) && files !== this.#uncheckedFile);
   }
 
-  /** Whether load balancers send it requests, and it answers them. */
+  /** Whether load balancers send it requests and it responds to them. */
   get isServing(): boolean {
     const { agent } = this.machine;
     return agent !== undefined && this.isHealthy && !agent.services.isOut(this.name);
   }
 
-  /** Without a sickness, it recovers. */
+  /** Makes the service unhealthy, or lets it recover if `sickness` is undefined. */
   sicken(sickness: 'lasting' | 'until restarted' | undefined): void {
     if (this.#sickness !== sickness) this.disturb();
     this.#sickness = sickness;
@@ -76,7 +87,9 @@ export class Service {
     this.disturbedMs = this.machine.world.clock.nowMs;
   }
 
-  /** The app or the file of this service, as a plugin of `agent` presents it to the engine. */
+  /**
+   * Returns this service's app or file, as one of the agent's plugins presents it to the engine.
+   */
   resource(agent: Agent, plugin: PluginName): ManagedResource {
     const { machine } = this;
     const { clock, monitor, database, verifyMs, migrateMs } = machine.world;

@@ -3,7 +3,7 @@ import { parseTrust } from '@tserf/signing';
 
 export const trustDomain = 'test';
 
-/** The operator whom all simulated nodes trust. */
+/** The operator that all simulated nodes trust. */
 export const ada = new TestOperator('ada');
 
 export const trust = parseTrust({ operators: ada.line });

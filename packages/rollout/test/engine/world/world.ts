@@ -20,11 +20,14 @@ export interface WorldOptions {
   readonly verifyMs?: number;
   /** How long a migration takes. Default: apps have none. */
   readonly migrateMs?: number | undefined;
-  /** Gets each line of the story. */
+  /** Called with each line of the trace. */
   readonly tell?: ((line: string) => void) | undefined;
 }
 
-/** A cluster of real engines in virtual time. A monitor checks the invariants of docs/internals/protocol/rollouts.md all along. */
+/**
+ * A cluster of real engines in virtual time. A monitor continuously checks the invariants in
+ * docs/internals/protocol/rollouts.md.
+ */
 export class World {
   readonly clock: Clock;
   readonly network = new Network(this);
@@ -33,17 +36,17 @@ export class World {
   readonly machines: readonly Machine[];
   readonly isSigned: boolean;
   readonly operators: Operators | undefined;
-  /** How often each kind of thing has happened. */
+  /** Counts by kind of event. */
   readonly counts = new Map<string, number>();
-  /** The broken invariants, with the first occurrence of each. */
+  /** The violated invariants, with the first occurrence of each. */
   readonly violations = new Map<string, string>();
-  /** The maintenance and retirements that all nodes know, by node. */
+  /** The maintenance and retirement records that all nodes know, by node. */
   readonly records = new Map<string, NodeRecord>();
-  /** Saves the search for a holder in a very large cluster. */
+  /** Skips the search for a holder, to speed up very large clusters. */
   isContentEverywhere = false;
   /** The operators file of all nodes. */
   trust = trust;
-  /** Whether all specs count as ones that could give somebody access. */
+  /** Whether all specs are treated as sensitive (able to grant access). */
   isSensitive = false;
   readonly #options: WorldOptions;
   readonly #byName: ReadonlyMap<string, Machine>;
@@ -64,7 +67,7 @@ export class World {
     return machine;
   }
 
-  /** Whether two running agents cannot ask each other, or do not know that they can. */
+  /** Whether any two running agents cannot reach each other, or believe that they cannot. */
   get isSplit(): boolean {
     const running = this.machines.filter(({ agent }) => agent !== undefined);
     const isImpaired = ({ side, isDeafTo, missing }: Machine) =>
@@ -86,13 +89,13 @@ export class World {
     return this.#options.undrained?.includes(service) ? undefined : second;
   }
 
-  /** Lets time pass until `condition` holds. Rejects if that takes longer than `limitMs`. */
+  /** Advances time until `condition` holds. Rejects if that takes longer than `limitMs`. */
   async until(condition: () => unknown, limitMs = 10 * minute): Promise<void> {
     await this.clock.run(limitMs, condition);
     if (!condition()) throw new Error(`still false after ${limitMs / second} s: ${condition}`);
   }
 
-  /** Lets time pass until `work` has settled, and settles like it. */
+  /** Advances time until `work` has settled, and returns its result. */
   async finish<Result>(work: Promise<Result>, limitMs = 10 * minute): Promise<Result> {
     let isSettled = false;
     const settle = () => {
@@ -103,7 +106,7 @@ export class World {
     return work;
   }
 
-  /** Cuts these machines off from the others. Without any, it heals the partition. */
+  /** Partitions these machines from the others. An empty list heals the partition. */
   partition(cutOff: readonly Machine[]): void {
     for (const machine of this.machines) machine.side = Number(cutOff.includes(machine));
     this.gossip();
