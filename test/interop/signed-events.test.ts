@@ -84,7 +84,7 @@ test('an event needs the signature of somebody with the role, and each one is re
 
 test('a recorded query is refused with another payload, and when it comes again after a crash', async () => {
   const sha256 = payloadHash(Buffer.from('hi'));
-  const order = ada.order({ action: 'query', resource: 'hello', sha256 });
+  const order = ada.sign({ action: 'query', resource: 'hello', sha256 });
   const replay = (payload: string) => {
     writeFileSync(join(folder, 'recorded'), wrapPayload(order, Buffer.from(payload)));
     return ask(web, `-payload-file=${join(folder, 'recorded')}`, 'hello');

@@ -78,15 +78,15 @@ function envelopeOf(signedText: string): Envelope {
   return { spec: { command, signature } };
 }
 
-const byAda = (fields: object, atMs?: number) => envelopeOf(site.ada.order(backTo(fields, atMs)));
+const byAda = (fields: object, atMs?: number) => envelopeOf(site.ada.sign(backTo(fields, atMs)));
 const otherFiles = { content: { manifest: 'e'.repeat(64) }, isKept: true };
 const unchanged = { states: [{ version: '1.1', desired: '1.1' }] };
 const status = () => ask('status', { resource: 'shop', limit: 1 });
 
 test.for<[string, () => Envelope]>([
   ['is not signed', () => envelopeOf(JSON.stringify(backTo()))],
-  ['is not in the operators file', () => envelopeOf(bob.order(backTo()))],
-  ['does not match', () => envelopeOf(site.ada.order(backTo()).replace('"1.0"', '"1.1"'))],
+  ['is not in the operators file', () => envelopeOf(bob.sign(backTo()))],
+  ['does not match', () => envelopeOf(site.ada.sign(backTo()).replace('"1.0"', '"1.1"'))],
   ["for the trust domain 'staging'", () => byAda({ trustDomain: 'staging' })],
   ['for a different action or resource', () => byAda({ action: 'event' })],
   ['in the future', () => byAda({}, Date.now() + 3_600_000)],

@@ -94,7 +94,7 @@ export class Attacker {
   record(signer: TestKey, node: Host): string {
     const payload = Buffer.from('now');
     const fields = { trustDomain: 'production', action: 'query', resource: 'restart' };
-    const command = signer.order({ ...fields, sha256: payloadHash(payload) });
+    const command = signer.sign({ ...fields, sha256: payloadHash(payload) });
     const file = join(this.#cluster.shared, `recorded-${payloadHash(Buffer.from(command))}`);
     writeFileSync(file, wrapPayload(command, payload));
     return `tserf query -early -timeout=30s -to=name=${node} -payload-file=${file} restart`;

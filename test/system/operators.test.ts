@@ -171,7 +171,7 @@ test.each([
 test('what one receiver knows neither starts nor reads the command on another', async () => {
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
   const ticketKey = publicKey.export({ format: 'jwk' }).x;
-  const order = ada.order(
+  const order = ada.sign(
     { action: 'exec', resource: '', commandLine: 'printf secret', ticketKey },
     'exec@tserf',
   );

@@ -85,9 +85,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   'change the files of a release or a push, which a signed [manifest](protocol/content.md) lists by hash':
     [
       transfer('a source that sends %s instead of a file is not asked again'),
-      contentStore(
-        'rejects a batch that does not match its manifest, and discards the upload',
-      ),
+      contentStore('rejects a batch that does not match its manifest, and discards the upload'),
     ],
   'start, perform, promote, cancel or undo a rollout, or make a failed one succeed': [
     attacks('a member cannot start or commit a rollout by putting its own key into a signed spec'),

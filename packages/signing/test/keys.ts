@@ -36,9 +36,9 @@ export class TestKey {
    * Signs a command. By default, it is a fresh one for the app `shop` on all nodes of the cluster
    * `test`.
    */
-  order(fields: Readonly<Record<string, unknown>> = {}, role?: string): string {
+  sign(fields: Readonly<Record<string, unknown>> = {}, role?: string): string {
     const atMs = Number(fields['atMs'] ?? Date.now());
-    const order = {
+    const command = {
       trustDomain: 'test',
       id: randomUUID(),
       atMs,
@@ -48,8 +48,8 @@ export class TestKey {
       to: {},
       ...fields,
     };
-    const input = JSON.stringify(order);
-    const namespace = role ?? `${order.action}.${order.resource}@tserf`;
+    const input = JSON.stringify(command);
+    const namespace = role ?? `${command.action}.${command.resource}@tserf`;
     const args = ['-q', '-Y', 'sign', '-f', this.path, '-n', namespace];
     const armored = execFileSync('ssh-keygen', args, { input, encoding: 'utf8', stdio: 'pipe' });
     return `${input}\n${armored.replace(/^-----.*$|\n/gm, '')}`;

@@ -42,13 +42,13 @@ test.for(['ed25519', 'rsa -b 2048', 'ecdsa -b 256', 'ecdsa -b 384', 'ecdsa -b 52
   'a %s key can sign directly, with a certificate, and as an authority',
   (type) => {
     const key = TestKey.make(dir, type, `-t ${type}`);
-    const changed = key.order({ version: '1' }).replace('"1"', '"2"');
+    const changed = key.sign({ version: '1' }).replace('"1"', '"2"');
 
-    expect(decide(key.order(), `${name} ${all} ${key.line}`)).toBe(name);
+    expect(decide(key.sign(), `${name} ${all} ${key.line}`)).toBe(name);
     expect(decide(changed, `${name} ${all} ${key.line}`)).toContain('does not match');
-    expect(decide(authority.certify(key, `-n root,${name} -V +8h`).order(), everybody)).toBe(name);
+    expect(decide(authority.certify(key, `-n root,${name} -V +8h`).sign(), everybody)).toBe(name);
     expect(
-      decide(key.certify(ada, `-n ${name}`).order(), `* cert-authority,${all} ${key.line}`),
+      decide(key.certify(ada, `-n ${name}`).sign(), `* cert-authority,${all} ${key.line}`),
     ).toBe(name);
   },
 );
@@ -66,7 +66,7 @@ function signOnDevice(flags: number) {
     'ssh:',
   );
   const hash = (data: string | Buffer) => createHash('sha256').update(data).digest();
-  const { json } = splitSignedText(ada.order());
+  const { json } = splitSignedText(ada.sign());
   const data = Buffer.concat([Buffer.from('SSHSIG'), sshStrings(role, '', 'sha256', hash(json))]);
   const flagsAndCounter = Buffer.of(flags, 0, 0, 0, 7);
   const raw = sign(null, Buffer.concat([hash('ssh:'), flagsAndCounter, hash(data)]), privateKey);
@@ -107,7 +107,7 @@ test.for([
   [`${all},valid-before="20200102"`, 'shop', expect.stringContaining('expired at 2020-01')],
   ['cert-authority', 'shop', expect.stringContaining('is not in the operators file')],
 ])('the options %s determine the verdict on a command for %s', ([options, resource, expected]) => {
-  expect(decide(ada.order({ resource }), `# people\n\n${name} ${options} ${ada.line}`)).toEqual(
+  expect(decide(ada.sign({ resource }), `# people\n\n${name} ${options} ${ada.line}`)).toEqual(
     expected,
   );
 });
@@ -119,23 +119,23 @@ test.for([
   ['-n ada@example.org', 'the principal of the certificate'],
   ['-V +8h', 'not in the operators file'],
 ])('a certificate with %s is refused', ([options = '', reason]) => {
-  expect(decide(authority.certify(ada, options).order(), everybody)).toContain(reason);
+  expect(decide(authority.certify(ada, options).sign(), everybody)).toContain(reason);
 });
 
 test('a certificate with a forced command cannot sign commands', () => {
-  const order = authority.certify(ada, `-n ${name} -O force-command=backup`).order();
+  const order = authority.certify(ada, `-n ${name} -O force-command=backup`).sign();
 
   expect(verifyCommand(order, parseTrust({ operators: everybody })).refusal).toContain('critical');
 });
 
 test('a signature for another purpose, such as a commit, is refused', () => {
-  expect(decide(ada.order({}, 'git'), `${name} ${all} ${ada.line}`)).toContain('does not match');
+  expect(decide(ada.sign({}, 'git'), `${name} ${all} ${ada.line}`)).toContain('does not match');
 });
 
 test('a revoked key is refused, even with a certificate, as are those of a revoked authority', () => {
-  const certified = authority.certify(ada, `-n ${name}`).order();
+  const certified = authority.certify(ada, `-n ${name}`).sign();
 
-  expect(decide(ada.order(), `${name} ${all} ${ada.line}`, ada.line)).toContain('revoked');
+  expect(decide(ada.sign(), `${name} ${all} ${ada.line}`, ada.line)).toContain('revoked');
   expect(decide(certified, everybody, ada.line)).toContain('revoked');
   expect(decide(certified, everybody, authority.line)).toContain('revoked');
 });
@@ -174,7 +174,7 @@ test.for(['', 'namespaces=""', 'valid-before="20990101"'])(
   (options) => {
     const trust = parseTrust({ operators: `# people\nada ${options} ${ada.line}` });
 
-    expect(verifyCommand(ada.order(), trust).refusal).toMatch(/not have the role .*line 2/);
+    expect(verifyCommand(ada.sign(), trust).refusal).toMatch(/not have the role .*line 2/);
     expect(roleMistakes(trust.signers, [])).toEqual([
       expect.stringContaining('line 2: ada has no roles'),
     ]);
@@ -215,7 +215,7 @@ test('wildcards, plugin actions and other tools’ namespaces are not reported',
 /** Returns the verdict on a push by an operator who has one line for each of these options. */
 function verifyPush(resource: string, options: readonly string[], alsoFor?: readonly string[]) {
   const operators = options.map((each) => `${name} ${each} ${ada.line}`).join('\n');
-  return verifyCommand(ada.order({ action: 'push', resource }), parseTrust({ operators }), alsoFor);
+  return verifyCommand(ada.sign({ action: 'push', resource }), parseTrust({ operators }), alsoFor);
 }
 
 test.for([

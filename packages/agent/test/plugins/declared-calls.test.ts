@@ -137,7 +137,7 @@ async function only<Output>(replies: AsyncIterable<Reply<Output>>) {
 }
 
 const signedFor = (call: Protocol['queries' | 'requests'][string], volume: string, fields = {}) =>
-  ada.order({
+  ada.sign({
     action: 'backup',
     resource: volume,
     inputSha256: inputDigest(call, volume),
@@ -303,7 +303,7 @@ describe.each(['main', 'thread'])('a plugin on node %s', (node) => {
 
   test('does not let an empty resource select the role without a resource', async () => {
     const fields = { action: 'backup', resource: '', inputSha256: inputDigest(queries.backup, '') };
-    const signedCommand = ada.order(fields, 'backup@tserf');
+    const signedCommand = ada.sign(fields, 'backup@tserf');
 
     expect(await only(client.ask(queries.backup, '', { ...there, signedCommand }))).toMatchObject({
       code: 'INVALID_INPUT',

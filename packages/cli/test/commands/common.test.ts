@@ -103,7 +103,9 @@ describe('on a terminal, a failed connection has a remedy', () => {
   test('a missing token', async () => {
     const { connect } = fakeAgent({ refuse: { membersFiltered: 'Authentication required' } });
 
-    expect((await run(['members'], { connect, size })).stderr).toMatch(/^Provide a token .*-rpc-auth/);
+    expect((await run(['members'], { connect, size })).stderr).toMatch(
+      /^Provide a token .*-rpc-auth/,
+    );
   });
 });
 

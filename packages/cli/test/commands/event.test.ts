@@ -36,9 +36,7 @@ test('an option in place of the payload is refused, and nothing is sent', async 
   const { code, stderr, call } = await send(['clear-cache', '--rpc-auth=hush']);
 
   expect({ code, call }).toEqual({ code: 1, call: undefined });
-  expect(stderr).toMatch(
-    /^-rpc-auth is an option, not a payload \(put options before the name, /,
-  );
+  expect(stderr).toMatch(/^-rpc-auth is an option, not a payload \(put options before the name, /);
 });
 
 describe('arguments that are not UTF-8', () => {

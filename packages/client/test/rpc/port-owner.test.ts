@@ -22,9 +22,7 @@ test.runIf(process.platform === 'linux' && process.geteuid?.() === 0).each(['127
     const dir = mkdtempSync(join(tmpdir(), 'tserf-service-'));
     const child = spawn(process.execPath, ['-e', squatter, host]);
     const socket = connect(Number(await once(child.stdout, 'data')), '127.0.0.1');
-    onTestFinished(
-      () => void [socket.destroy(), child.kill(), rmSync(dir, { recursive: true })],
-    );
+    onTestFinished(() => void [socket.destroy(), child.kill(), rmSync(dir, { recursive: true })]);
     await once(socket, 'data');
 
     await expect(checkPortOwner(socket, dir)).rejects.toThrow(`belongs to user ${nobody}`);

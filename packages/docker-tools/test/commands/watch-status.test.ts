@@ -6,7 +6,10 @@ import type { ClusterStatus, NodeStatus } from '../../src/index.js';
 
 const size = { columns: 120, rows: 24 };
 
-function sample(atMs: number, ...nodes: readonly Partial<NodeStatus>[]): View<ClusterStatus>['sample'] {
+function sample(
+  atMs: number,
+  ...nodes: readonly Partial<NodeStatus>[]
+): View<ClusterStatus>['sample'] {
   const all = nodes.map((node, at) => ({
     index: at + 1,
     name: `lab-00${at + 1}`,

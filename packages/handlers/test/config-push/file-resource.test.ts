@@ -267,7 +267,7 @@ test('the operators file neither rolls back, nor is a copy of it replaced by an 
       atMs,
       envelope: undefined,
     };
-    const signed = ada.order({ ...fields, action: 'admin' }, 'admin@tserf');
+    const signed = ada.sign({ ...fields, action: 'admin' }, 'admin@tserf');
     const [command = '', signature] = signed.split('\n');
     const envelope = { spec: { command, signature } };
     await apply((await find({}, { operators })) as ManagedResource, { ...fields, envelope });

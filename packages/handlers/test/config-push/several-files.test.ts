@@ -188,7 +188,7 @@ bob namespaces="push./etc/*@tserf,!push./etc/private@tserf" ${keys.bob.line}\n`,
     const operators = new Operators({ policy } as never);
     const node = await testNode([everything], texts, operators);
     function signed(name: keyof typeof keys, spec: Spec): Spec {
-      const text = keys[name].order({ action: 'push', resource: spec.resource });
+      const text = keys[name].sign({ action: 'push', resource: spec.resource });
       const [command = '', signature] = text.split('\n');
       return { ...spec, envelope: { spec: { command, signature } } };
     }

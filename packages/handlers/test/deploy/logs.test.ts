@@ -74,7 +74,9 @@ test("a member can read an app's logs neither without a signature nor with a com
   expect(await poll(ticketFor('self'), JSON.stringify(fields))).toMatchObject(
     refusal('not signed'),
   );
-  expect(await poll(ticketFor('self'), signed, 'other')).toMatchObject(refusal('a different action or resource'));
+  expect(await poll(ticketFor('self'), signed, 'other')).toMatchObject(
+    refusal('a different action or resource'),
+  );
   await poll(ticketFor('self'), signed);
   expect(await poll(ticketFor('evil'), signed)).toMatchObject(refusal('did not send the command'));
   expect(await poll(ticketFor('evil'))).toMatchObject(refusal('does not know the command'));

@@ -24,7 +24,10 @@ export const serviceShape = {
       'Removes the service from load balancers before a change, using the `drain` tag, and waits this long for open requests.',
     ),
   health: checkSchema
-    .refine(({ from }) => from === undefined, "'from' is only supported in checks of the uptime plugin")
+    .refine(
+      ({ from }) => from === undefined,
+      "'from' is only supported in checks of the uptime plugin",
+    )
     .optional()
     .describe(
       'The health check. It is retried after a change until it passes, and keeps running between rollouts.',

@@ -27,7 +27,7 @@ const good = {
   result: 'accepted',
   signer: 'ada',
   key: fingerprintOf(readKeyLine(ada.line)),
-  ...signed(ada.order({ atMs: Date.UTC(2020), version: '1.0' })),
+  ...signed(ada.sign({ atMs: Date.UTC(2020), version: '1.0' })),
 };
 
 function verify(changes: object, ...args: string[]) {
@@ -47,13 +47,13 @@ test('old commands are valid, and a refusal needs no signature', async () => {
 
 test.each([
   ['the signature does not match', { command: good.command.replace('1.0', '1.1') }],
-  ['is not in the operators file', signed(eve.order())],
-  ['does not have the role', { resource: 'blog', ...signed(ada.order({ resource: 'blog' })) }],
+  ['is not in the operators file', signed(eve.sign())],
+  ['does not have the role', { resource: 'blog', ...signed(ada.sign({ resource: 'blog' })) }],
   ["the signer is 'bob'", { signer: 'bob' }],
   ["the signer is 'eve'", { signer: 'eve', result: 'refused' }],
   ["the action is 'push'", { action: 'push' }],
   ["the resource is '\\x1b'", { resource: '\x1b' }],
-  ["for the trust domain 'staging'", signed(ada.order({ trustDomain: 'staging' }))],
+  ["for the trust domain 'staging'", signed(ada.sign({ trustDomain: 'staging' }))],
   ['multiple lines', { command: `${good.command}\n${good.signature}\n{}` }],
   ['executed although it expired', { result: 'tolerated', reason: 'it expired' }],
   ['not a valid audit record', { command: 5 }],

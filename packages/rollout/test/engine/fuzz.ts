@@ -39,7 +39,7 @@ export const rolloutMessages: FuzzTarget = async (keys, verifier) => {
   const specs = signSpecs(keys);
   // The node must never accept this spec.
   const dryRun = seal({ atMs: Date.now(), version: 'dry', isDryRun: true }, (all) =>
-    pick(keys).order(all),
+    pick(keys).sign(all),
   );
   for (const sealed of specs) {
     const { rogue, started } = await startNode(operators, specs);
@@ -83,7 +83,7 @@ async function withoutFiles({ policy }: Operators): Promise<Operators> {
 function signSpecs(keys: readonly TestKey[]): Sealed[] {
   const startMs = Date.now() - keys.length - 1;
   const sign = (key: TestKey, index: number, fields = {}) =>
-    seal({ atMs: startMs + index, version: `${index}`, ...fields }, (all) => key.order(all));
+    seal({ atMs: startMs + index, version: `${index}`, ...fields }, (all) => key.sign(all));
   const deploys = keys.map((key, index) => sign(key, index));
   const back = sign(pick(keys), keys.length, { version: '0', isRollback: true, isKept: true });
   const evidence = { original: deploys[0]?.envelope.spec, undoes: deploys[1]?.envelope.spec };

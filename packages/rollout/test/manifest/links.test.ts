@@ -98,32 +98,35 @@ function externalOrRefused(entries: readonly Entry[]) {
   }
 }
 
-test.skipIf(process.platform === 'win32')('links resolve as they do on the real file system', () => {
-  const outside = join(realpathSync(tempDir()), 'outside');
-  const top = join(outside, 'release');
-  // Outside the tree, most names exist, so that a link that escapes is not merely dangling.
-  for (const name of names) mkdirSync(join(outside, name, name), { recursive: true });
-  const random = new Clock(1);
-  const counts = { inside: 0, external: 0, refused: 0 };
+test.skipIf(process.platform === 'win32')(
+  'links resolve as they do on the real file system',
+  () => {
+    const outside = join(realpathSync(tempDir()), 'outside');
+    const top = join(outside, 'release');
+    // Outside the tree, most names exist, so that a link that escapes is not merely dangling.
+    for (const name of names) mkdirSync(join(outside, name, name), { recursive: true });
+    const random = new Clock(1);
+    const counts = { inside: 0, external: 0, refused: 0 };
 
-  for (let round = 0; round < 500; round += 1) {
-    const entries = randomTree(random, outside);
-    const found = externalOrRefused(entries);
-    if (found === undefined) {
-      counts.refused += 1;
-      continue;
+    for (let round = 0; round < 500; round += 1) {
+      const entries = randomTree(random, outside);
+      const found = externalOrRefused(entries);
+      if (found === undefined) {
+        counts.refused += 1;
+        continue;
+      }
+      create(top, entries);
+      for (const { path } of entries.filter(({ type }) => type === 'link')) {
+        const real = realDestination(join(top, path));
+        if (real === undefined) continue;
+        const { destination } = found.find((each) => each.path === path) ?? {};
+        const story = `${path} in ${JSON.stringify(entries)}`;
+        if (destination === undefined) expect(`${real}/`.startsWith(`${top}/`), story).toBe(true);
+        else expect(real, story).toBe(resolve(top, destination));
+        counts[destination === undefined ? 'inside' : 'external'] += 1;
+      }
     }
-    create(top, entries);
-    for (const { path } of entries.filter(({ type }) => type === 'link')) {
-      const real = realDestination(join(top, path));
-      if (real === undefined) continue;
-      const { destination } = found.find((each) => each.path === path) ?? {};
-      const story = `${path} in ${JSON.stringify(entries)}`;
-      if (destination === undefined) expect(`${real}/`.startsWith(`${top}/`), story).toBe(true);
-      else expect(real, story).toBe(resolve(top, destination));
-      counts[destination === undefined ? 'inside' : 'external'] += 1;
-    }
-  }
 
-  expect(Math.min(...Object.values(counts)), JSON.stringify(counts)).toBeGreaterThan(30);
-});
+    expect(Math.min(...Object.values(counts)), JSON.stringify(counts)).toBeGreaterThan(30);
+  },
+);

@@ -55,7 +55,7 @@ export const signedEvents: FuzzTarget = async (keys, operators) => {
   }
   const payload = Buffer.from('now');
   const fields = { action: 'event', resource: 'restart', sha256: payloadHash(payload) };
-  const good = keys.map((key) => Buffer.from(wrapPayload(key.order(fields), payload)));
+  const good = keys.map((key) => Buffer.from(wrapPayload(key.sign(fields), payload)));
   for (const input of good)
     if (await refusalOf(input)) throw new Error('an intact command was refused');
   return async () => {

@@ -51,7 +51,7 @@ test.for([
   [{ atMs: Date.now() - hour }, 'ago (is the clock'],
   [{ atMs: Date.now() - hour, expiresMs: Date.now() + hour }, 'expired'],
 ] as const)('a signed command is refused: $1', async ([fields, reason]) => {
-  expect(await (await startNode()).refusal(ada.order(fields))).toContain(reason);
+  expect(await (await startNode()).refusal(ada.sign(fields))).toContain(reason);
 });
 
 test('a command that is backdated to when its certificate was valid is refused', async () => {
@@ -60,14 +60,14 @@ test('a command that is backdated to when its certificate was valid is refused',
   writeFileSync(files.operators, `* cert-authority,namespaces="*@tserf" ${authority.line}`);
   const bob = authority.certify(TestKey.make(dir, 'bob'), '-n bob -V -1h:-1m');
 
-  expect(await refusal(bob.order({ atMs: Date.now() - 120_000 }))).toContain(
+  expect(await refusal(bob.sign({ atMs: Date.now() - 120_000 }))).toContain(
     'the certificate of bob expired',
   );
 });
 
 test('no command is accepted twice, whether concurrently or after a restart', async () => {
   const node = await startNode();
-  const commands = [1, 2, 3, 4, 5].map((ms) => ada.order({ atMs: Date.now() + ms }));
+  const commands = [1, 2, 3, 4, 5].map((ms) => ada.sign({ atMs: Date.now() + ms }));
   const used = 'the command was used before';
 
   for (const command of commands)
@@ -103,14 +103,14 @@ test('a forged command cannot inject control characters into the audit log', asy
 });
 
 test('a padded signature is refused', async () => {
-  expect(await (await startNode()).refusal(`${ada.order()}!!!`)).toContain('not signed');
+  expect(await (await startNode()).refusal(`${ada.sign()}!!!`)).toContain('not signed');
 });
 
 test('file changes apply without a reload, and untrusted files allow nothing', async () => {
   const { files, refusal } = await startNode();
   const refuses = (reason: string) =>
-    vi.waitFor(async () => expect(await refusal(ada.order())).toContain(reason), 20_000);
-  expect(await refusal(ada.order())).toBeUndefined();
+    vi.waitFor(async () => expect(await refusal(ada.sign())).toContain(reason), 20_000);
+  expect(await refusal(ada.sign())).toBeUndefined();
 
   writeFileSync(files.revokedKeys, ada.line);
   await refuses('the key of ada is revoked');
@@ -135,7 +135,7 @@ test("with 'signatures: log', the audit log and syslog say what would be refused
 
 test('a flood of forged commands neither fills the audit log nor keeps a real one out of it', async () => {
   const { refusal, records } = await startNode();
-  const command = ada.order();
+  const command = ada.sign();
 
   for (let count = 0; count < 100; count += 1) await refusal(`${count}`.padEnd(30_000, 'x'));
   await refusal(command);
