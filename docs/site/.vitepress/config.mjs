@@ -49,7 +49,7 @@ export default defineConfig({
     sidebar,
     outline: [2, 3],
     search: { provider: 'local', options: { miniSearch: { searchOptions: { boostDocument } } } },
-    socialLinks: sourceUrl === undefined ? [] : [{ icon: 'github', link: sourceUrl }],
+    socialLinks: sourceUrl === undefined ? undefined : [{ icon: 'github', link: sourceUrl }],
   },
 });
 

@@ -23,10 +23,13 @@ const sources = execFileSync('git', ['ls-files', '-co', '--exclude-standard', '*
   .trim()
   .split('\n');
 
+/** Sorts the overview first, and each package before its other entry points. */
+const stem = (name) => name.replace(/(README)?\.md$/, '');
+
 /** The pages that `api.mjs` has generated. */
-export const apiPages = readdirSync(join(root, 'docs/site/api')).map(
-  (name) => `docs/site/api/${name}`,
-);
+export const apiPages = readdirSync(join(root, 'docs/site/api'))
+  .sort((a, b) => stem(a).localeCompare(stem(b)))
+  .map((name) => `docs/site/api/${name}`);
 
 /** The path of each page on the site, by its path in the repository. */
 export const routes = new Map(

@@ -12,9 +12,9 @@ export const sidebar = {
   '/guides/': [...groupsOf('docs/guides/README.md'), groupOf('Examples', 'guides/examples/')],
   '/plugins/': [{ ...groupOf('Plugins', 'plugins/'), collapsed: undefined }],
   '/reference/': [
-    ...groupsOf('docs/reference/README.md'),
     groupOf('Commands', 'reference/cli/'),
     { text: 'API', collapsed: true, items: apiPages.map(itemOf) },
+    ...groupsOf('docs/reference/README.md'),
   ],
   '/internals/': groupsOf('docs/internals/README.md'),
 };

@@ -12,7 +12,12 @@ export const Diagram = {
 
     async function render() {
       const { default: mermaid } = await import('mermaid');
-      mermaid.initialize({ startOnLoad: false, theme: isDark.value ? 'dark' : 'neutral' });
+      mermaid.initialize({
+        startOnLoad: false,
+        theme: isDark.value ? 'dark' : 'neutral',
+        sequence: { mirrorActors: false },
+        flowchart: { wrappingWidth: 320 },
+      });
       renderCount += 1;
       const result = await mermaid.render(
         `diagram-${renderCount}`,
