@@ -171,7 +171,6 @@ const nightlyReadings: readonly Reading[] = [
     left: {
       'Dry run of shop': largerCluster,
       'server.mjs was changed': largerCluster,
-      'shop 1.8 was stopped': largerCluster,
       'restart pending': largerCluster,
       'GET /cart': largerCluster,
       'shop was removed': largerCluster,
