@@ -37,7 +37,7 @@ for (const file of files) {
     problems.push(`${file} promises later work`);
   }
   if (/^packages\/[^/]+\/src\//.test(file)) {
-    const timers = text.match(/(?<![.\w])setTimeout\b|AbortSignal\.timeout\(/g) ?? [];
+    const timers = text.match(/(?<![.\w`])setTimeout\b|AbortSignal\.timeout\(/g) ?? [];
     if (timers.length > (fixedTimers.get(file) ?? 0)) {
       problems.push(
         `${file}: Node's timers fire at once for delays above 24.8 days; use after, pause, within or withSignal of @tserf/core/internal`,

@@ -73,13 +73,14 @@ function usageOf({ usage, description, examples = [] }: CommandText, flags: Flag
   const rows = Object.entries(flags).map(([name, flag]) => {
     const { form, about } = describeFlag(name, flag);
     const { description, fallback } = splitDefault(about);
-    return [code(form), fallback || defaultOf(flag), description];
+    const value = fallback || defaultOf(flag);
+    return [code(form), value ? `${description} Default: ${value}.` : description];
   });
   const lines = examples.map(([line, meaning]) => `# ${meaning}\n${line}`);
   return paragraphs(
     fenced('text', `tserf ${usage}`),
     descriptionOf(description),
-    rows.length > 0 && table(['Flag', 'Default', 'Description'], rows),
+    rows.length > 0 && table(['Flag', 'Description'], rows),
     lines.length > 0 && `**Examples**\n\n${fenced('sh', paragraphs(...lines))}`,
   );
 }
