@@ -281,13 +281,13 @@ describe.each(['main', 'thread'])('a plugin on node %s', (node) => {
       'the signature for another call',
       'db',
       () => ({ signedCommand: signedFor(requests.wipe, 'db') }),
-      'not the signed one',
+      'does not match the signature',
     ],
     [
       'added bytes',
       'db',
       () => ({ signedCommand: signedFor(queries.backup, 'db'), bytes: Buffer.of(1) }),
-      'not the signed one',
+      'does not match the signature',
     ],
     [
       'other targets',

@@ -30,7 +30,7 @@ test.each([
   ['no signature', async () => ({}), /not signed/],
   ['a missing role', async () => ({ signer: bob }), /backup\.db@tserf/],
   ['an unknown key', async () => ({ signer: new TestOperator('ada') }), /key/],
-  ['another input', () => signedWith({}, { volume: 'db' }), /not the signed one/],
+  ['another input', () => signedWith({}, { volume: 'db' }), /does not match the signature/],
   ['another target', () => signedWith({ to: { name: 'other' } }), /not for this node/],
   ['another trust domain', () => signedWith({ trustDomain: 'staging' }), /'staging'/],
   ['an old signature', () => signedWith({ atMs: Date.now() - 600_000 }), /expired/],
@@ -64,7 +64,9 @@ test('a plugin verifies commands itself with context.operators', async () => {
 });
 
 test('a plugin that takes signed commands is refused without operators, as by an agent', async () => {
-  await expect(TestHandler.start(backup)).rejects.toThrow(/needs the setting.*new TestOperator/);
+  await expect(TestHandler.start(backup)).rejects.toThrow(
+    /needs the 'operators' setting.*new TestOperator/,
+  );
 });
 
 test('invalid input and failures have the codes that a client gets', async () => {
