@@ -44,10 +44,13 @@ test.for<[string, Partial<ExpiryFacts>]>([
 test.for<[string, Partial<ExpiryFacts>]>([
   ['the node was present', {}],
   ['the node was present, and the signer has just expired', { nowMs: 18 * hour }],
-  ['the node was present only at its date', ran([9.9, 10.1], [99.9, 100])],
-  ['its date falls into a restart long ago', ran([0, 9.99], [10.01, 100])],
-  ['such a date is that of evidence', { use: 'evidence', ...ran([0, 9.99], [10.01, 100]) }],
-  ['it would begin a rollout', { use: 'new', isFirst: true, ...justBack }],
+  ['the node was present only at the signing time', ran([9.9, 10.1], [99.9, 100])],
+  ['it was signed during a restart long ago', ran([0, 9.99], [10.01, 100])],
+  [
+    'it is evidence that was signed during such a restart',
+    { use: 'evidence', ...ran([0, 9.99], [10.01, 100]) },
+  ],
+  ['it would start a rollout', { use: 'new', isFirst: true, ...justBack }],
   ['it is sensitive, on a new node', { isSensitive: true, isFirst: true, ...ran([99.9, 100]) }],
   ['it is sensitive, on a node that was away', { isSensitive: true, ...justBack }],
   ['it is for other nodes, and long overdue', { isTarget: false }],

@@ -123,9 +123,9 @@ test.for([
 });
 
 test('a certificate with a forced command cannot sign commands', () => {
-  const order = authority.certify(ada, `-n ${name} -O force-command=backup`).sign();
+  const signed = authority.certify(ada, `-n ${name} -O force-command=backup`).sign();
 
-  expect(verifyCommand(order, parseTrust({ operators: everybody })).refusal).toContain('critical');
+  expect(verifyCommand(signed, parseTrust({ operators: everybody })).refusal).toContain('critical');
 });
 
 test('a signature for another purpose, such as a commit, is refused', () => {

@@ -54,11 +54,15 @@ describe('an update', () => {
     ['does not commit without that node', 'done confirmed, preparing changing', 'wait'],
     ['starts with one canary', 'waiting, waiting, waiting', 'apply a'],
     ['waits for the canary', 'applying canary changing, waiting, waiting', 'wait'],
-    ['checks the canary once more', 'done canary, waiting, waiting', 'check a'],
+    ['rechecks the canary', 'done canary, waiting, waiting', 'check a'],
     ['then changes a batch', 'done confirmed, waiting, waiting, waiting', 'apply b c'],
-    ['takes no canary from a node that had the version', 'unchanged, waiting, waiting', 'apply b'],
     [
-      'takes no canary from a node without a release',
+      'does not count a node that already had the version as a canary',
+      'unchanged, waiting, waiting',
+      'apply b',
+    ],
+    [
+      'does not count a node without a release as a canary',
       'done canary empty, waiting, waiting',
       'apply b',
     ],
@@ -70,12 +74,12 @@ describe('an update', () => {
     ['changes a drained node before a serving one', 'waiting, waiting, waiting drained', 'apply c'],
     ['waits to learn whether a node is down', 'waiting, waiting, waiting pending', 'wait'],
     [
-      'takes the next canary after a node that is still down',
+      'picks another canary after a node that is still down',
       'waiting, waiting, still-down down',
       'apply a',
     ],
     [
-      'counts a node that is out in the batch',
+      'counts an unavailable node toward the batch size',
       'done confirmed, waiting, waiting, bystander down',
       'apply b',
     ],
@@ -92,17 +96,13 @@ describe('an update', () => {
     ['leaves one node serving', 'waiting, waiting', 'apply a', { canary: 0 }],
     ['relies on a bystander', 'waiting, waiting, bystander', 'apply a b', { canary: 0 }],
     [
-      'asks again if the node that it relies on has not reported lately',
+      'refreshes a stale report from the node that it relies on',
       'waiting, waiting stale',
       'refresh b',
     ],
+    ['refreshes a stale report from a node that seems empty', 'waiting empty stale', 'refresh a'],
     [
-      'asks again if a node that seems empty has not reported lately',
-      'waiting empty stale',
-      'refresh a',
-    ],
-    [
-      'does not wait until all reports are recent at once',
+      'does not wait for all reports to be recent at the same time',
       'waiting empty stale, waiting empty',
       'apply b',
       { canary: 0 },
@@ -110,19 +110,23 @@ describe('an update', () => {
     ['does not rely on a silent node', 'waiting, bystander unknown', 'wait'],
     ['does not rely on a node that is just returning', 'done confirmed pending, waiting', 'wait'],
     [
-      'stops at the last node beside one that is down',
+      'stops at the last node if the other one is down',
       'waiting, still-down down',
       'fail last-serving-node a',
     ],
-    ['stops early beside a drained node', 'queued, queued drained', 'fail last-serving-node a'],
-    ['stops early beside a dead node', 'queued, skipped gone', 'fail last-serving-node a'],
     [
-      'stops early beside a bystander that is down',
+      'stops early if the other node is drained',
+      'queued, queued drained',
+      'fail last-serving-node a',
+    ],
+    ['stops early if the other node is dead', 'queued, skipped gone', 'fail last-serving-node a'],
+    [
+      'stops early if the only bystander is down',
       'queued, bystander down',
       'fail last-serving-node a',
     ],
     [
-      'takes the last node if downtime is allowed',
+      'takes down the last node if downtime is allowed',
       'waiting, bystander down',
       'apply a',
       { allowDowntime: true },
@@ -138,15 +142,15 @@ describe('an update', () => {
       'check a',
       { canary: 2 },
     ],
-    ['takes the only node', 'waiting', 'apply a'],
+    ['changes the only node', 'waiting', 'apply a'],
     ['ignores a bystander without a release', 'waiting, bystander empty', 'apply a'],
     [
-      'fails with its canary, even if failures are allowed',
+      'fails if its canary fails, even if failures are allowed',
       'failed canary, waiting',
       'fail node-failed a',
       { maxFailures: 5 },
     ],
-    ['fails with too many nodes', 'done confirmed, failed, waiting', 'fail node-failed b'],
+    ['fails if too many nodes fail', 'done confirmed, failed, waiting', 'fail node-failed b'],
     [
       'tolerates as many failures as allowed',
       'done confirmed, failed, waiting',
@@ -174,20 +178,20 @@ describe('an update', () => {
 
 describe('an undo', () => {
   test.for<Row>([
-    ['takes back the changed nodes, a batch at a time', 'done, done, done, failed', 'undo a b'],
+    ['rolls back the changed nodes, a batch at a time', 'done, done, done, failed', 'undo a b'],
     ['starts with those that are down', 'done, done down, failed', 'undo b', { batch: 1 }],
     ['leaves one node serving', 'done, done, failed down', 'undo a', { batch: 5 }],
     ['waits for a change that is still running', 'applying changing, failed', 'wait'],
     ['leaves the last serving node as it is', 'done, failed down', 'finish'],
     ['waits for a node that may serve soon', 'done, failed pending', 'wait'],
     [
-      'takes the last node if downtime is allowed',
+      'takes down the last node if downtime is allowed',
       'done, failed down',
       'undo a',
       { allowDowntime: true },
     ],
     ['leaves a dead node to reconciliation', 'done gone, failed', 'finish'],
-    ['finishes when all are back', 'undone, failed, waiting', 'finish'],
+    ['finishes when all nodes have rolled back', 'undone, failed, waiting', 'finish'],
   ])('%s', ([, nodes, decision, own]) => {
     expect(textOf(decideUndo({ ...limits, ...own }, nodesOf(nodes)))).toBe(decision);
   });

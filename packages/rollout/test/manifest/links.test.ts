@@ -120,9 +120,9 @@ test.skipIf(process.platform === 'win32')(
         const real = realDestination(join(top, path));
         if (real === undefined) continue;
         const { destination } = found.find((each) => each.path === path) ?? {};
-        const story = `${path} in ${JSON.stringify(entries)}`;
-        if (destination === undefined) expect(`${real}/`.startsWith(`${top}/`), story).toBe(true);
-        else expect(real, story).toBe(resolve(top, destination));
+        const context = `${path} in ${JSON.stringify(entries)}`;
+        if (destination === undefined) expect(`${real}/`.startsWith(`${top}/`), context).toBe(true);
+        else expect(real, context).toBe(resolve(top, destination));
         counts[destination === undefined ? 'inside' : 'external'] += 1;
       }
     }

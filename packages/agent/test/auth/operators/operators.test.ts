@@ -48,7 +48,7 @@ test.for([
   [{ to: { role: 'db' } }, 'role=web does not match db'],
   [{ to: { role: '(' } }, 'invalid pattern'],
   [{ atMs: Date.now() + hour }, 'in the future (check the clocks'],
-  [{ atMs: Date.now() - hour }, 'ago (is the clock'],
+  [{ atMs: Date.now() - hour }, 'ago (check the clocks'],
   [{ atMs: Date.now() - hour, expiresMs: Date.now() + hour }, 'expired'],
 ] as const)('a signed command is refused: $1', async ([fields, reason]) => {
   expect(await (await startNode()).refusal(ada.sign(fields))).toContain(reason);
