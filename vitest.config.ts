@@ -4,15 +4,15 @@ import { type Suite, suites } from './tools/suites.mjs';
 import { fromSource, tags } from './vitest.shared.ts';
 
 /**
- * The tests of all packages are one project, because each project starts its own workers, and compiles and loads all modules again.
- * A package's own configuration is for Nx.
+ * All packages share one project, because each project starts its own workers and recompiles and
+ * reloads every module. The per-package configurations exist for Nx.
  */
 const unit = {
   ...fromSource,
   test: { ...fromSource.test, name: 'unit', include: ['packages/*/test/**/*.test.ts'] },
 };
 
-/** Vitest runs one group of projects after another. The unit tests are group 0. */
+/** Vitest runs project groups sequentially. The unit tests are group 0. */
 const lanes = {
   parallel: { sequence: { groupOrder: 1 }, maxWorkers: 4 },
   serial: { sequence: { groupOrder: 2 }, maxWorkers: 1 },
@@ -49,7 +49,7 @@ function projectOf({ name, lane, include, env = {} }: Suite): TestProjectInlineC
       env,
       tags,
       globalSetup: './test/harness/global-setup.ts',
-      // The machine is busy with what the tests start: these limits only stop a test that hangs.
+      // Generous because the machine is under load. These timeouts only catch hung tests.
       testTimeout: 240_000,
       hookTimeout: 240_000,
     },

@@ -8,8 +8,8 @@ delete process.env['FORCE_COLOR'];
 process.env['TMPDIR'] = testTempDir();
 
 /**
- * `test('…', { tags: ['nightly'] }, …)` runs only in `npm run test:nightly`. With `slow`, it runs everywhere except in `npm test` without
- * arguments. `describe` takes the same option.
+ * `test('…', { tags: ['nightly'] }, …)` runs only in `npm run test:nightly`. Tests tagged `slow`
+ * are skipped only by `npm test` without arguments. `describe` takes the same option.
  */
 export const tags = [
   {
@@ -21,7 +21,10 @@ export const tags = [
   { name: 'slow', description: 'Too slow for a plain `npm test`.', skip: skipsSlowTests },
 ];
 
-/** Bundles the engine's thread as the build does. Loading it from TypeScript would cost each node of a test eight times the CPU time. */
+/**
+ * Bundles the engine worker as the build does. Loading it from TypeScript would take eight times as
+ * much CPU time per node.
+ */
 const bundledEngine = {
   name: 'bundled-engine',
   load: (path: string) =>
@@ -30,24 +33,25 @@ const bundledEngine = {
       : undefined,
 };
 
-/** Tests read every workspace package from source, in workers too. */
+/** Makes tests load all workspace packages from source, including in workers. */
 export const fromSource = {
   plugins: [bundledEngine],
-  // Vite's own conditions include `module`, with which the AWS SDK has files for bundlers only.
+  // Vite's default conditions include `module`, which resolves to the AWS SDK's bundler-only files.
   ssr: { resolve: { conditions: ['@tserf/source', 'node'] } },
   test: {
     include: ['test/**/*.test.ts'],
     tags,
-    // Files share their worker: starting one for each takes four times as long as the tests.
+    // Reuse workers across files. Starting one per file takes four times as long as the tests
+    // themselves.
     isolate: false,
     setupFiles: [new URL('./tools/fresh-modules.ts', import.meta.url).pathname],
-    // Many tests wait for timers or processes, so it takes more workers than cores to keep them all busy.
+    // Many tests wait for timers or processes, so keeping all cores busy takes extra workers.
     maxWorkers: availableParallelism() + 2,
-    // These limits only stop a test that hangs: machines that run tests are busy.
+    // Generous because test machines are often under load. These timeouts only catch hung tests.
     testTimeout: 60_000,
     hookTimeout: 60_000,
     expect: { poll: { timeout: 30_000 } },
-    // Workers that the code under test starts inherit this: they run outside Vite.
+    // Workers started by the code under test run outside Vite, and inherit this flag.
     execArgv: ['--import', new URL('./tools/ts-in-workers.mjs', import.meta.url).href],
   },
 };

@@ -12,16 +12,16 @@ Installs tserf on this Linux server, or upgrades it:
 
   sudo sh install.sh
 
-It downloads the package for this machine (.deb, .rpm, or .tar.gz where there is
-neither dpkg nor rpm), verifies its signature, and installs it. The agent then
-runs as the service tserf. It has its own user, and its configuration is in
+Downloads the package for this machine (.deb, .rpm, or .tar.gz if neither dpkg
+nor rpm is available), verifies its signature, and installs it. The agent then
+runs as the tserf service under its own user, with its configuration in
 /etc/tserf.
 
-  --download FILE    Only download and verify a file of the release, such as
+  --download FILE    Only download and verify a release file, such as
                      tserf-x64.tar.gz, into the current directory.
 
-  TSERF_URL          Where the release is, such as a mirror in your network:
-                     an https:// or file:// URL.
+  TSERF_URL          The https:// or file:// URL of the release, such as a
+                     mirror in your network.
   TSERF_RELEASE_KEY  A file with your own public key, for packages that you
                      have built and signed yourself.
 EOF
@@ -88,7 +88,7 @@ install_package() {
   [ "$(id -u)" = 0 ] || fail 'only root can install tserf: run this with sudo'
   if command -v dpkg >/dev/null; then format=deb; elif command -v rpm >/dev/null; then format=rpm; else format=tar.gz; fi
 
-  # Not in /tmp, which may be mounted with noexec.
+  # Avoid /tmp, which may be mounted with noexec.
   make_work_dir /usr/lib
   file=tserf-$arch.$format
   download_verified "$file"
@@ -107,7 +107,7 @@ download_only() {
   echo "Verified $1"
 }
 
-# Called in the last line, so that half a script does nothing.
+# Called on the last line, so that a truncated download does nothing.
 main() {
   url=${TSERF_URL:-$release}
   case "$# ${1-}" in

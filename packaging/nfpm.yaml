@@ -1,17 +1,17 @@
-# The .deb and the .rpm. tools/package.mjs runs nfpm in a directory with these files and the program in tserf/.
+# Defines the .deb and .rpm. tools/package.mjs runs nfpm in a copy of this directory, with the application in tserf/.
 name: tserf
 version: ${VERSION}
 arch: ${ARCH}
 maintainer: The tserf authors <${PROJECT_URL}/issues>
 description: |-
-  Cluster membership, failure detection and events by gossip
-  Agents on all machines tell each other which ones are up, and start handlers when that changes.
+  Gossip-based cluster membership, failure detection and events
+  An agent on each machine tracks which members are up, and runs handlers when that changes.
 homepage: ${PROJECT_URL}
 license: Apache-2.0
 section: net
-# For the official Node.js.
+# Required by the bundled Node.js.
 depends: [libc6 (>= 2.28), libstdc++6 (>= 8)]
-# To sign commands.
+# Used to sign commands.
 recommends: [openssh-client]
 overrides: { rpm: { depends: [glibc >= 2.28, libstdc++ >= 8], recommends: [openssh-clients] } }
 contents:

@@ -1,3 +1,4 @@
 #!/bin/sh
-# "remove" (dpkg) and 0 (rpm), not at an upgrade: the node leaves its cluster. Apps stop too, because their units are removed.
+# On removal ("remove" for dpkg, 0 for rpm), but not on upgrade, the node leaves its cluster. Apps are also stopped,
+# because their units are about to be removed.
 case "$1" in remove | 0) [ ! -d /run/systemd/system ] || systemctl stop tserf tserf-control.socket 'tserf-app-*' ;; esac

@@ -1,15 +1,20 @@
-// Bundles the package in the current directory into `dist/bundle`, because Node.js loads a few large modules much faster than hundreds
-// of small ones. The entry points are the package's `exports`, plus the compiled files that are given as arguments.
+// Bundles the package in the current directory into `dist/bundle`, because Node.js loads a few
+// large modules much faster than hundreds of small ones. The entry points are the package's
+// `exports`, plus any compiled files passed as arguments.
 //
-// A process must hold one copy of each module, or memory is wasted and `instanceof` fails. So all entry points of a package are built
-// together and share chunks, and no package contains code of another tserf package. What `await import(…)` loads is a chunk of its own.
+// A process must load each module only once, or memory is wasted and `instanceof` breaks. All entry
+// points of a package are therefore built together and share chunks, and no bundle inlines another
+// tserf package. Each dynamic import becomes a separate chunk.
 import { readFileSync } from 'node:fs';
 import { basename, dirname, relative } from 'node:path';
 import { build } from 'esbuild';
 
 const outdir = './dist/bundle';
 
-/** An `import` of a built-in module reads all its exports, which loads more modules: 15 others for `node:fs`. */
+/**
+ * Importing a built-in module evaluates all of its exports, which loads additional modules (15 for
+ * `node:fs`). This plugin avoids that.
+ */
 const builtinModules = {
   name: 'builtin-modules',
   setup({ onResolve, onLoad }) {
@@ -34,14 +39,15 @@ const programs = process.argv.slice(2).map((path) => ({ in: path, out: basename(
 
 await build({
   entryPoints: [...exportedModules(), ...programs],
-  // All files are in one directory: the agent finds the program of a plugin's thread beside its own file.
+  // The output is flat, because the agent looks for the plugin worker's script next to its own
+  // file.
   outdir,
   bundle: true,
   splitting: true,
   platform: 'node',
   format: 'esm',
   target: 'node20.19',
-  // Piscina starts its threads with a file beside its own. RE2JS is one file already.
+  // Piscina loads its worker script relative to its own file. RE2JS is already a single file.
   external: ['@tserf/*', 'piscina', 're2js'],
   logLevel: 'warning',
   plugins: [builtinModules],
@@ -49,7 +55,7 @@ await build({
   banner: { js: 'const require = process.getBuiltinModule;' },
 });
 
-/** The compiled module of an export is beside its type declarations. */
+/** Lists the entry points. Each export's compiled module is next to its type declarations. */
 function exportedModules() {
   const { name, exports } = JSON.parse(readFileSync('package.json', 'utf8'));
   return Object.entries(exports)

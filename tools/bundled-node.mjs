@@ -1,11 +1,11 @@
-// The Node.js that the packages for servers contain. CONTRIBUTING.md explains how to upgrade it.
+// The Node.js version bundled with the server packages. CONTRIBUTING.md explains how to upgrade it.
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 
 export const nodeVersion = '24.24.0';
 
 /**
- * The `dist.integrity` of the npm packages `node-linux-ARCH` in that version.
+ * The `dist.integrity` of each `node-linux-ARCH` npm package at that version.
  * @type {Readonly<Record<string, string>>}
  */
 const integrities = {

@@ -1,12 +1,13 @@
-// Finds links between Markdown files, and references to docs/internals/protocol, that lead nowhere.
+// Finds broken Markdown links and broken references to docs/internals/protocol.
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 
 const protocolFolder = 'docs/internals/protocol';
 
 /**
- * One line for each dead reference in `text`, the content of `file`. Checked are links to files and headings in Markdown,
- * and in every file references such as `protocol/serf §13.2` or `protocol/membership M25`.
+ * Returns a message for each broken reference in `text`, the content of `file`. Checks Markdown
+ * links to files and headings, and citations such as `protocol/serf §13.2` or `protocol/membership
+ * M25` in any file.
  */
 export function deadReferences(file, text) {
   const found = protocolReferences(text);
@@ -18,7 +19,7 @@ export function deadReferences(file, text) {
   return found.map((reference) => `${file}: ${reference} does not exist`);
 }
 
-/** References may continue in the next line of a comment. */
+/** A reference may wrap onto the next line of a comment. */
 function* protocolItems(text) {
   const references = /\bprotocol\/([a-z-]+)((?:,?[\s*/]+(?:§\d+(?:\.\d+)*|[MWS]\d+\b))+)/g;
   for (const [, page, items] of text.matchAll(references)) {
@@ -32,7 +33,7 @@ function protocolReferences(text) {
     .map(({ page, item }) => `protocol/${page} ${item}`);
 }
 
-/** Inside docs/internals/protocol, `§7` is a section of the same page, and `serf §7` one of another. */
+/** Within docs/internals/protocol, `§7` refers to the same page and `serf §7` to another one. */
 function referencesOfPage(file, prose) {
   const own = basename(file, '.md');
   return [...prose.matchAll(/(?:\b([a-z-]+)\s)?§(\d+(?:\.\d+)*)/g)]
@@ -64,7 +65,7 @@ const itemsOf = remembered((page) => {
   return new Set([...sections, ...rows]);
 });
 
-/** The headings of a Markdown file as GitHub makes anchors of them. */
+/** The anchors that GitHub generates for a Markdown file's headings. */
 const anchorsOf = remembered((file) => {
   const anchors = new Set();
   for (const [, heading] of withoutCodeBlocks(readFileSync(file, 'utf8')).matchAll(/^#+ (.*)$/gm)) {

@@ -1,4 +1,4 @@
-// Rules about the repository itself that no other tool checks.
+// Enforces repository rules that no other tool checks.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { deadReferences } from './check-references.mjs';
@@ -9,7 +9,7 @@ const files = execFileSync('git', ['ls-files', '-z'], { encoding: 'utf8' })
   .filter(Boolean);
 const problems = [];
 
-/** How many of Node's own timers a file has. All of them have fixed delays. */
+/** Number of native timers allowed in each file. All of them have fixed delays. */
 const fixedTimers = new Map([
   ['packages/agent/src/system/processes/run-job.ts', 1],
   ['packages/agent/src/node/tags/local-tags.ts', 2],
@@ -28,19 +28,19 @@ for (const file of files) {
   if (/\.(png|jpg|ico|gz)$/.test(file)) continue;
   const text = readFileSync(file, 'utf8');
   if (/"resolved": "https?:/.test(text)) {
-    problems.push(`${file} names the host that packages came from; see .npmrc`);
+    problems.push(`${file} contains registry URLs; see .npmrc`);
   }
   if (/(^|\/)(utils?|helpers?|misc)\.[cm]?[jt]s$/.test(file)) {
-    problems.push(`${file}: a name that does not say what is in it`);
+    problems.push(`${file}: rename this file after its contents`);
   }
   if (/packages\/[^/]+\/src\/.*\.ts$/.test(file) && /\b(TODO|FIXME|XXX)\b/.test(text)) {
-    problems.push(`${file} promises later work`);
+    problems.push(`${file} contains a TODO, FIXME or XXX marker`);
   }
   if (/^packages\/[^/]+\/src\//.test(file)) {
     const timers = text.match(/(?<![.\w`])setTimeout\b|AbortSignal\.timeout\(/g) ?? [];
     if (timers.length > (fixedTimers.get(file) ?? 0)) {
       problems.push(
-        `${file}: Node's timers fire at once for delays above 24.8 days; use after, pause, within or withSignal of @tserf/core/internal`,
+        `${file}: Node's timers fire immediately for delays above 24.8 days; use after, pause, within or withSignal from @tserf/core/internal`,
       );
     }
   }
@@ -53,7 +53,7 @@ for (const file of files) {
   problems.push(...deadReferences(file, text));
 }
 
-// One version for all packages, and exact versions between them: they are published together.
+// The packages are published together, so they share one version and pin each other exactly.
 const manifests = files
   .filter((file) => /^packages\/[^/]+\/package\.json$/.test(file))
   .map((file) => ({ file, manifest: JSON.parse(readFileSync(file, 'utf8')) }));
@@ -62,13 +62,13 @@ for (const { file, manifest } of manifests) {
   for (const [name, range] of Object.entries(manifest.dependencies ?? {})) {
     if (ours.has(name) && range !== ours.get(name)) {
       problems.push(
-        `${file} asks for ${name}@${range}; the packages are published as ${ours.get(name)}`,
+        `${file} depends on ${name}@${range}; the packages are published as ${ours.get(name)}`,
       );
     }
   }
 }
 
-// Nx caches `dist`, so its content must depend on nothing but the inputs of the build.
+// Nx caches `dist`, so its contents must depend only on the declared build inputs.
 const { buildTools } = JSON.parse(readFileSync('nx.json', 'utf8')).namedInputs;
 for (const { file, manifest } of manifests) {
   const { build = '', bundle = '', typecheck = '' } = manifest.scripts ?? {};

@@ -1,5 +1,8 @@
-// Checks the direction of imports, package boundaries, and that the hosts of plugins name none of them.
-// Usage: node tools/check-structure.mjs [PATH ...]     With paths, only problems that mention one of them are reported.
+// Checks import direction, package boundaries, and that plugin hosts don't refer to specific
+// plugins.
+//
+// Usage: node tools/check-structure.mjs [PATH ...]
+// If paths are given, only problems that mention one of them are reported.
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { structureProblems } from './structure/problems.mjs';

@@ -1,4 +1,5 @@
-// Runs before each build. The compiler keeps the output of deleted sources, and Nx would cache it.
+// Runs before each build. Otherwise, the output of deleted sources would remain, and Nx would cache
+// it.
 import { rmSync } from 'node:fs';
 
 rmSync('dist', { recursive: true, force: true });

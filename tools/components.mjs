@@ -1,11 +1,12 @@
-// The real programs that the end-to-end suites need: where they are, and how to install them. Each `…Missing` function
-// returns the remedy, or undefined if the machine has what it checks. Importing this module starts no process.
+// Locates the third-party software that the end-to-end suites need. Each `…Missing` function
+// returns installation instructions, or undefined if the component is available. Importing this
+// module doesn't spawn any processes.
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { root } from './setup.mjs';
 
-/** Where `.ci/install` puts the programs that Debian doesn't have. */
+/** Where `.ci/install` puts the tools that Debian doesn't package. */
 const cached = (/** @type {string} */ path) => join(root, '.cache', path);
 
 /** The versions of Serf that tserf is tested against, oldest first. */
@@ -59,12 +60,12 @@ export function runtimesAreMissing() {
     : 'npm install --prefix .cache/runtimes bun@1 deno@2';
 }
 
-/** tools/like-macos.sh imitates a Mac in namespaces. */
+/** tools/like-macos.sh uses namespaces to imitate macOS. */
 export function macImitationIsMissing() {
   return labIsMissing() ?? missingPrograms({ bsdtar: 'libarchive-tools' });
 }
 
-/** On other systems than Windows, Wine runs Node.js for Windows. */
+/** On other platforms, the Windows build of Node.js runs under Wine. */
 export function windowsIsMissing() {
   if (process.platform === 'win32') return undefined;
   const missing = missingPrograms({ wine: 'wine wine64', 'ssh-keygen': 'openssh-client' });
@@ -78,7 +79,7 @@ export function shellsAreMissing() {
   return missingPrograms({ bash: 'bash', zsh: 'zsh', fish: 'fish' });
 }
 
-/** The servers that the plugins drive. */
+/** The servers that the plugins integrate with. */
 export function serversAreMissing() {
   return missingPrograms({
     age: 'age',
@@ -107,10 +108,13 @@ export function dockerIsMissing() {
     tcpdump: 'tcpdump',
   });
   if (missing !== undefined) return missing;
-  return succeeds('docker', 'version') ? undefined : 'no Docker Engine answers: .ci/docker-engine';
+  return succeeds('docker', 'version') ? undefined : 'Docker Engine is not running: run .ci/docker-engine';
 }
 
-/** The orchestrators run on Docker Engines of their own, in namespaces. A running engine proves that this machine can have one. */
+/**
+ * The orchestrators run their own Docker Engines in namespaces. A running engine shows that this
+ * machine supports that.
+ */
 export function swarmIsMissing() {
   return (
     missingPrograms({ dockerd: 'docker.io', ip: 'iproute2' }) ??
@@ -141,7 +145,7 @@ export function kubernetesIsMissing() {
   return isInstalled ? swarmIsMissing() : '.ci/install nightly';
 }
 
-/** The screenshots need the fonts with which they were recorded. */
+/** The screenshot tests need the fonts that the baselines were recorded with. */
 export function browserIsMissing() {
   const fonts = ['opentype/inter', 'truetype/dejavu'];
   const hasFonts = fonts.every((dir) => existsSync(join('/usr/share/fonts', dir)));
@@ -164,17 +168,17 @@ export function awsIsMissing() {
     : "python3 -m venv .cache/moto && .cache/moto/bin/pip install 'moto[server]==5.2.7'";
 }
 
-/** The tools whose output people deploy. */
+/** Build tools whose output users deploy. */
 export function buildToolsAreMissing() {
   if (!existsSync(pnpmPath)) return 'npm install --prefix .cache/pnpm pnpm@10';
   if (!succeeds('python3', '-c', 'import ensurepip')) return 'apt-get install python3-venv';
   return missingPrograms({ git: 'git', zip: 'zip' });
 }
 
-/** Power cuts and full disks are tested with real file systems on loop devices. */
+/** Power loss and full disks are tested with real file systems on loop devices. */
 export function loopDisksAreMissing() {
   if (process.getuid?.() !== 0 || !succeeds('losetup', '--find'))
-    return 'no loop devices here: run the tests as root, on Linux';
+    return 'loop devices are unavailable: run the tests as root on Linux';
   return missingPrograms({ 'mkfs.ext4': 'e2fsprogs', 'mkfs.xfs': 'xfsprogs' });
 }
 
@@ -182,10 +186,10 @@ export function loopDisksAreMissing() {
 export function mountsAreMissing() {
   return succeeds('unshare', '--mount', 'true')
     ? undefined
-    : 'no mount namespaces here: run the tests as root';
+    : 'mount namespaces are unavailable: run the tests as root';
 }
 
-/** The commands of the docs run in network namespaces, in which every port is free. */
+/** Commands from the docs run in network namespaces, where every port is free. */
 export function labIsMissing() {
   const namespaces = ['--user', '--map-root-user', '--net', '--mount'];
   const { status, stderr, error } = spawnSync(
@@ -194,10 +198,12 @@ export function labIsMissing() {
     { encoding: 'utf8' },
   );
   if (status === 0) return undefined;
-  return `no network namespaces here (${error?.message ?? stderr.trim()}): Linux with user namespaces, apt-get install iproute2`;
+  return `network namespaces are unavailable (${error?.message ?? stderr.trim()}): use Linux with user namespaces, and apt-get install iproute2`;
 }
 
-/** @param {Readonly<Record<string, string>>} programs The Debian package of each executable. */
+/**
+ * @param {Readonly<Record<string, string>>} executables Maps each executable to its Debian package.
+ */
 function missingPrograms(programs) {
   const missing = Object.entries(programs).filter(([program]) => onPath(program) === undefined);
   if (missing.length === 0) return undefined;

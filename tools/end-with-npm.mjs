@@ -1,7 +1,8 @@
 import { spawnSync } from 'node:child_process';
 
 /**
- * Sends SIGTERM to this process when npm has ended. npm starts a script through a shell, and neither passes on all signals.
+ * Sends SIGTERM to this process when npm exits. npm runs scripts through a shell, and neither
+ * forwards every signal.
  */
 export function endWithNpm() {
   const shell = process.ppid;

@@ -1,4 +1,5 @@
-// Bundles the engine's thread into one text, for the build of @tserf/core and for unit tests. Names are kept for readable stack traces.
+// Bundles the engine worker into a single string, for the @tserf/core build and for unit tests.
+// Identifiers aren't minified, so that stack traces stay readable.
 import { build } from 'esbuild';
 
 /**
@@ -18,9 +19,9 @@ export async function engineProgramModule(entryPoint) {
     write: false,
   });
 
-  // Node can keep modules in compiled form, but not the text of a thread. So the text loads the program as a module. It uses no
-  // `require`, because some options make Node run the text as an ES module. An agent may be killed, so the thread saves the
-  // compiled form at once.
+  // Node's compile cache covers modules but not a worker's eval'd source, so this loader compiles
+  // the bundle as a module. It avoids `require`, because some flags make Node evaluate it as an ES
+  // module. It flushes the cache immediately, because the agent may be killed.
   const starter = `
   const Module = process.getBuiltinModule('node:module');
   const { workerData } = process.getBuiltinModule('node:worker_threads');

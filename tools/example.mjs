@@ -1,4 +1,5 @@
-// `npm run example NAME`: checks what an example needs, installs, builds, and runs it. Without a name, it lists them.
+// `npm run example NAME` checks an example's prerequisites, then installs, builds and runs it.
+// Without a name, it lists the examples.
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';

@@ -5,10 +5,12 @@ import { join } from 'node:path';
 import { afterAll, expect, vi } from 'vitest';
 import './patient-waits.ts';
 
-// An agent without `data_dir` must not miss the nodes of another test file that used its name.
+// Keep an agent without `data_dir` from remembering the members of another test file that used the
+// same node name.
 process.env['XDG_STATE_HOME'] = join(tmpdir(), `tserf-state-${randomUUID()}`);
 
-// Test files share a worker and its modules. A file that replaces modules needs new ones, and so does the file after it.
+// Test files share a worker and its module cache. Reset the cache before and after any file that
+// mocks modules.
 const { testPath = '' } = expect.getState();
 if (readFileSync(testPath, 'utf8').includes('vi.mock(')) {
   vi.resetModules();

@@ -1,4 +1,4 @@
-// The command line from source, without a build; CONTRIBUTING.md shows how it is called.
+// Runs the CLI from source, without a build. See CONTRIBUTING.md for usage.
 import { runProcess } from '../packages/cli/src/main/process.ts';
 
 await runProcess();

@@ -1,11 +1,11 @@
 #!/bin/sh
 # Usage: tools/like-macos.sh COMMAND [ARGUMENT...]
 #
-# Runs a command on Linux under the conditions that make programs fail on a Mac:
+# Runs a command on Linux under the conditions that commonly break software on macOS:
 #   - the loopback interface is lo0, and its only IPv4 address is 127.0.0.1
 #   - /sys is empty, and /proc shows no processes or sockets
 #   - TMPDIR is as long as on a Mac, and behind a symbolic link
-#   - /bin/sh is bash, tar is BSD's, sed has no -i without a suffix, and uptime prints a Mac's line
+#   - /bin/sh is bash, tar is BSD's, sed has no -i without a suffix, and uptime uses the macOS format
 #   - the user is not root
 # The kernel and `process.platform` are still Linux's, and the command has no network. It needs user namespaces, iproute2 and
 # libarchive-tools.
@@ -43,7 +43,7 @@ UPTIME
 chmod +x "$dir/bin/sed" "$dir/bin/uptime"
 export PATH="$dir/bin:$PATH"
 
-# On a Mac, Node.js and df ask the kernel about executables, memory, processors and disks. These files stand in for that.
+# On a Mac, Node.js and df query the kernel for executables, memory, processors and disks. These files stand in for those calls.
 mkdir -p "$dir/proc/self"
 ln -s "$(node -p process.execPath)" "$dir/proc/self/exe"
 cat /proc/self/stat >"$dir/proc/self/stat"
@@ -63,6 +63,6 @@ mount --bind "$(command -v bash)" /bin/sh
 mount -t tmpfs none /sys
 mount --bind "$dir/proc" /proc
 
-# This shell stays as process 1 and reaps orphans, as launchd does.
+# This shell remains PID 1 and reaps orphans, as launchd does.
 setpriv --inh-caps=-all --ambient-caps=-all "$@"
 exit

@@ -1,11 +1,12 @@
-// `npm run test:nightly` runs everything that is too slow for every change, which takes hours on two cores.
-// `npm run test:nightly -- fuzz soak` runs the named steps. A step that fails doesn't stop the others.
+// `npm run test:nightly` runs everything that is too slow to run on every change, and takes hours
+// on two cores. `npm run test:nightly -- fuzz soak` runs the named steps. A failing step doesn't
+// stop the others.
 import { spawnSync } from 'node:child_process';
 import { delimiter, dirname, join } from 'node:path';
 import { newestNodeIsMissing, newestNodePath } from './components.mjs';
 import { prepare, root } from './setup.mjs';
 
-/** What `npm test` runs. Naming them includes the tests tagged `slow`. */
+/** The suites of a plain `npm test`. Naming them explicitly also runs the tests tagged `slow`. */
 const basicSuites = ['unit', 'quick', 'answers'];
 
 /** .github/workflows/nightly.yml has a job for each step. */
@@ -23,7 +24,7 @@ const steps = {
 const chosen = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(steps);
 const unknown = chosen.find((name) => !Object.hasOwn(steps, name));
 if (unknown !== undefined) {
-  console.error(`There is no step '${unknown}'. Use any of: ${Object.keys(steps).join(', ')}`);
+  console.error(`Unknown step '${unknown}'. Available steps: ${Object.keys(steps).join(', ')}`);
   process.exit(2);
 }
 await prepare();

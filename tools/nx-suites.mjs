@@ -1,7 +1,11 @@
-// An Nx plugin that makes a project with the target `e2e` of each end-to-end suite: `npx nx e2e docker`.
+// An Nx plugin that creates a project with an `e2e` target for each end-to-end suite, as in `npx nx
+// e2e docker`.
 import { suites } from './suites.mjs';
 
-/** A suite that repeats the files of others has no directory, so it needs a root of its own and depends on all of `test/`. */
+/**
+ * A suite that reruns other suites' files has no directory, so it needs a unique root and depends
+ * on all of `test/`.
+ */
 function projectOf({ name, include }) {
   const project = {
     name,
@@ -9,7 +13,7 @@ function projectOf({ name, include }) {
     targets: {
       e2e: {
         command: `node tools/test.mjs ${name}`,
-        // Nx has built the packages.
+        // Nx has already built the packages.
         options: { env: { TSERF_IS_BUILT: 'yes' } },
         dependsOn: ['^build'],
         inputs: [
@@ -18,7 +22,7 @@ function projectOf({ name, include }) {
           'testTools',
           'shipped',
         ],
-        // Two suites at once would overload the machine, or share the Docker Engine.
+        // Concurrent suites would overload the machine or compete for the Docker Engine.
         parallelism: false,
         cache: true,
       },

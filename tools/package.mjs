@@ -1,6 +1,5 @@
-// `npm run package` builds the packages for Linux servers in `dist`, each with its own Node.js.
-// `npm run package -- x64` builds those for one architecture, and `npm run package -- x64.deb` a
-// single one.
+// `npm run package` builds the Linux server packages into `dist`, each with a bundled Node.js. `npm
+// run package -- x64` builds one architecture, and `npm run package -- x64.deb` a single package.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +15,7 @@ const files = ['x64', 'arm64'].flatMap((arch) =>
 );
 const chosen = files.filter(({ name }) => name.startsWith(wanted));
 if (chosen.length === 0) {
-  fail(`no package is called "${wanted}"; there are ${files.map(({ name }) => name).join(', ')}`);
+  fail(`Unknown package "${wanted}". Available packages: ${files.map(({ name }) => name).join(', ')}`);
 }
 const needsNfpm = chosen.some(({ format }) => format !== 'tar.gz');
 const nfpm = needsNfpm ? (nfpmPath ?? installNfpm()) : '';
@@ -34,7 +33,7 @@ const run = (command, ...args) => execFileSync(command, args, { cwd: dir, stdio:
 const { copyInstalledPackages } = await import('@tserf/docker-tools');
 const parts = ['cli', 'docker-tools', 'aws-tools'].map((name) => join(root, 'packages', name));
 await copyInstalledPackages(parts, join(dir, 'tserf'));
-// An optional part that npm has compiled for this machine and its Node.js.
+// Remove the optional native addon, which npm compiled for the build machine.
 rmSync(join(dir, 'tserf/node_modules/ssh2/lib/protocol/crypto/build'), {
   recursive: true,
   force: true,

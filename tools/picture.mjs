@@ -1,5 +1,6 @@
-// Draws docs/images/dev.svg from a real session: `tserf dev` in a terminal of its own, in which one agent crashes.
-// Needs util-linux's `script`, which gives a command a terminal. Run it after `npm run build`: node tools/picture.mjs
+// Renders docs/images/dev.svg from a real `tserf dev` session in which one agent crashes. Requires
+// util-linux's `script` to provide a pseudo-terminal. Run `node tools/picture.mjs` after `npm run
+// build`.
 import { spawn } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -44,8 +45,8 @@ const session = spawn(
 session.stdout.on('data', (bytes) => terminal.write(bytes));
 
 await sleep(6_000);
-session.stdin.write('3'); // crashes the third agent
-await sleep(14_000); // until the others have detected it
+session.stdin.write('3'); // Crash the third agent.
+await sleep(14_000); // Wait for the others to detect it.
 const picture = draw();
 session.stdin.write('\x03');
 await Promise.race([new Promise((resolve) => session.once('exit', resolve)), sleep(5_000)]);
@@ -69,7 +70,10 @@ ${lines.join('\n')}
 `;
 }
 
-/** One `<text>` for each run of cells in the same style, placed by its column, so that any monospaced font fits. */
+/**
+ * Emits one `<text>` per run of identically styled cells, positioned by column so that any
+ * monospace font fits.
+ */
 function drawLine(row) {
   const line = terminal.buffer.active.getLine(terminal.buffer.active.viewportY + row);
   const runs = [];

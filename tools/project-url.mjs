@@ -1,5 +1,5 @@
-// `repository` in the root package.json is the one setting for where the project is hosted. The
-// package manifests and the installer need copies of it: `node tools/project-url.mjs` updates them.
+// `repository` in the root package.json is the source of truth for the project's URL. The package
+// manifests and the installer contain copies, which `node tools/project-url.mjs` updates.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './setup.mjs';
@@ -16,7 +16,10 @@ const copies = [
   { file: 'packaging/install.sh', pattern: /(?<=^release=).*(?=\/releases\/)/m },
 ];
 
-/** The problem with the project's URL in `text`, the content of `file`, or `undefined`. */
+/**
+ * Checks how `file` uses the project's URL. Returns a message, or `undefined` if there is no
+ * problem.
+ */
 export function projectUrlProblem(file, text) {
   const copy = copies.find((candidate) => candidate.file === file);
   if (copy !== undefined) {

@@ -1,5 +1,5 @@
-// What `npm start`, `npm test` and the examples need first: dependencies installed, packages built.
-// It uses nothing but Node itself, because it runs before anything is installed.
+// Installs dependencies and builds the packages for `npm start`, `npm test` and the examples. Uses
+// only Node.js built-ins, because it runs before anything is installed.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
@@ -11,15 +11,15 @@ import { fileURLToPath } from 'node:url';
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 /**
- * The directory for the temporary files of tests, without symbolic links. That of macOS leaves no room for the path of a
- * Unix socket, which has at most 103 bytes.
+ * The real path of the temporary directory for tests. The macOS default is too long for Unix socket
+ * paths, which are limited to 103 bytes.
  */
 export function testTempDir() {
   const isTooLong = process.platform !== 'win32' && tmpdir().length > 45;
   return realpathSync(isTooLong ? '/tmp' : tmpdir());
 }
 
-/** Installs and builds what has changed since the last time. */
+/** Installs and builds whatever has changed since the last run. */
 export async function prepare() {
   install(root);
   await build();
@@ -29,7 +29,8 @@ export async function prepare() {
 export function install(dir) {
   if (isInstalled(dir)) return;
   console.log('Installing dependencies, which takes a minute or two …');
-  // Unlike `npm ci`, this keeps what is up to date: agents may be running from here.
+  // Unlike `npm ci`, this leaves up-to-date packages in place, which matters if agents are running
+  // from this checkout.
   const { status } = spawnSync('npm', ['install', '--no-save', '--loglevel=error'], {
     cwd: dir,
     stdio: 'inherit',
@@ -38,7 +39,10 @@ export function install(dir) {
   if (status !== 0) process.exit(1);
 }
 
-/** Whether `node_modules` has what the lock file asks for. npm records what it has installed in a file of the same format. */
+/**
+ * Whether `node_modules` matches the lockfile. npm records what it installed in a file of the same
+ * format.
+ */
 export function isInstalled(folder) {
   const record = join(folder, 'node_modules', '.package-lock.json');
   if (!existsSync(record)) return false;
@@ -47,14 +51,15 @@ export function isInstalled(folder) {
   return Object.entries(wanted)
     .filter(([path]) => path.startsWith('node_modules/'))
     .every(([path, { version, optional }]) =>
-      // Optional packages are missing where they are for another system.
+      // Optional packages for other platforms aren't installed.
       installed[path] ? installed[path].version === version : optional,
     );
 }
 
 /**
- * Builds all packages, and names each when it is done. What did not change comes from Nx's cache. Child processes don't
- * build again: that would replace `dist` while other tests run agents from it.
+ * Builds all packages and prints each name as it finishes. Unchanged packages come from the Nx
+ * cache. Child processes skip the build, because it would replace `dist` while other tests run
+ * agents from it.
  */
 export async function build() {
   if (process.env['TSERF_IS_BUILT']) return;

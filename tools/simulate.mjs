@@ -1,6 +1,7 @@
-// `npm run simulate -- --seeds=1000` plays the random scenarios of many seeds, on all cores. `--from=1` names the first
-// seed; without it the commit decides, so that each commit is tried with seeds of its own. `--rollouts` plays deploys
-// instead of clusters; with `--story`, it prints everything that happens in the first seed.
+// `npm run simulate -- --seeds=1000` runs randomized scenarios on all cores. `--from=1` sets the
+// first seed. By default, it is derived from the commit hash, so that each commit covers different
+// seeds. `--rollouts` simulates deploys instead of clusters, and adding `--story` prints a full
+// trace of the first seed.
 import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
@@ -24,7 +25,7 @@ async function playAll() {
   const count = Number(values.seeds ?? 100);
   await prepare();
   if (values.rollouts && values.story) return tellStory(first);
-  console.log(`Playing ${count} seeds from ${first} on …`);
+  console.log(`Running ${count} seeds, starting at ${first} …`);
 
   let next = first;
   let played = 0;
@@ -35,7 +36,7 @@ async function playAll() {
     const minutes = Math.ceil(
       (((performance.now() - beganMs) / played) * (count - played)) / 60_000,
     );
-    console.log(`${played} of ${count} played, ${failed.length} failed, about ${minutes} min left`);
+    console.log(`${played} of ${count} done, ${failed.length} failed, about ${minutes} min left`);
   }, 15_000);
   const workers = Array.from({ length: availableParallelism() }, async () => {
     const worker = new Worker(new URL(import.meta.url), { workerData: values });
@@ -88,7 +89,7 @@ async function rollouts() {
   };
 }
 
-/** Prints everything that happens in one seed of the rollouts. */
+/** Prints a full trace of the rollout simulation for one seed. */
 async function tellStory(seed) {
   const { violations } = await (await loadRolloutSimulation())(seed, console.log);
   process.exitCode = Object.keys(violations).length > 0 ? 1 : 0;

@@ -1,4 +1,4 @@
-// `npm start`: installs, builds, and runs a small cluster in this terminal.
+// `npm start` installs, builds, and runs a small cluster in this terminal.
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { endWithNpm } from './end-with-npm.mjs';

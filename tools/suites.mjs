@@ -1,4 +1,5 @@
-// The end-to-end suites. vitest.config.ts makes a Vitest project of each one, and tools/nx-suites.mjs an Nx project.
+// The end-to-end suites. vitest.config.ts turns each into a Vitest project, and tools/nx-suites.mjs
+// into an Nx project.
 import {
   awsIsMissing,
   browserIsMissing,
@@ -25,34 +26,39 @@ import {
 
 /**
  * @typedef {object} Suite
- * @property {string} name Its directory in `test/`, and its name in `npm test -- NAME` and `vitest --project NAME`.
- * @property {'parallel' | 'serial'} lane Parallel files mostly wait for timers, so several run at once. Serial files
- *   measure time or need the Docker Engine for themselves, so they run one at a time.
- * @property {readonly string[]} [include] Globs relative to `test/`, for a suite that repeats the files of others with
- *   another version of a component. Default: all test files of its directory.
+ * @property {string} name Its directory in `test/`, and its name in `npm test -- NAME` and `vitest
+ *   --project NAME`.
+ * @property {'parallel' | 'serial'} lane Parallel files mostly wait for timers, so several run
+ *   concurrently. Serial files measure time or need exclusive use of the Docker Engine.
+ * @property {readonly string[]} [include] Globs relative to `test/`, for a suite that reruns other
+ *   suites' files with a different version of a component. Default: all test files in its
+ *   directory.
  * @property {Readonly<Record<string, string | undefined>>} [env]
- * @property {boolean} [isNightlyOnly] `npm test -- all` leaves it out, except in the nightly run.
- * @property {() => string | undefined} [missing] What must be installed before it can run on this machine.
+ * @property {boolean} [isNightlyOnly] Excluded from `npm test -- all`, except in the nightly run.
+ * @property {() => string | undefined} [missing] Returns installation instructions if the suite
+ *   can't run on this machine.
  */
 
-/** `npm run test:nightly` sets this. It adds the tests tagged `nightly`, and the full version matrix. */
+/**
+ * Set by `npm run test:nightly`. Enables the tests tagged `nightly` and the full version matrix.
+ */
 export const isNightly = Boolean(process.env['NIGHTLY']);
 
-/** `npm test` without arguments sets this. It leaves out the tests tagged `slow`. */
+/** Set by `npm test` without arguments. Skips the tests tagged `slow`. */
 export const skipsSlowTests = Boolean(process.env['TSERF_SKIP_SLOW']);
 
 const [stableSerf, newestSerf] = serfBinaries;
 
 /**
- * Suites start in this order. `interop` is first because it needs little CPU time, and the unit tests run beside it.
- * Suites with short files are last.
+ * Suites start in this order. `interop` goes first because it uses little CPU while the unit tests
+ * run alongside it. Suites with short files go last.
  * @type {readonly Suite[]}
  */
 export const suites = [
   {
     name: 'interop',
     lane: 'parallel',
-    // With SERF_UNDER_TEST, `answers` compares with the running Serf instead of its recordings.
+    // With SERF_UNDER_TEST, `answers` compares against a live Serf instead of its recordings.
     include: ['{interop,answers}/**/*.test.ts'],
     env: { SERF_UNDER_TEST: newestSerf.path },
     missing: () => serfIsMissing(newestSerf),

@@ -1,10 +1,10 @@
-// The Vitest reporter of `npm test`. It prints each failure at once and each file with its duration, and sends the counts
-// to tools/test.mjs, which adds up those of all Vitest processes.
+// The Vitest reporter for `npm test`. Prints failures immediately and the duration of each file,
+// and sends the counts to tools/test.mjs, which sums them across Vitest processes.
 import { relative } from 'node:path';
 import { root } from './setup.mjs';
 import { isNightly, skipsSlowTests } from './suites.mjs';
 
-/** Tests that take longer are listed under their file. */
+/** Tests slower than this are listed under their file. */
 const slowTestMs = 20_000;
 
 /** @typedef {{ passed: number, skipped: number, nightly: number, slow: number, failures: string[] }} Counts */
@@ -27,7 +27,7 @@ export default class TestReporter {
   }
 
   onTestModuleEnd(module) {
-    // These are errors of imports and of hooks such as `beforeAll`.
+    // Report errors from imports and from hooks such as `beforeAll`.
     for (const group of [module, ...module.children.allSuites()]) {
       if (group.errors().length === 0) continue;
       const title = group === module ? titleOf(module) : `${titleOf(module)} > ${group.fullName}`;

@@ -1,6 +1,7 @@
-// `npm test` runs the quick suites and the unit tests that are not tagged `slow`, `npm test -- all` every suite that this
-// machine can run, and `npm test -- unit docker` the named ones. Vitest runs the tests. This script installs and builds first,
-// kills what the tests leave running, and ends with one line of counts.
+// `npm test` runs the quick suites and the unit tests that aren't tagged `slow`. `npm test -- all`
+// runs every suite that this machine supports, and `npm test -- unit docker` runs the named ones.
+// This wrapper around Vitest installs and builds first, kills leftover processes, and prints a
+// one-line summary.
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
@@ -26,7 +27,7 @@ for (const notice of notices) console.log(notice);
 const total = { passed: 0, skipped: 0, nightly: 0, slow: 0, failures: [] };
 const processGroups = new Set();
 const tempDir = mkdtempSync(join(testTempDir(), 'tserf-test-'));
-// Some tests work in it as another user.
+// Some tests access it as another user.
 chmodSync(tempDir, 0o755);
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.once(signal, async () => {
@@ -35,7 +36,8 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   });
 }
 
-// Vitest has one worker limit at a time, so the tests that wait get a second process, beside those that compute.
+// A Vitest process has a single worker limit, so tests that mostly wait run in a separate process
+// from CPU-bound ones.
 await Promise.all([
   runVitest(runnable.filter(({ lane }) => lane === 'parallel')),
   runVitest(runnable.filter(({ lane }) => lane !== 'parallel')),
@@ -52,7 +54,7 @@ function choose(args) {
   const unknown = names.find((name) => !all.some((suite) => suite.name === name));
   if (unknown === undefined) return all.filter(({ name }) => names.includes(name));
   const known = all.map(({ name }) => name).join(', ');
-  console.error(`There is no suite '${unknown}'. Use 'all', or any of: ${known}`);
+  console.error(`Unknown suite '${unknown}'. Use 'all', or any of: ${known}`);
   process.exit(2);
 }
 
@@ -70,14 +72,14 @@ async function runVitest(list) {
     ],
     {
       cwd: root,
-      // A process group of its own, so that everything that the tests started can be killed with it.
+      // Use a separate process group, so that everything the tests spawn can be killed together.
       detached: true,
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       env: { ...process.env, TMPDIR: tempDir },
     },
   );
   processGroups.add(child.pid);
-  // The agents of the parallel lane must answer probes in time, however much the other lane computes.
+  // Agents in the parallel lane must answer probes in time, no matter how busy the other lane is.
   if (list[0].lane !== 'parallel') setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
 
   let hasReportedFailure = false;
@@ -92,7 +94,7 @@ async function runVitest(list) {
   const [code, signal] = await once(child, 'close');
   await killGroup(child.pid);
   if (signal !== null || (code !== 0 && !hasReportedFailure)) {
-    total.failures.push(`Vitest exited with ${signal ?? code} while it ran ${names}`);
+    total.failures.push(`Vitest exited with ${signal ?? code} while running ${names}`);
   }
   console.log(`Finished ${names} in ${Math.round((Date.now() - startMs) / 1_000)} s`);
 }
@@ -100,13 +102,13 @@ async function runVitest(list) {
 /** Sends SIGTERM to a process group, and SIGKILL after five seconds. */
 async function killGroup(pid) {
   try {
-    // The attempts are limited because a zombie stays in its group on a machine without an init process.
+    // Limit the attempts, because without an init process, zombies stay in the group forever.
     for (let attempt = 0; attempt < 60; attempt += 1) {
       process.kill(-pid, attempt < 50 ? 'SIGTERM' : 'SIGKILL');
       await sleep(100);
     }
   } catch (error) {
-    // macOS answers EPERM for a group of zombies.
+    // macOS returns EPERM for a group that contains only zombies.
     if (error.code !== 'ESRCH' && error.code !== 'EPERM') throw error;
   }
   processGroups.delete(pid);

@@ -1,5 +1,6 @@
-// Module hooks that run this repository's TypeScript. Tests start hundreds of threads that each load the agent, so these hooks do as
-// little as possible: with tsx, such a thread costs nearly twice the CPU time.
+// Module hooks that run this repository's TypeScript. Tests start hundreds of threads that each
+// load the agent, so the hooks are minimal. With tsx, each thread would use nearly twice the CPU
+// time.
 import { createHash, randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -17,7 +18,7 @@ const options = {
   tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
 };
 
-/** Sources import each other by the names of their compiled files. */
+/** Maps `.js` specifiers to their TypeScript sources. */
 export function resolve(specifier, context, next) {
   if (/^(\.\.?\/|file:).*\.js$/.test(specifier)) {
     const source = new URL(specifier.replace(/js$/, 'ts'), context.parentURL);
@@ -41,7 +42,7 @@ function compile(file) {
 
   const { transformSync } = createRequire(import.meta.url)('esbuild');
   const { code } = transformSync(text, { ...options, sourcefile: file });
-  // Other threads may be reading the cache.
+  // Write atomically, because other threads may be reading the cache.
   const partial = join(cacheDir, randomUUID());
   mkdirSync(cacheDir, { recursive: true });
   writeFileSync(partial, code);

@@ -1,4 +1,4 @@
-# Checks every pull request and every commit on main. The nightly run and the release call this workflow, too.
+# Checks every pull request and every commit on main. Also called by the nightly and release workflows.
 name: CI
 on:
   pull_request:
@@ -7,7 +7,7 @@ on:
   workflow_call:
     inputs:
       arguments:
-        description: Arguments of .ci/run
+        description: Arguments for .ci/run
         type: string
         default: ""
       timeout-minutes:
@@ -17,7 +17,7 @@ on:
 permissions:
   contents: read
 
-# A new commit in a pull request cancels the run of the previous one.
+# A new commit in a pull request cancels the previous run.
 concurrency:
   group: ci-${{ github.event.pull_request.number || github.run_id }}-${{ inputs.arguments }}
   cancel-in-progress: true
@@ -43,10 +43,10 @@ jobs:
             .cache/nfpm
             .cache/actionlint
           key: go-programs-${{ hashFiles('.ci/install') }}
-      # Ubuntu forbids the user namespaces in which the commands of the docs run.
+      # Ubuntu restricts user namespaces, which the documentation tests need.
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      # The suites need Debian's packages and root, and start a Docker Engine of their own, whose storage needs a volume.
-      # The Node.js is the oldest that tserf supports.
+      # The suites need Debian's packages and root, and start their own Docker Engine, whose storage needs a volume.
+      # The image has the oldest Node.js version that tserf supports.
       - name: .ci/run on Debian 12
         run: >-
           docker run --rm --init --privileged
@@ -56,7 +56,7 @@ jobs:
           node:20-bookworm
           bash -c 'git config --global --add safe.directory /tserf && PATH="$PATH:/opt/go/bin" .ci/run $ARGUMENTS'
 
-  # The suite that .ci/run runs under Wine, on the real system.
+  # Runs the Windows suite natively. .ci/run runs it under Wine.
   windows:
     if: ${{ !inputs.arguments }}
     runs-on: windows-2025
@@ -69,7 +69,7 @@ jobs:
       - run: npm ci
       - run: npx vitest run --project windows
 
-  # What the suite like-macos imitates, on the real system.
+  # Runs on real macOS, which the like-macos suite only imitates.
   macos:
     if: ${{ !inputs.arguments }}
     runs-on: macos-15

@@ -1,4 +1,4 @@
-# The tests that are too slow for every change, with one job for each step of tools/nightly.mjs.
+# Runs the tests that are too slow for every change, with one job for each step of tools/nightly.mjs.
 name: Nightly
 on:
   schedule:

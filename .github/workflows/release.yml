@@ -1,7 +1,7 @@
 # Publishes a version when its tag, such as v1.2.3, is pushed and all tests pass: packages for Linux servers,
 # the container image, and the packages on npm.
 #
-# Only `test` and `build` run code from dependencies, and they can publish nothing. Each of the other jobs has one
+# Only `test` and `build` run code from dependencies, and they can't publish anything. Each of the other jobs has one
 # credential, and handles the built files without running them.
 name: Release
 on:
@@ -24,20 +24,20 @@ jobs:
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with: { persist-credentials: false }
-      # Without caches, which other workflows can write.
+      # No caching, because other workflows could poison the cache.
       - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
         with: { node-version: 24, package-manager-cache: false }
       - uses: actions/setup-go@44694675825211faa026b3c33043df3e48a5fa00 # v6.0.0
         with: { go-version: "1.26", cache: false }
       - uses: docker/setup-qemu-action@29109295f81e9208d7d86ff1c6c12d2833863392 # v3.6.0
         with: { cache-image: false }
-      - name: The tag is the version
+      - name: Check that the tag matches the version
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./packages/cli/package.json").version')"
       - run: npm ci
       - run: go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
       - run: npm run package
       - run: mkdir packed && npm pack --workspace=packages --pack-destination=packed
-      - name: Images for both architectures
+      - name: Build images for both architectures
         run: |
           for arch in amd64 arm64; do
             docker pull --platform "linux/$arch" node:24-alpine
@@ -68,7 +68,7 @@ jobs:
         run: |
           : "${RELEASE_KEY:?is missing: see the release key in CONTRIBUTING.md}"
           openssl dgst -sha256 -sign <(printenv RELEASE_KEY) -out SHA256SUMS.sig dist/SHA256SUMS
-      - name: The committed installer accepts every package
+      - name: Verify every package with the committed installer
         run: |
           cmp packaging/install.sh dist/install.sh
           cp SHA256SUMS.sig dist/
@@ -87,7 +87,7 @@ jobs:
     steps:
       - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0 # v5.0.0
         with: { name: signed, path: dist }
-      # Users check it with: gh attestation verify tserf-x64.deb --repo tserf/tserf
+      # Users can verify it with: gh attestation verify tserf-x64.deb --repo tserf/tserf
       - uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
         with: { subject-path: dist/* }
 
@@ -116,7 +116,7 @@ jobs:
   publish-npm:
     needs: sign
     runs-on: ubuntu-24.04
-    # npm trusts this workflow in this environment, so it needs no token, and adds the provenance.
+    # npm trusts this workflow in this environment, so no token is needed and provenance is added automatically.
     environment: npm
     permissions:
       id-token: write
@@ -134,7 +134,7 @@ jobs:
               npm publish --access=public --ignore-scripts "$file"
           done
 
-  # Last, because the installer takes the newest release.
+  # Runs last, because the installer downloads the latest release.
   publish-release:
     needs: [attest, publish-image, publish-npm]
     runs-on: ubuntu-24.04

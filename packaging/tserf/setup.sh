@@ -1,24 +1,24 @@
 #!/bin/sh
-# Runs when the files of tserf are in place. dpkg calls it with "configure" and the version before, if there was one, rpm with the
-# number of versions.
+# Post-install script. dpkg passes "configure" and the previous version, if any. rpm passes the number of installed
+# versions.
 set -e
 
 getent passwd tserf >/dev/null ||
   useradd --system --user-group --home-dir /var/lib/tserf --no-create-home --shell /usr/sbin/nologin tserf
 install -d -m 750 -g tserf /etc/tserf
-# Not a conffile: apt would stop and ask when both sides have changed it.
+# This is not a conffile, because apt would prompt whenever both the user and the package have changed it.
 if [ -z "$(ls -A /etc/tserf)" ]; then
-  # Without a key, every user of this machine could join the agent on 127.0.0.1.
+  # Without a key, any local user could join the agent on 127.0.0.1.
   key=$(head -c 32 /dev/urandom | base64)
-  # The agent may own this directory. Unlike a redirection, install does not follow a link.
+  # The agent may own this directory. Unlike a redirection, install does not follow symlinks.
   echo "encrypt_key: \"$key\"" | cat /usr/lib/tserf/agent.yaml - | install -T -m 640 -g tserf /dev/stdin /etc/tserf/agent.yaml
 fi
-# Not in /etc/tserf, which the agent may be allowed to write.
+# Kept outside /etc/tserf, which may be writable by the agent.
 install -d -m 755 /etc/tserf-control /var/lib/tserf-apps
 [ -e /etc/tserf-control/units ] || install -m 644 /usr/lib/tserf/units /etc/tserf-control/
 
 command -v systemctl >/dev/null || exit 0
-# An administrator may have masked it.
+# An administrator may have masked the service.
 case "$1 ${2-}" in 'configure ' | '1 ') systemctl enable tserf || true ;; esac
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload

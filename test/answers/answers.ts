@@ -10,11 +10,14 @@ import { normalForm } from './normal-form.ts';
 import { runCase, type Target } from './run-case.ts';
 
 /*
- * The output and exit codes of each version of Serf are recorded, so that these tests do not need Serf. If
- * SERF_UNDER_TEST is set, they run that Serf instead. `npm run record` also writes its answers to recorded/.
+ * The output and exit codes of each Serf version are recorded, so these tests don't need Serf. If
+ * SERF_UNDER_TEST is set, they run that binary instead. `npm run record` also saves its output to
+ * recorded/.
  */
 
-/** All answers of Serf to one case: there are several if the output depends on timing. */
+/**
+ * Every result that Serf produced for one case. There are several if the output depends on timing.
+ */
 type Answers = readonly Finished[];
 type Recording = Record<string, Answers>;
 
@@ -23,7 +26,7 @@ const isLive = process.env['SERF_UNDER_TEST'] !== undefined;
 const isRecording = process.env['RECORD'] !== undefined;
 const attempts = 12;
 
-/** Compares tserf's answers with Serf's. The names of the recorded files begin with `subject`. */
+/** Compares tserf's output with Serf's. `subject` is the filename prefix of the recordings. */
 export class SerfAnswers {
   readonly #subject: string;
   readonly #recordings: readonly Recording[];
@@ -39,7 +42,10 @@ export class SerfAnswers {
     if (isRecording) afterAll(() => this.#write());
   }
 
-  /** `title` is the key of the case in the recordings. `hidden` is text that differs between runs, such as a path. */
+  /**
+   * `title` is the case's key in the recordings. `hidden` is text that varies between runs, such as
+   * a path.
+   */
   async expectSame(title: string, one: Case, target?: Target, hidden = target?.rpc): Promise<void> {
     const ask = async (line: typeof tserf) => {
       const answer = await runCase(line, one, target);

@@ -18,11 +18,11 @@ type Args = readonly string[];
 /** Cases whose output must be identical. */
 export const exactly = (...lines: readonly Args[]): Case[] => lines.map((args) => ({ args }));
 
-/** Wrong command lines that tserf explains in its own words. */
+/** Invalid command lines for which tserf has its own error messages. */
 const explained = (...lines: readonly Args[]): Case[] =>
   lines.map((args) => ({ args, form: 'code' }));
 
-/** A valid call of each command that connects to an agent. */
+/** A valid invocation of each command that connects to an agent. */
 export const rpcCommands: readonly Args[] = [
   ['event', 'deploy'],
   ['force-leave', 'nobody'],
@@ -134,7 +134,7 @@ export const bareCases: readonly Case[] = [
   { args: ['members', '-rpc-addr=127.0.0.1:1'], env: { SERF_RPC_ADDR: 'nonsense' } },
 ].map((one) => ({ ...one, noAddress: true }));
 
-/** Agents that fail to start. `FOLDER` in an argument stands for a folder with invalid files. */
+/** Agents that fail to start. `FOLDER` in an argument stands for a directory of invalid files. */
 export const startCases: readonly Case[] = [
   ...exactly(
     ['agent', '-bogus'],

@@ -10,7 +10,7 @@ import { titled } from './run-case.ts';
 
 const answers = new SerfAnswers('commands');
 
-/** Files with one mistake each, for agents that fail to start. */
+/** Config files with one error each, for agents that fail to start. */
 const mistakes = {
   'unknown-key.json': '{"nonsense": 1}',
   'cut-short.json': '{"node_name": ',

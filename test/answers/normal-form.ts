@@ -2,7 +2,7 @@ import type { Finished } from '../harness/processes.ts';
 
 /** How the outputs of a case are compared. Help texts and version lines are never compared. */
 export type Form =
-  /** Only the exit codes are the same. */
+  /** Only the exit codes must match. */
   | 'code'
   /** The outputs are identical. */
   | 'exact'
@@ -12,7 +12,7 @@ export type Form =
   | 'json'
   /** Numbers can differ, and lines can be in any order. */
   | 'numbers'
-  /** Numbers can differ; the order of lines and white space cannot. */
+  /** Numbers can differ, but line order and whitespace can't. */
   | 'digits'
   /** tserf can add advice in parentheses to each line. Details of decoding errors can differ. */
   | 'hinted'
@@ -21,7 +21,7 @@ export type Form =
 
 /** The part of the output that must be the same from Serf and tserf. */
 export function normalForm({ code, stdout, stderr }: Finished, form: Form): Finished {
-  // tserf explains wrong flags and arguments in its own words.
+  // tserf has its own messages for invalid flags and arguments.
   const isExplained =
     code === 1 && /^(==> )?Usage: |^Options go after/m.test(`${stdout}\n${stderr}`);
   if (form === 'code' || isExplained) return { code, stdout: '', stderr: '' };
@@ -63,8 +63,8 @@ function byForm(output: string, form: Form): string {
 }
 
 /**
- * Removes advice in parentheses and the details of decoding errors. Ignores case, since some messages begin with a
- * capital letter in Serf 0.9.4 only.
+ * Removes parenthesized advice and the details of decoding errors. Ignores case, because Serf 0.9.4
+ * capitalizes some messages.
  */
 function withoutHints(output: string): string {
   return output
@@ -77,7 +77,10 @@ function withoutDigits(output: string): string {
   return output.replace(/(?<![a-z])\d+(\.\d+)*/g, '#');
 }
 
-/** Sorts lines, and the tags of the only member with two. Removes trailing blanks: Serf trims the last line only. */
+/**
+ * Sorts the lines, and the tags of the one member that has two. Trims trailing spaces, because Serf
+ * trims only the last line.
+ */
 function sortedLines(output: string): string {
   return output
     .replaceAll('role=web,dc=east', 'dc=east,role=web')

@@ -3,7 +3,7 @@ import { runInProcess } from '../harness/in-process.ts';
 import { type Finished, run } from '../harness/processes.ts';
 import type { Case } from './cases.ts';
 
-/** The RPC address of an agent, or of a program that listens in its place. */
+/** The RPC address of an agent, or of a fake server in its place. */
 export interface Target {
   readonly rpc: string;
 }

@@ -4,8 +4,8 @@ import { answer, type FaultyReply, goodReply, StrangePeer } from '../harness/str
 import { SerfAnswers } from './answers.ts';
 
 /*
- * tserf's commands report the same errors as Serf's if an agent closes the connection, or if another program listens at
- * its address. The recordings are looked up by the names of the faulty replies.
+ * tserf's commands report the same errors as Serf's when the agent closes the connection or
+ * something else is listening on its address. Recordings are keyed by the name of the faulty reply.
  */
 
 const answers = new SerfAnswers('strange-peers');
@@ -95,7 +95,10 @@ const inRecords = (record: unknown): FaultyReplies => ({
   'speaks HTTP where a record is due': sends((seq) => joined(ok(seq), text('HTTP/1.1 400\r\n'))),
 });
 
-/** Cases that never end (no members to wait for) or depend on timing (a record right before the connection closes). */
+/**
+ * Cases that never finish (no members to wait for) or depend on timing (a record right before the
+ * connection closes).
+ */
 const isUntestable = (request: string, args: readonly string[], what: string) =>
   (request === 'members' && / (an empty|nil for the) body$/.test(what)) ||
   (args.includes('-format=json') && what === 'hangs up after a record');

@@ -21,7 +21,7 @@ const refused = (action: string, status: number, code: string, times?: number): 
   ...(times === undefined ? {} : { times }),
 });
 
-test('a throttled request is repeated', async () => {
+test('a throttled request is retried', async () => {
   aws.faults = [refused('DescribeInstances', 503, 'RequestLimitExceeded', 2)];
 
   const { code, stdout, stderr } = await cli('ls');
@@ -76,7 +76,7 @@ const faults: readonly [string, Fault, number, RegExp][] = [
   ],
 ];
 
-test.each(faults)('%s is reported, and nothing stays', async (_, fault, code, text) => {
+test.each(faults)('%s is reported, and nothing is left behind', async (_, fault, code, text) => {
   aws.faults = [fault];
 
   const flags = ['-cluster=lab', '-n=2', '-timeout=1s', '-max-attempts=2'];
@@ -89,7 +89,7 @@ test.each(faults)('%s is reported, and nothing stays', async (_, fault, code, te
   expect(await living()).toEqual([]);
 });
 
-test('with -keep, the instances stay, and the message says how to continue', async () => {
+test('with -keep, the instances are kept, and the message explains how to resume', async () => {
   aws.faults = [{ action: 'DescribeInstanceStatus', edit: () => '<X><instanceStatusSet/></X>' }];
 
   const failed = await cli('launch', '-cluster=lab', '-timeout=1s', '-keep');
@@ -100,7 +100,7 @@ test('with -keep, the instances stay, and the message says how to continue', asy
   expect(await living()).toHaveLength(1);
 });
 
-test('a lost reply launches nothing twice', async () => {
+test('a lost response does not cause a duplicate launch', async () => {
   aws.faults = [{ action: 'RunInstances', times: 1, losesReply: true }];
 
   expect((await cli('launch', '-cluster=lab', '-n=2')).code).toBe(0);
@@ -118,14 +118,15 @@ test('instances whose launch was never confirmed are terminated', async () => {
   expect(await living()).toEqual([]);
 });
 
-test('new instances may be unknown for a while, pending, and without an address', async () => {
+test('new instances may be temporarily unknown, pending, or without an address', async () => {
   const pending = (xml: string) =>
     xml
       .replaceAll('<name>running</name>', '<name>pending</name>')
       .replaceAll(/<ipAddress>[^<]*<\/ipAddress>/g, '');
   aws.faults = [
     refused('CreateTags', 400, 'InvalidInstanceID.NotFound', 2),
-    // Before the launch, for one that was killed; then for the names of the cluster.
+    // The first request looks for an interrupted launch, and the second for the cluster's existing
+    // names.
     { action: 'DescribeInstances', times: 2 },
     { action: 'DescribeInstances', times: 2, edit: pending },
     {

@@ -76,7 +76,7 @@ test('a cluster is launched, listed, stopped, started and removed', async () => 
   );
 });
 
-test('down removes everything with the tag of the cluster, and nothing else', async () => {
+test("down removes everything with the cluster's tag, and nothing else", async () => {
   const tagged = (type: string, cluster: string) => ({
     'TagSpecification.1.ResourceType': type,
     'TagSpecification.1.Tag.1.Key': 'tserf:cluster',
@@ -128,7 +128,7 @@ test('down removes everything with the tag of the cluster, and nothing else', as
   expect(await living()).toHaveLength(1);
 });
 
-test('the request for new instances asks for session tokens and tags everything', async () => {
+test('the launch request requires session tokens and tags everything', async () => {
   const { stdout } = await cli('launch', '-cluster=lab', '-dry-run');
 
   expect(JSON.parse(stdout)).toMatchObject({
@@ -159,7 +159,7 @@ test('a second launch with the same token launches nothing', async () => {
   expect(third.stdout).toMatch(/instances launched with this client token were terminated/);
 });
 
-test('no selection means none, never all', async () => {
+test('an empty selection matches no instances rather than all of them', async () => {
   await cli('launch', '-cluster=lab', '-n=2');
   const yes = { terminate: ['-yes'], stop: [], start: [], wait: ['-timeout=1s'], show: [] };
 
@@ -176,7 +176,7 @@ test('no selection means none, never all', async () => {
   expect(states).toEqual(['running', 'running']);
 });
 
-test('hundreds of instances are listed, waited for and ended, in all regions', {
+test('hundreds of instances are listed, awaited and terminated across all regions', {
   tags: ['nightly'],
 }, async () => {
   await cli('launch', '-cluster=big', '-n=250', '-wait=none');
@@ -196,7 +196,7 @@ test('a forbidden region does not hide the others', async () => {
 
   const { code, stdout, stderr } = await cli('ips', '-all-regions');
 
-  // The first of all requests is refused, and that is not always the same one.
+  // Whichever request arrives first is denied, so the region varies.
   expect(lines(stdout).length + Number(stderr.startsWith('eu-central-1: '))).toBe(1);
   expect(stderr).toMatch(/^[a-z]+-[a-z]+-\d: .*UnauthorizedOperation/);
   expect(code).toBe(1);
@@ -215,7 +215,7 @@ test('an interrupted launch terminates its instances', async () => {
   expect(await living()).toEqual([]);
 });
 
-test('a launch that was killed is continued by the same command, but not one that still runs', async () => {
+test('rerunning the command resumes a killed launch, but not one that is still running', async () => {
   const pending = (xml: string) => xml.replaceAll('<name>running</name>', '<name>pending</name>');
   aws.faults = [{ action: 'DescribeInstances', edit: pending }];
   const flags = ['-cluster=lab', '-n=2'];
@@ -238,12 +238,12 @@ test('a launch that was killed is continued by the same command, but not one tha
     expect(stderr).toMatch(/^continue i-\w+, i-\w+ /m);
   }
   expect(await living()).toHaveLength(4);
-  // Both have ended now, so this is a new launch.
+  // Both launches have finished, so this is a new one.
   expect((await cli('launch', ...flags)).stdout).toMatch(/^lab-006 /m);
   expect(await living()).toHaveLength(6);
 });
 
-test('a launch continues when its steps cannot be written any more', async () => {
+test('a launch continues when its progress can no longer be written', async () => {
   const launching = start('launch', '-cluster=lab');
   launching.child.stderr?.destroy();
 
@@ -251,7 +251,7 @@ test('a launch continues when its steps cannot be written any more', async () =>
   expect(launching.stdout).toMatch(/^lab-001 +i-\w+ +running/m);
 });
 
-test('doctor names you and what you may not do', async () => {
+test("doctor shows the caller's identity and missing permissions", async () => {
   const well = await cli('doctor');
   expect(well.stdout).toMatch(/^ok +region us-east-1 at 127.0.0.1:\d+$/m);
   expect(well.code, well.stdout).toBe(0);
@@ -265,7 +265,7 @@ test('doctor names you and what you may not do', async () => {
   expect(code).toBe(1);
 });
 
-test('without credentials or region, the message says how to give them', async () => {
+test('without credentials or a region, the message explains how to provide them', async () => {
   const here = { ...process.env };
   const without = async (...names: readonly string[]) => {
     for (const name of names) delete process.env[name];
@@ -284,7 +284,7 @@ test('ssh opens a shell on a new instance, and returns its exit code', async () 
   const folder = mkdtempSync(join(tmpdir(), 'tserf-sshd-'));
   try {
     const { port, key } = await startSshd(folder);
-    // The emulator's addresses belong to others.
+    // The emulator hands out real addresses that belong to other people.
     aws.faults = [
       {
         action: 'DescribeInstances',
@@ -292,7 +292,7 @@ test('ssh opens a shell on a new instance, and returns its exit code', async () 
       },
     ];
     const login = [`-user=${userInfo().username}`, `-port=${port}`, `-identity-file=${key}`];
-    // Its shell ends at once, because there is no input.
+    // The shell exits immediately because it has no input.
     const launched = start('launch', '-cluster=lab', '-ssh', ...login);
     expect(await launched.exited, launched.stderr).toBe(0);
     expect(launched.stderr).toMatch(/^ssh lab /m);

@@ -30,7 +30,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-/** Starts the agent of an instance. Without `joins`, it waits to be found. */
+/** Starts an instance's agent. If `joins` is false, it waits to be discovered. */
 function start(node: string, host: string, { joins = true } = {}): Promise<Agent> {
   const file = join(folder, `${node}.yaml`);
   const retryJoin = joins ? `retry_join: ["${address}"]\nretry_interval: 1s\n` : '';
@@ -60,7 +60,7 @@ test('agents find each other by tag, and again after all their addresses have ch
   const agents = await Promise.all(Object.entries(before).map(([node, host]) => start(node, host)));
   await allSee(agents, before);
 
-  // All instances are replaced at once. The first new agent starts when nobody else is there.
+  // Replace all instances at the same time, so that the first new agent finds no peers.
   await Promise.all(agents.map((agent) => agent.kill()));
   await Promise.all(ids.map((id) => instances.terminate(id)));
   const after = { one: '127.77.1.11', two: '127.77.1.12', three: '127.77.1.13' };
@@ -71,13 +71,13 @@ test('agents find each other by tag, and again after all their addresses have ch
   const others = await Promise.all([start('two', after.two), start('three', after.three)]);
 
   await allSee([one, ...others], after);
-  // The documentation names this as the only permission that agents need.
+  // The documentation says that agents need only this permission.
   expect(new Set(emulator.proxy.requests.map(({ action }) => action))).toEqual(
     new Set(['ec2:DescribeInstances']),
   );
 });
 
-test('a running cluster finds a new instance whose agent joins nobody', async () => {
+test('a running cluster discovers a new instance whose agent does not join on its own', async () => {
   const hosts = { one: '127.77.0.11', two: '127.77.0.12', late: '127.77.0.13' };
   await Promise.all([instances.launch(hosts.one), instances.launch(hosts.two)]);
   const agents = await Promise.all([start('one', hosts.one), start('two', hosts.two)]);
@@ -89,13 +89,14 @@ test('a running cluster finds a new instance whose agent joins nobody', async ()
   await allSee([...agents, late], hosts);
 });
 
-test('an agent joins although the first answers of AWS are throttled, broken, or lack addresses', async () => {
+test('an agent joins even if the first AWS responses are throttled, malformed, or lack addresses', async () => {
   const hosts = { one: '127.77.0.11', two: '127.77.0.12' };
   await Promise.all(Object.values(hosts).map((host) => instances.launch(host)));
   const one = await start('one', hosts.one, { joins: false });
   const action = 'DescribeInstances';
   emulator.proxy.faults = [
-    // The SDK sends a request up to five times, and the agent may ask twice at the same time.
+    // The SDK makes up to five attempts per request, and the agent may run two lookups
+    // concurrently.
     { action, times: 10, error: { status: 503, code: 'RequestLimitExceeded' } },
     { action, times: 1, edit: () => '<html>' },
     { action, times: 1, edit: (xml) => xml.replaceAll(/<privateIpAddress>[^<]*<\/\w+>/g, '') },
@@ -108,7 +109,7 @@ test('an agent joins although the first answers of AWS are throttled, broken, or
   expect(two.process.stdout).not.toContain('undefined');
 });
 
-test('commands ask the provider, too', async () => {
+test('commands also query the discovery provider', async () => {
   const hosts = { one: '127.77.0.11', two: '127.77.0.12' };
   await Promise.all(Object.values(hosts).map((host) => instances.launch(host)));
   const [one, two] = await Promise.all([
@@ -121,7 +122,7 @@ test('commands ask the provider, too', async () => {
   const joined = await cli('join', `-rpc-addr=${one.rpc}`, address);
 
   expect(found).toMatchObject({ code: 0, stdout: '127.77.0.11\n127.77.0.12\n' });
-  // Without itself.
+  // The count excludes the agent itself.
   expect(joined.stdout).toBe('Successfully joined cluster by contacting 1 nodes.\n');
   await allSee([one, two], hosts);
 });

@@ -24,10 +24,10 @@ afterAll(async () => {
   await emulator?.stop();
 });
 
-describe('the security group of a cluster', () => {
+describe("a cluster's security group", () => {
   const create = ['sg', 'create-gossip', 'lab', '-cluster=lab', '-ssh-from=203.0.113.7'];
 
-  test('is created once, and gets its rules back', async () => {
+  test('is created once, and has its missing rules restored', async () => {
     expect((await cli(...create, '-dry-run')).stdout).toMatch(/^lab \(no ID yet\): new, /);
     const made = await cli(...create);
     expect(made.stdout, made.stderr).toMatch(
@@ -55,7 +55,7 @@ describe('the security group of a cluster', () => {
     expect((await cli('sg', 'show', 'lab')).code).toBe(4);
   });
 
-  test('lets members connect only to each other and to HTTPS servers if its egress is tight', async () => {
+  test('lets members connect only to each other and to HTTPS servers if egress is restricted', async () => {
     await cli(...create, '-tight-egress');
 
     const { stdout } = await cli('sg', 'show', 'lab');
@@ -87,7 +87,7 @@ describe('the security group of a cluster', () => {
     expect((await cli('sg', 'ls')).stdout).not.toMatch(/^lab /m);
   });
 
-  test('is complete although AWS needs a moment until it knows a new group', async () => {
+  test('is fully configured even if AWS is slow to recognize a new group', async () => {
     const unknown = (xml: string) =>
       xml.replace(/<securityGroupInfo>.*<\/securityGroupInfo>/s, '<securityGroupInfo/>');
     aws.faults = [{ action: 'DescribeSecurityGroups', times: 3, edit: unknown }];
@@ -127,7 +127,7 @@ test.each([
   expect(refusal.code).toBe(code);
 });
 
-test('an audit of hundreds of instances adds up their groups, and closes what is open', async () => {
+test('an audit of hundreds of instances combines their groups, and closes open ports', async () => {
   await cli('sg', 'create-gossip', 'lab', '-cluster=lab');
   const groups = [(await show('sg', 'lab')).id, await makeGroup('a'), await makeGroup('b')];
   for (let number = 1; number <= 100; number++) await makeGroup(`unused-${number}`);
@@ -138,7 +138,7 @@ test('an audit of hundreds of instances adds up their groups, and closes what is
   });
   expect((await cli('sg', 'audit')).code).toBe(0);
 
-  // Each has less than a twentieth of the public addresses.
+  // Each rule covers less than 5% of the public address space.
   await cli('sg', 'allow', 'a', '-port=22', '-from=16.0.0.0/5');
   await cli('sg', 'allow', 'b', '-port=20-25', '-from=24.0.0.0/5');
   await cli('sg', 'revoke', 'lab', await ruleOf('lab', 'udp'));
@@ -161,7 +161,7 @@ test('an audit of hundreds of instances adds up their groups, and closes what is
   expect((await cli('sg', 'audit')).code).toBe(0);
 });
 
-test('an audit of network ACLs names the rule that decided, and puts another in front of it', async () => {
+test('an audit of network ACLs reports the deciding rule, and inserts another before it', async () => {
   const subnets: { id: string; network: string }[] = await list('subnet');
   const neighbours = subnets.sort((a, b) => (a.network < b.network ? -1 : 1)).slice(0, 2);
   for (const { id } of neighbours) {
@@ -199,7 +199,7 @@ test('an audit of network ACLs names the rule that decided, and puts another in 
   );
 });
 
-test('limits shows what is known, whatever fails', async () => {
+test('limits shows the available data even if some requests fail', async () => {
   const limits = async (...flags: readonly string[]) => {
     const { code, stdout, stderr } = await cli('limits', '-format=json', ...flags);
     const rows: Record<string, unknown>[] = JSON.parse(stdout);
@@ -208,7 +208,7 @@ test('limits shows what is known, whatever fails', async () => {
 
   const { code, row } = await limits();
   expect(row('L-F678F1CE')).toMatchObject({ value: 5, used: 1, percent: 20, source: 'default' });
-  // The emulator has no quotas of this service, but attributes of the account.
+  // The emulator has no quotas for this service, only account attributes.
   expect(row('L-0263D0A3')).toMatchObject({ value: 5, used: 0, percent: 0, source: 'account' });
   expect(row('L-CDE20ADC')).toMatchObject({ value: null, used: null, percent: null });
   expect(code).toBe(0);
@@ -240,7 +240,7 @@ test('limits shows what is known, whatever fails', async () => {
   expect((await cli('limits')).code).toBe(1);
 });
 
-test('a private key is only in its file, and nothing is left of a failure', async () => {
+test('a private key is written only to its file, and a failure leaves nothing behind', async () => {
   const key = join(folder, 'lab.pem');
   const other = join(folder, 'other.pem');
   const made = await cli('key', 'create', 'lab', '-cluster=lab', `-out=${key}`);
@@ -302,7 +302,7 @@ test('networks, images and scaling groups are listed', async () => {
   expect(instances.match(/^i-\w+ +us-east-1a +InService +yes$/gm)).toHaveLength(2);
 });
 
-/** The emulator refuses some requests for ever. */
+/** The emulator permanently rejects some requests. */
 const cli = (...args: readonly string[]): Promise<Finished> =>
   emulator.run(...args, '-max-attempts=1');
 
@@ -320,7 +320,7 @@ async function ruleOf(name: string, protocol: string): Promise<string> {
   return rules.find((rule: Record<string, unknown>) => rule['protocol'] === protocol).id;
 }
 
-/** Makes a security group as other tools do, and returns its ID. */
+/** Creates a security group the way other tools would, and returns its ID. */
 async function makeGroup(name: string): Promise<string> {
   const answer = await moto.call('ec2', {
     Action: 'CreateSecurityGroup',

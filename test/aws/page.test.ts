@@ -11,12 +11,12 @@ let folder: string;
 
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'tserf-aws-page-'));
-  // The commands and programs of the page inherit it.
+  // The page's commands and scripts inherit these variables.
   Object.assign(process.env, awsEnvironment(url, folder), motoSettings(folder));
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-/** Starts the emulator on the simulated machine of the page's reader. */
+/** Starts the emulator on the reader's simulated machine. */
 const startMoto = `
   ${motoPath} -H 127.0.0.1 -p 5555 > moto.log 2>&1 &
   until curl --silent --fail --output moto.txt ${url}/moto-api/; do sleep 1; done`;

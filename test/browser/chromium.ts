@@ -2,7 +2,7 @@ import { fileURLToPath } from 'node:url';
 import { type BrowserContextOptions, chromium } from 'playwright-core';
 import { chromiumPath } from '../../tools/components.mjs';
 
-/** Starts a Chromium that draws text in the same way on every machine. */
+/** Starts Chromium with text rendering that is identical on every machine. */
 export function launchChromium(...flags: readonly string[]) {
   return chromium.launch({
     executablePath: chromiumPath ?? 'chromium',

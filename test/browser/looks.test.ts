@@ -10,7 +10,10 @@ import { pausedCluster, type Sample, sampleCluster } from './sample-cluster.ts';
 import { threeFaults, withoutServices } from './sample-faults.ts';
 import { click, overflowPixels, settle, withChromium } from './tabs.ts';
 
-/* After a change of the look, record the screenshots anew and look at them: RECORD=yes npx vitest run test/browser/looks */
+/*
+ * After a visual change, re-record the screenshots and review them: RECORD=yes npx vitest run
+ * test/browser/looks
+ */
 
 const newTab = withChromium();
 
@@ -19,7 +22,7 @@ interface Scene {
   readonly view?: string;
   readonly sample?: () => Sample;
   readonly act?: (page: Page, agent: SampleAgent) => unknown;
-  /** A text that appears last. */
+  /** Text that appears once the view has finished loading. */
   readonly shows: string;
 }
 
@@ -56,7 +59,7 @@ describe.each([
   { device: 'phone', options: phone, themes: ['dark', 'light'] },
 ] as const)('on a $device', ({ device, options, themes }) => {
   test.each(scenes)(
-    '$name looks as recorded, fits the width, and passes axe in both themes',
+    '$name matches its screenshot, fits the viewport, and passes axe in both themes',
     async ({ name, view, sample = sampleCluster, act, shows }) => {
       const page = await newTab({ ...options, colorScheme: themes[0] });
       const agent = await SampleAgent.start(page, sample());
@@ -94,7 +97,10 @@ async function findings(page: Page, options: axe.RunOptions): Promise<string[]> 
   );
 }
 
-/** Versions of Chromium draw edges and form controls a little differently. A line of text that has moved is above this. */
+/**
+ * Chromium versions render edges and form controls slightly differently. A shifted line of text
+ * exceeds this tolerance.
+ */
 const toleratedPixels = 600;
 
 function expectAsRecorded(name: string, screenshot: Buffer): void {

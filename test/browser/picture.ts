@@ -1,4 +1,5 @@
-// `npm run screenshot` makes the picture in the README: the dashboard of 12 real agents, after the faults of examples/dashboard.
+// `npm run screenshot` captures the README's dashboard image, which shows 12 real agents after the
+// faults in examples/dashboard.
 import { Running } from '../harness/processes.ts';
 import { launchChromium } from './chromium.ts';
 
@@ -13,7 +14,7 @@ try {
   });
   await page.goto(url);
   await page.getByText('Users are affected').waitFor();
-  // The bars of the last hour need a few minutes of checks.
+  // The one-hour history bars need a few minutes of check results.
   await page.waitForTimeout(150_000);
   await page.screenshot({ path: 'docs/images/dashboard.png' });
 } finally {

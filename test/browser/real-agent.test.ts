@@ -15,7 +15,7 @@ const newTab = withChromium(
 );
 afterEach(endAll);
 
-/** Starts an agent that serves the page. Without further settings, local clients may do everything. */
+/** Starts an agent that serves the dashboard. By default, local clients have full access. */
 async function startAgent(node: string, settings: object = {}, port?: number) {
   port ??= await freePort();
   const folder = mkdtempSync(join(tmpdir(), 'tserf-browser-'));
@@ -29,7 +29,7 @@ async function startAgent(node: string, settings: object = {}, port?: number) {
 const linkOf = async ({ rpc }: Agent) =>
   (await call(tserf, 'dashboard', `-rpc-addr=${rpc}`)).stdout.trim();
 
-test('a node with a hostile name joins, confirms, answers, shows its log and leaves', async () => {
+test('a node with a hostile name joins, acks, responds, shows its log and leaves', async () => {
   const hostile = '<img/src=x>?#%';
   const { agent, url } = await startAgent('one');
   const other = await startAgent(hostile, { event_handlers: ['query:echo=cat'] });
@@ -65,7 +65,7 @@ test('a node with a hostile name joins, confirms, answers, shows its log and lea
   await expectText(page.locator('h1')).toContain(`${hostile} left the cluster`);
 });
 
-test('a lost agent leaves its data on the page, which recovers by itself', async () => {
+test('the page keeps its data when the agent is unreachable, and recovers automatically', async () => {
   const { agent, url, port } = await startAgent('one');
   const page = await newTab();
   await page.goto(url);
@@ -83,7 +83,7 @@ test('a lost agent leaves its data on the page, which recovers by itself', async
   expect(await page.locator('.stale').count()).toBe(0);
 });
 
-test('the page asks for a token, and keeps it over a reload', async () => {
+test('the page asks for a token, and keeps it across a reload', async () => {
   const secret = 'a-long-secret-for-this-test';
   const { url } = await startAgent('one', { rpc_auth: secret });
   const page = await newTab();
@@ -99,7 +99,7 @@ test('the page asks for a token, and keeps it over a reload', async () => {
   await expectText(page.locator('.source')).toBe('Live from one');
 });
 
-test('the link of "tserf dashboard" turns a reader into a sender, and its token leaves the address', async () => {
+test('the link from "tserf dashboard" grants send access, and its token is removed from the URL', async () => {
   const { agent, url } = await startAgent('one', { rpc_anonymous: 'read' });
   const page = await newTab();
   await page.goto(`${url}#/query`);
@@ -162,7 +162,8 @@ test('a page of another origin can neither read, nor send, nor frame', async () 
     await page.getByText('cross-site requests are not allowed').waitFor();
   }
 
-  // DNS rebinding: the attacker's script runs on a name that now leads to the agent.
+  // Simulate DNS rebinding, where the attacker's script runs on a hostname that now resolves to the
+  // agent.
   const successesOn = async (origin: string, name: string) => {
     await page.goto(origin);
     return page.evaluate<boolean[]>(

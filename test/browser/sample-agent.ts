@@ -20,7 +20,10 @@ export const pageFiles: Readonly<Record<string, string>> = {
   'icon-critical.svg': 'image/svg+xml',
 };
 
-/** Serves the built page with fixed data, for what real agents cannot give: equal pictures, and 1,000 nodes. */
+/**
+ * Serves the built page with fixed data, for tests that need reproducible screenshots or 1,000
+ * nodes.
+ */
 export class SampleAgent {
   /** The path and the body of each action. */
   readonly posts: [string, unknown][] = [];
@@ -34,7 +37,7 @@ export class SampleAgent {
     this.#sample = sample;
   }
 
-  /** Starts an agent that stops with the test. The clock of the page stands still. */
+  /** Starts an agent that stops when the test finishes. The page's clock is frozen. */
   static async start(page: Page, sample = sampleCluster()): Promise<SampleAgent> {
     const agent = new SampleAgent(sample);
     await once(agent.#server.listen(0, '127.0.0.1'), 'listening');

@@ -1,7 +1,7 @@
 import type { Detail, Entry, Node, Resource, Rollout, Run, State } from '@tserf/dashboard/api';
 import { statusOf } from './sample-status.ts';
 
-/** Everything that an agent can tell the page. */
+/** All the data that an agent can send to the page. */
 export interface Sample {
   readonly state: State;
   readonly entries: readonly Entry[];
@@ -11,7 +11,7 @@ export interface Sample {
 export const sampleTime = Date.UTC(2026, 10, 23, 15, 4, 30);
 export const minutesAgo = (minutes: number) => sampleTime - minutes * 60_000;
 
-/** Looks random, between 0 and 1. */
+/** A deterministic, random-looking number between 0 and 1. */
 const scatter = (index: number) => (index * 0.618) % 1;
 
 const deploy = {
@@ -26,7 +26,10 @@ const reason = 'not healthy after 30s: http://127.0.0.1:8080/healthz answered 50
 const output = 'shop 2.8.1 listening on :8080\nError: relation "discounts" does not exist';
 const refused = 'connection refused by 127.0.0.1:5432';
 
-/** A cluster in which web-7 has failed, postgres is down on db-2, one rollout runs and another one has failed. */
+/**
+ * A cluster in which web-7 has failed, postgres is down on db-2, one rollout is running and another
+ * has failed.
+ */
 export function sampleCluster(size = 24): Sample {
   const roles = { lb: 2, web: size - 16, api: 5, db: 3, cache: 3, worker: 3 };
   const nodes = Object.entries(roles)
@@ -64,7 +67,10 @@ export function sampleCluster(size = 24): Sample {
   return { state, entries, detail };
 }
 
-/** The same cluster on another day: the rollout of shop is paused, that of api was canceled, and two nodes of api are behind. */
+/**
+ * The same cluster with the shop rollout paused, the api rollout canceled, and two api nodes out of
+ * date.
+ */
 export function pausedCluster(): Sample {
   const sample = sampleCluster();
   const [api, shop] = sample.state.resources as [Resource, Resource];

@@ -3,9 +3,9 @@ import type { Node, Resource, Rollout } from '@tserf/dashboard/api';
 import { entry, minutesAgo, type Sample, sampleCluster } from './sample-cluster.ts';
 import { statusOf } from './sample-status.ts';
 
-// Variations of the sample cluster, in which no rollout runs.
+// Variations of the sample cluster with no rollout in progress.
 
-/** Nothing is wrong, except for what `changes` says about some nodes. */
+/** A healthy cluster, apart from the per-node overrides in `changes`. */
 export function clusterWith(
   changes: Readonly<Record<string, Partial<Node>>>,
   records: readonly NodeRecord[] = [],
@@ -19,7 +19,7 @@ export function clusterWith(
   return { ...sample, state: { ...sample.state, ...status, resources } };
 }
 
-/** A node on which the check of a service has failed for some minutes. */
+/** A node whose service check has been failing for `minutes`. */
 export const failing = (name: string, reason: string, minutes: number): Partial<Node> => ({
   problems: [{ kind: 'service', name, reason, since: minutesAgo(minutes) }],
 });

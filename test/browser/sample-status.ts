@@ -15,7 +15,7 @@ const minuteMs = 60_000;
 
 type Facts = Pick<State, 'at' | 'nodes' | 'resources'>;
 
-/** The parts of a state that follow from its nodes, decided by the function that real agents use. */
+/** Derives the rest of the state from its nodes, using the same function as real agents. */
 export function statusOf(
   facts: Facts,
   records: readonly NodeRecord[] = [],
@@ -39,7 +39,7 @@ export function statusOf(
   };
 }
 
-/** What the live nodes of a service report about its check. */
+/** The check results reported by a service's live nodes. */
 export function checksOf({ name, nodes }: Service, at: number): (Check & { node: string })[] {
   return nodes
     .filter(({ state }) => state !== 'offline')
@@ -72,7 +72,7 @@ function inventoryOf({ name: node, status, since = 0, tags }: Node, facts: Facts
   };
 }
 
-/** Dates each failure back to the problem of its node, and adds the results of the checks. */
+/** Backdates each failure to when its node's problem started, and adds the check results. */
 function withHistory(service: Service, index: number, { at, nodes }: Facts): Service {
   const instances = service.nodes.map((instance) => {
     if (instance.state !== 'down') return instance;

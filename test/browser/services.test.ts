@@ -15,7 +15,7 @@ async function open(view: string, sample: Sample) {
   return { page, agent };
 }
 
-/** Waits for the title and the icon of the browser's tab. */
+/** Waits for the browser tab's title and icon. */
 const expectTab = (page: Page) =>
   expect.poll(
     async () => [await page.title(), await page.locator('link[rel=icon]').getAttribute('href')],
@@ -87,7 +87,7 @@ test('the node table shows memory, disk, drain, maintenance and shutdowns', asyn
   );
 });
 
-test("a service's page has the output, the warnings, and a command for each problem", async () => {
+test("a service's page shows the output, the warnings, and a command for each problem", async () => {
   const { page } = await open('overview', plannedWork());
 
   await page.getByRole('link', { name: 'shop', exact: true }).click();
@@ -105,7 +105,7 @@ test("a service's page has the output, the warnings, and a command for each prob
   ]);
 });
 
-test('a service that tserf does not deploy gets no commands for apps, and a healthy one none at all', async () => {
+test('a service that tserf does not deploy gets no app commands, and a healthy one gets no commands', async () => {
   const sample = clusterWith({ 'db-2': failing('postgres', 'timeout', 2) });
   const { page, agent } = await open('service?name=postgres', sample);
 
@@ -119,7 +119,7 @@ test('a service that tserf does not deploy gets no commands for apps, and a heal
   expect(await commands(page)).toEqual([]);
 });
 
-test('the title of a hidden tab follows the headline, and says when the agent is lost', async () => {
+test('the title of a hidden tab tracks the headline, and shows when the agent is unreachable', async () => {
   const sample = clusterWith({});
   const { page, agent } = await open('map', sample);
   const hide = () =>

@@ -7,7 +7,10 @@ import { sampleCluster, sampleTime } from './sample-cluster.ts';
 import { statusOf } from './sample-status.ts';
 import { click, settle, withChromium } from './tabs.ts';
 
-/* Times are CPU times of the page's thread, which other programs on the machine change far less than the time on the clock. */
+/*
+ * Measurements are CPU time on the page's thread, which is far less sensitive to machine load than
+ * wall-clock time.
+ */
 
 const newTab = withChromium();
 
@@ -58,7 +61,8 @@ test.each([
       await settle(page);
       const tasks = await tasksDuring(page, async () => {
         for (const step of keys.keys()) {
-          // The worst case: each node has a new load, twenty fail, twenty return, and all services and the rollout are sent again.
+          // Worst case: every node's load changes, twenty fail, twenty recover, and all services
+          // and the rollout are resent.
           const changed = nodes.map((node, index) => ({
             ...node,
             load: [((index * step) % 40) / 10],
@@ -79,8 +83,8 @@ test.each([
 );
 
 /**
- * One whole attempt must stay below the limit. A busy machine slows the processor's caches now and then, but code that is too
- * slow is too slow in every attempt. `--reporter=verbose` shows the times.
+ * At least one full attempt must stay below the limit. A busy machine causes occasional cache
+ * misses, but slow code is slow on every attempt. `--reporter=verbose` shows the timings.
  */
 async function expectBelow(limitMs: number, measure: () => Promise<number>): Promise<void> {
   const timesMs: number[] = [];
@@ -128,7 +132,10 @@ async function tasksDuring(page: Page, work: () => Promise<void>): Promise<Task[
   return tasks;
 }
 
-/** The browser can draw between any two tasks. So a frame takes its drawing, and the longest task before that. */
+/**
+ * The browser can paint between any two tasks, so a frame costs its rendering plus the longest task
+ * before it.
+ */
 function longestFrameMs(tasks: readonly Task[]): number {
   let longestMs = 0;
   let delayMs = 0;

@@ -2,12 +2,12 @@ import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-c
 import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
 import { desktop, launchChromium } from './chromium.ts';
 
-/** Only stops a test that hangs. */
+/** This timeout only catches hung tests. */
 export const patience = { timeout: 60_000 };
 
 /**
- * Starts Chromium for the tests of a file, and returns the function that opens an empty tab.
- * A test fails if its page throws an error or violates the Content-Security-Policy.
+ * Starts Chromium for a test file, and returns a function that opens an empty tab. A test fails if
+ * its page throws an error or violates the Content-Security-Policy.
  */
 export function withChromium(...flags: readonly string[]) {
   let browser: Browser;
@@ -38,7 +38,7 @@ export function withChromium(...flags: readonly string[]) {
   };
 }
 
-/** Waits until the text of the elements, with a space between them, is as expected. */
+/** Waits until the elements' text, joined with spaces, matches. */
 export const expectText = (locator: Locator) =>
   expect.poll(
     async () => (await locator.allInnerTexts()).join(' ').replace(/\s+/g, ' ').trim(),
@@ -46,8 +46,8 @@ export const expectText = (locator: Locator) =>
   );
 
 /**
- * Clicks a button, and waits for the resulting render. The page renders in a separate task, which
- * the next input could otherwise overtake and so reach the previous form.
+ * Clicks a button and waits for the resulting render. The page renders in a separate task, so the
+ * next input could otherwise land in the previous form.
  */
 export async function click(page: Page, name: string): Promise<void> {
   await page.getByRole('button', { name, exact: true }).click();
@@ -58,7 +58,7 @@ export async function click(page: Page, name: string): Promise<void> {
   })`);
 }
 
-/** Waits for what the page does after it has measured its elements. */
+/** Waits for the updates that follow the page's layout measurements. */
 export async function settle(page: Page): Promise<void> {
   for (let frame = 0; frame < 4; frame += 1)
     await page.evaluate('new Promise(requestAnimationFrame)');

@@ -18,7 +18,7 @@ async function open(view: string, sample?: Sample) {
 
 const rows = (page: Page) => page.locator('[data-row]');
 
-test('the filter takes names, tags, states and exclusions, and survives a reload', async () => {
+test('the filter accepts names, tags, states and exclusions, and survives a reload', async () => {
   const { page } = await open('overview');
 
   for (const [filter, names] of Object.entries({
@@ -83,14 +83,14 @@ test('a click on a cell opens its node', async () => {
   await expectText(page.locator('h1')).toBe('web-4 is up, but shop 2.8.1 failed.');
 });
 
-test('the timeline finds what a person did, and why it failed', async () => {
+test("the timeline finds a user's actions and shows why they failed", async () => {
   const { page } = await open('timeline?q=ada+!started');
 
   await expectText(rows(page)).toBe('11:54 Rollout of api 5.13 failed ada@laptop');
   await expectText(page.getByLabel('Details')).toContain('"discounts" does not exist');
 });
 
-test("the timeline filters the entries of plugins, and a node shows its plugins' metrics", async () => {
+test("the timeline filters plugin entries, and a node shows its plugins' metrics", async () => {
   const { page } = await open('timeline');
 
   await click(page, 'Plugins 2');
@@ -103,7 +103,7 @@ test("the timeline filters the entries of plugins, and a node shows its plugins'
   );
 });
 
-test('a cluster without resources names the command of each rollout kind', async () => {
+test('a cluster without resources suggests the command for each rollout kind', async () => {
   const sample = sampleCluster();
   sample.state.resources = [];
   sample.state.kinds = [{ plugin: 'flags', command: 'flag; rm', noun: 'feature flag' }];
@@ -132,7 +132,7 @@ test.each([
     'Roll out to 5 nodes',
     ['api/restart', { kind: 'deploy', resource: 'api', rollout: 'rollout-5.13' }],
   ],
-])('"%s" shows its command and asks first', async (button, command, confirmation, post) => {
+])('"%s" shows its command and asks for confirmation', async (button, command, confirmation, post) => {
   const { page, agent } = await open('releases');
 
   await click(page, button);
@@ -160,7 +160,7 @@ test('a paused rollout can be promoted', async () => {
   ]);
 });
 
-test('the releases say why a reconciliation has failed or is waiting', async () => {
+test('the releases view explains why a reconciliation has failed or is waiting', async () => {
   const { page } = await open('releases', pausedCluster());
 
   await expectText(page.getByLabel('api', { exact: true })).toMatch(
@@ -175,7 +175,7 @@ test('a large rollout counts the nodes that it does not list', async () => {
   await expectText(page.getByLabel('shop', { exact: true })).toContain('Done 688 489 not listed');
 });
 
-test('an action that fails says why', async () => {
+test('a failed action shows the reason', async () => {
   const { page, agent } = await open('releases');
   agent.failure = 'another rollout runs';
 

@@ -53,7 +53,7 @@ describe.concurrent('the image', () => {
     'needs no mounts on a read-only root, as %s',
     async (user) => {
       const name = `user-${user.split(':')[0]}`;
-      // The dashboard writes its history, and restricted RPC needs a socket.
+      // The dashboard persists its history, and restricted RPC needs a socket.
       const config = mounted(`${name}.yaml`, 'http_addr: 127.0.0.1:7380\nrpc_anonymous: none\n');
       const flags = `--read-only --cap-drop=ALL --user=${user} ${config}`;
       await start(name, `${flags} tserf:local agent -config-file=/etc/${name}.yaml`);
@@ -67,7 +67,7 @@ describe.concurrent('the image', () => {
     },
   );
 
-  test('reaps the background processes of handlers, and an agent that is PID 1 warns', async () => {
+  test("reaps handlers' background processes, and warns if the agent is PID 1", async () => {
     const agent = `tserf:local agent '-event-handler=sleep 1 >/dev/null 2>&1 & echo $! >/tmp/pid'`;
     await Promise.all([start('reaper', agent), start('bare', `--entrypoint=tserf ${agent}`)]);
     const stateIn = (name: string) =>
@@ -81,7 +81,7 @@ describe.concurrent('the image', () => {
     await machine.run('docker rm -f reaper bare');
   });
 
-  test('is healthy with rpc_auth, and says what a read-only keyring means', async () => {
+  test('is healthy with rpc_auth, and explains the consequences of a read-only keyring', async () => {
     const keyring = mounted('keyring', '["T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s="]');
     const flags = `--read-only --env=TSERF_RPC_AUTH=secret ${keyring} ${mounted('auth.yaml', 'rpc_auth: secret')}`;
     await start(
@@ -101,12 +101,12 @@ describe.concurrent('the image', () => {
 });
 
 // Not concurrent, because the guide also changes Docker's networks and firewall rules.
-test('the image warns when it joins over another network than the one that it advertises', async () => {
+test('the image warns when it joins over a different network than the one it advertises', async () => {
   // The agent chooses among the interfaces that are up when it starts.
   const start = `until grep -q up /sys/class/net/eth0/operstate && grep -q up /sys/class/net/eth1/operstate
     do sleep 0.1; done; exec tserf agent -retry-join=seed -retry-interval=2s`;
-  // A container that starts with two networks gets the address of either one for its host name, so
-  // the second network is connected after the start.
+  // If a container starts with two networks, its hostname may resolve to either address, so connect
+  // the second network afterward.
   await machine.run(`
     docker network create --subnet=10.77.1.0/24 front
     docker network create --subnet=10.77.2.0/24 --internal gossip

@@ -21,10 +21,10 @@ const patiently = { withinMs: 300_000, everyMs: 1_000 };
 /** Long enough for a reboot on a busy machine. */
 const shutdownGraceMs = 60_000;
 
-/** A second sender would have taken over by then. */
+/** Long enough for a second sender to take over. */
 const duplicateMs = 35_000;
 
-/** A problem that all agents see has been reported by then. */
+/** Long enough for a problem that all agents see to be reported. */
 const alertMs = 20_000;
 
 const messages: string[] = [];
@@ -54,7 +54,7 @@ beforeAll(async () => {
   await untilHealthy();
 }, 1_800_000);
 
-// A message that comes later than this makes the next test fail.
+// A message that arrives after this fails the next test.
 afterEach(async () => {
   await untilHealthy();
   expect(messages.splice(0)).toEqual([]);
@@ -81,7 +81,7 @@ test('powering off a web server causes one alert and one recovery', async () => 
   expect(await nextMessage()).toMatch(/^web-2 is back; notes: 3 of 3 serving.*$/);
 });
 
-test('killing the balancer, which has sent the messages so far, causes one alert and one recovery', async () => {
+test('killing the balancer, which is the current sender, causes one alert and one recovery', async () => {
   docker('kill', site.container('balancer'));
   expect(await onlyMessage()).toMatch(/^balancer failed \d+ \w+ ago$/);
 
@@ -89,7 +89,7 @@ test('killing the balancer, which has sent the messages so far, causes one alert
   expect(await nextMessage()).toBe('balancer is back');
 });
 
-test.each(['web-1', 'balancer'] as const)('a quick reboot of %s causes none', async (machine) => {
+test.each(['web-1', 'balancer'] as const)('a quick reboot of %s causes no alert', async (machine) => {
   await site.run(
     machine,
     'systemd-run --on-active=1 --timer-property=AccuracySec=1s systemctl reboot',
@@ -99,7 +99,7 @@ test.each(['web-1', 'balancer'] as const)('a quick reboot of %s causes none', as
   await sleep(alertMs);
 });
 
-test('work during maintenance causes none', async () => {
+test('work during maintenance causes no alert', async () => {
   await site.run('balancer', 'tserf maintenance web-3 -for 1h -reason "kernel upgrade"');
   await site.run('web-3', 'systemctl stop nginx tserf-app-run@notes');
   await eventually(
@@ -136,7 +136,7 @@ async function nextMessage(): Promise<string | undefined> {
   return messages.shift();
 }
 
-/** The next message, which no other may follow. */
+/** Returns the next message, and asserts that no other follows. */
 async function onlyMessage(): Promise<string | undefined> {
   const message = await nextMessage();
   await sleep(duplicateMs);
@@ -144,7 +144,7 @@ async function onlyMessage(): Promise<string | undefined> {
   return message;
 }
 
-/** Waits until all agents run, and no service is down or drained. */
+/** Waits until all agents are running and no service is down or drained. */
 async function untilHealthy(): Promise<void> {
   await eventually(async () => {
     const members = await site.run('balancer', 'tserf members');

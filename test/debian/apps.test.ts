@@ -14,7 +14,10 @@ import {
 import { docker, inside } from '../harness/docker.ts';
 import { eventually } from '../harness/eventually.ts';
 
-/* Apps that systemd runs for tserf, on one server with Debian 12. Their commands are scripts in the release, so each test brings its own. */
+/*
+ * Tests systemd-managed apps on a single Debian 12 server. App commands are scripts in the release,
+ * so each test supplies its own.
+ */
 
 const server = `apps-${process.pid}`;
 const shop = '/var/lib/tserf-apps/shop';
@@ -45,7 +48,7 @@ const pidOf = (app: string) => sh(`systemctl show -P MainPID tserf-app-run@${app
 const environment = () => sh(`runuser -u tserf-app-shop -- cat /proc/${pidOf('shop')}/environ`);
 const untilInSync = () => eventually(() => sh('tserf deploy status shop'), soon);
 
-/** Writes the directory `release`, with these scripts in place of harmless ones. */
+/** Writes the `release` directory. `scripts` overrides the harmless defaults. */
 function writeRelease(scripts: Readonly<Record<string, string>> = {}): void {
   const all = { build: '', migrate: '', run: 'exec sleep infinity', health: '', ...scripts };
   const files = Object.entries(all).map(([name, text]) => write(`release/${name}`, text));
@@ -151,7 +154,7 @@ describe('a compromised agent', () => {
   );
 
   test.each(['job', 'check'])(
-    'cannot read a file of root by linking the script %s to it',
+    'cannot read a root-owned file by linking the %s script to it',
     (slot) => {
       const dir = '/var/lib/tserf-apps/linked';
       sendToRootScript(server, 'app add linked');
@@ -188,7 +191,7 @@ describe('a build', () => {
     expect(pidOf('shop')).toBe(pid);
   });
 
-  test('that takes too long is killed', () => {
+  test('that times out is killed', () => {
     writeRelease({ build: 'echo compiling; sleep infinity' });
 
     expect(fails('tserf deploy slow 1 ./release')).toMatch(/timed out after 10s.*compiling/s);
@@ -204,7 +207,7 @@ describe('a build', () => {
     expect(fails(`ls /proc/$(cat ${shop}/shared/daemon)/`)).toContain('No such file');
   });
 
-  test('is not started while another job of the app runs', async () => {
+  test("is not started while another of the app's jobs is running", async () => {
     const dir = '/var/lib/tserf-apps/slow';
     sh(`echo sleep infinity > ${dir}/control/job; systemctl start --no-block tserf-app-job@slow`);
     onTestFinished(() => void sendToRootScript(server, 'app cancel slow job'));
@@ -217,7 +220,7 @@ describe('a build', () => {
   });
 });
 
-test('old releases are deleted, even with locked directories, and uploads stay', async () => {
+test('old releases are deleted, even with locked directories, and uploads are kept', async () => {
   writeRelease({
     build: 'mkdir -p locked/inner; touch locked/inner/file; chmod 000 locked/inner locked',
     run: 'echo photo > uploads/photo; exec sleep infinity',
@@ -231,7 +234,7 @@ test('old releases are deleted, even with locked directories, and uploads stay',
   expect(sh(`cat ${shop}/control/current/uploads/photo`)).toBe('photo');
 });
 
-test('damage is found, and repaired without a migration', () => {
+test('corruption is detected and repaired without a migration', () => {
   sh(`tserf deploy status -verify shop; echo false > ${shop}/releases/3/build`);
 
   expect(fails('tserf deploy status -verify shop')).toContain('build was changed');
@@ -263,7 +266,7 @@ test('the app keeps its process while the agent restarts', async () => {
   expect(pidOf('shop')).toBe(pid);
 });
 
-test('a killed app is started again', async () => {
+test('a killed app is restarted', async () => {
   const pid = pidOf('shop');
 
   sh(`kill -9 ${pid}`);
@@ -283,7 +286,7 @@ test('the app starts at boot without the agent', async () => {
   await untilInSync();
 });
 
-test('removing an app stops it for good, and keeps its data', () => {
+test('removing an app stops it permanently and keeps its data', () => {
   expect(sh('tserf deploy remove shop')).toContain(`${shop}/shared`);
 
   expect(pidOf('shop')).toBe('0');

@@ -13,13 +13,13 @@ import { docker, inside, membersOf } from '../harness/docker.ts';
 import { eventually } from '../harness/eventually.ts';
 import { blocksOf } from '../harness/pages.ts';
 
-/* Installs the package on servers with Debian 12. */
+/* Installs the package on Debian 12 servers. */
 
 const one = `debian-one-${process.pid}`;
 const other = `debian-other-${process.pid}`;
 
 beforeAll(async () => {
-  // One that an interrupted run has left would have the same addresses.
+  // A network left over from an interrupted run would have the same addresses.
   docker('network', 'prune', '--force', '--filter=label=tserf-test');
   docker('network', 'create', '--label=tserf-test', '--subnet=10.0.0.0/24', network);
   await buildRelease(`${process.arch}.deb`);
@@ -40,7 +40,7 @@ test('a package that the release key has not signed is not installed', async () 
   expect(inside(one, 'find /usr -name "tserf*"')).toBe('');
 });
 
-test('a new server runs an agent that no other machine reaches', async () => {
+test('a new server runs an agent that other machines cannot reach', async () => {
   inside(one, install);
 
   await eventually(() => expect(membersOf(one)).toEqual([`${one} alive`]), { withinMs: 30_000 });
@@ -56,7 +56,7 @@ test('before tserf init, another user of the machine cannot join the agent', () 
   expect(membersOf(one)).toEqual([`${one} alive`]);
 });
 
-test('the group tserf controls the agent, and other users only read', () => {
+test('the tserf group controls the agent, and other users have read-only access', () => {
   const asNobody = (group: string, command: string) =>
     inside(one, `runuser -u nobody -g ${group} -- tserf ${command} 2>&1 || true`);
 
@@ -66,7 +66,7 @@ test('the group tserf controls the agent, and other users only read', () => {
   expect(asNobody('nogroup', 'event hello')).toContain("lacks the permission 'event:hello'");
 });
 
-test('the folder of the socket stays while the agent is stopped', async () => {
+test("the socket's directory remains while the agent is stopped", async () => {
   inside(one, 'systemctl stop tserf');
 
   expect(inside(one, 'stat -c %U /run/tserf')).toBe('tserf');
@@ -89,7 +89,7 @@ test('the agent starts when its address appears long after boot', async () => {
   });
 });
 
-test('an agent without netlink sockets names the setting that forbids them', async () => {
+test('an agent without netlink sockets reports the setting that blocks them', async () => {
   inside(
     one,
     `systemd-run -p 'RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6' -p StandardOutput=file:/run/output \\
@@ -150,7 +150,7 @@ END
     expect(asHandler('tserf unit log -lines=1 shop').split('\n')).toHaveLength(2);
   });
 
-  test('learns that a reload has failed, and restarts a service that has hit its start limit', async () => {
+  test('is notified of a failed reload, and restarts a service that has hit its start limit', async () => {
     inside(one, 'touch /run/broken');
     expect(asHandler('tserf unit reload shop')).toMatch(/Job for shop.service failed.*status 1$/s);
     inside(one, 'systemctl restart shop');
@@ -197,14 +197,14 @@ describe('the root script', () => {
     },
   );
 
-  test('is closed to the group tserf', () => {
+  test('is inaccessible to the tserf group', () => {
     expect(failureOf(one, 'runuser -u nobody -g tserf -- tserf unit log shop')).toContain(
       'only root and the tserf user may use it',
     );
   });
 });
 
-test('members notice nothing of an upgrade, which keeps the configuration', async () => {
+test('an upgrade is invisible to other members, and keeps the configuration', async () => {
   inside(other, install);
   const key = inside(one, 'grep ^encrypt_key /etc/tserf/agent.yaml');
   for (const each of [one, other]) {
@@ -223,7 +223,7 @@ test('members notice nothing of an upgrade, which keeps the configuration', asyn
 
   inside(other, 'sh /usr/lib/tserf/install.sh');
 
-  // The new process takes its name a moment after its start.
+  // The new process sets its name shortly after starting.
   await eventually(() => expect(process()).not.toBe(processBefore), { withinMs: 30_000 });
   await eventually(() => expect(membersOf(other)).toEqual(both), { withinMs: 30_000 });
   expect(events()).toBe(eventsBefore);
@@ -234,7 +234,7 @@ test('purge leaves the cluster and deletes all files', async () => {
 
   const left = [`${one} alive`, `${other} left`];
   await eventually(() => expect(membersOf(one)).toEqual(left), { withinMs: 10_000 });
-  // The compile cache of a user's commands belongs to the user.
+  // The compile cache for a user's commands belongs to that user.
   expect(inside(other, 'find / -xdev -name "*tserf*" -not -path "/root/*"')).toBe('');
 });
 
@@ -245,9 +245,9 @@ const machine = (name: keyof typeof addresses) => `${name}-${process.pid}`;
 const webServers = [machine('web-1'), machine('web-2'), machine('web-3')];
 const balancer = machine('balancer');
 
-/** On which machines the commands of a section run. */
+/** The machines on which each section's commands run. */
 const places: Readonly<Record<string, readonly string[]>> = {
-  // `buildRelease` has done this.
+  // `buildRelease` has already done this.
   'Build the package': [],
   'All machines: install tserf': [balancer, ...webServers],
   'Web servers': webServers,
@@ -255,14 +255,14 @@ const places: Readonly<Record<string, readonly string[]>> = {
   'A web server dies': [machine('web-2')],
 };
 
-/** What stands for the internet and for the secrets of the reader. */
+/** Stand-ins for the internet and the reader's secrets. */
 const own: Record<string, string> = {
   './tserf-x64.deb': `/dist/tserf-${process.arch}.deb`,
   'apt-get update && ': '',
   'topic: TOPIC': 'topic: shop, server: "http://10.0.0.5:9999"',
 };
 
-test('the page leads from empty servers to a deploy, a broken release and a dead server', async () => {
+test('the guide works from empty servers through a deploy, a broken release and a dead server', async () => {
   for (const [name, address] of Object.entries(addresses))
     startServer(machine(name as keyof typeof addresses), [
       `--hostname=${name}`,
@@ -271,7 +271,7 @@ test('the page leads from empty servers to a deploy, a broken release and a dead
     ]);
   for (const name of [balancer, ...webServers]) await untilBooted(name);
 
-  // The image has all programs, because the machines have no internet.
+  // Everything is preinstalled in the image, because the machines have no internet access.
   inside(balancer, 'systemctl stop nginx');
 
   let printed = '';
@@ -352,7 +352,7 @@ test('tserf init signs the key for secrets with a host key that the service cann
 
 const words = (text: string) => text.replace(/\s+/g, ' ');
 
-/** Keeps the messages for the phone. */
+/** A fake ntfy server that records push notifications. */
 const ntfy = `/usr/lib/tserf/node -e '
   http.createServer((request, response) => {
     request.on("data", (part) => fs.appendFileSync("/messages", part)).on("end", () => response.end());

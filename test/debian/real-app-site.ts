@@ -1,7 +1,10 @@
 import { eventually } from '../harness/eventually.ts';
 import { type Answer, type Machine, type Site, type Step, stepsOf } from './site.ts';
 
-/* Sets up the cluster of docs/guides/first-deploy.md and docs/guides/real-app.md, with the commands that they print. */
+/*
+ * Sets up the cluster from docs/guides/first-deploy.md and docs/guides/real-app.md, using the
+ * commands on those pages.
+ */
 
 export const webServers: readonly Machine[] = ['web-1', 'web-2', 'web-3'];
 
@@ -12,7 +15,7 @@ export const enterDatabaseUrl = (login: 1 | 2): Answer => [
   `postgresql+psycopg://notes_${login}:PASSWORD_${login}@10.0.0.6/notes`,
 ];
 
-/** Leads from no machines to the shop, which three web servers serve behind HAProxy. */
+/** Starts from scratch and finishes with three web servers serving the shop behind HAProxy. */
 export async function followFirstDeploy(site: Site): Promise<void> {
   const follow = async (heading: string, machines: readonly Machine[]) => {
     let outputs: string[] = [];
@@ -49,7 +52,10 @@ export function realAppSteps(heading: string): Step[] {
   return stepsOf('docs/guides/real-app.md', heading);
 }
 
-/** Runs a section of docs/guides/real-app.md, each step on the machines that its first line names. Resolves to all output. */
+/**
+ * Runs a section of docs/guides/real-app.md. The first line of each step names the machines to run
+ * it on. Resolves to the combined output.
+ */
 export async function followSection(
   site: Site,
   heading: string,
@@ -65,7 +71,7 @@ export async function followSection(
   return outputs.join('\n');
 }
 
-/** Takes the invitation from the output of `tserf init`. */
+/** Extracts the invitation from the output of `tserf init`. */
 export function keepInvitation(site: Site, output: string): void {
   site.replacements.set('INVITATION', /echo (\S+)/.exec(output)?.[1] ?? '');
 }

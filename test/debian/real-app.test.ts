@@ -15,7 +15,9 @@ import {
 import { type Machine, Site, type Step, siteName } from './site.ts';
 import { Visitors } from './visitors.ts';
 
-/* Follows docs/guides/real-app.md while visitors use the app. Each test continues where the previous one has stopped. */
+/*
+ * Follows docs/guides/real-app.md while visitors use the app. Each test builds on the previous one.
+ */
 
 vi.setConfig({ testTimeout: 900_000 });
 
@@ -67,7 +69,7 @@ test('CI deploys a release with a migration, which runs on one server', async ()
   await untilServing('1.1', webServers);
 });
 
-test('the key of CI can do nothing else', async () => {
+test('the CI key can do nothing else', async () => {
   const attempt = (command: string) => site.run('ci', asCi(command));
 
   await expect(attempt('tserf deploy shop 2.0 ./notes')).rejects.toThrow('deploy.shop@tserf');
@@ -125,7 +127,7 @@ test('a new server gets the release from before the migration, and no other serv
   expect(await countStarts()).toEqual(before);
 });
 
-test('the logs have the requests of all servers', async () => {
+test('the logs contain the requests from all servers', async () => {
   const output = await followSection(site, 'Logs');
 
   for (const server of allWebServers) expect(output).toMatch(new RegExp(`${server}.*GET /`));
@@ -162,7 +164,7 @@ test('every confirmed note and the upload still exist', async () => {
   expect(await site.run('balancer', 'curl -fsS 10.0.0.11:8000/uploads/first')).toBe('balancer');
 });
 
-/** Runs the step on the balancer, and does what the text leaves to the reader. */
+/** Runs the step on the balancer, and performs the manual steps that the guide describes. */
 async function setUpCi(): Promise<void> {
   const [allow] = realAppSteps('Deploy from CI') as [Step];
   await site.run('balancer', 'apt-get install -y openssh-server');
@@ -183,7 +185,7 @@ async function setUpCi(): Promise<void> {
   );
 }
 
-/** With the variables of the job. */
+/** Runs the commands with the CI job's environment variables. */
 function asCi(commands: string): string {
   return `. ./secrets; export TSERF_RPC_ADDR=ssh://ci@${siteName}\n${commands}`;
 }
@@ -207,7 +209,7 @@ async function untilServing(version: string, servers: readonly Machine[]): Promi
   );
 }
 
-/** How often gunicorn has started on each of the first three servers. */
+/** Number of gunicorn starts on each of the first three servers. */
 function countStarts(): Promise<number[]> {
   const count = "journalctl -u tserf-app-run@notes | grep -c 'Starting gunicorn'";
   return Promise.all(webServers.map(async (server) => Number(await site.run(server, count))));

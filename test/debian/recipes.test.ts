@@ -4,7 +4,10 @@ import { buildRelease, install } from '../harness/debian-servers.ts';
 import { eventually } from '../harness/eventually.ts';
 import { Site, stepsOf } from './site.ts';
 
-/* Follows docs/guides/recipes.md on one server. test/docker/deploy.test.ts has the recipe for containers. */
+/*
+ * Follows docs/guides/recipes.md on one server. test/docker/deploy.test.ts covers the container
+ * recipe.
+ */
 
 let site: Site;
 const sh = (commands: string) => site.run('web-1', commands);
@@ -39,7 +42,7 @@ describe.each([
     expect(await page()).toBe('Goodbye');
   });
 
-  test('fails a release with a syntax error, and shows it', async () => {
+  test('rejects a release with a syntax error, and shows the error', async () => {
     const deploy = sh(`echo ')' >> ${app}/${file}; tserf deploy ${app} 3 ./${app}`);
 
     await expect(deploy).rejects.toThrow(error);
@@ -47,14 +50,14 @@ describe.each([
   });
 });
 
-test('a PHP release that fails only when it runs is rolled back', async () => {
+test('a PHP release that fails only at runtime is rolled back', async () => {
   const deploy = sh(`echo '<?php missing();' > blog/public/index.php; tserf deploy blog 4 ./blog`);
 
   await expect(deploy).rejects.toThrow(/rolled back to 2.*undefined function missing/s);
   expect(await sh('curl -fsS http://127.0.0.1:8080/')).toBe('Goodbye');
 });
 
-test('other apps cannot open the socket of PHP-FPM', async () => {
+test('other apps cannot open the PHP-FPM socket', async () => {
   const client = 'IO::Socket::UNIX->new(shift) or die $!';
   const connect = `perl -MIO::Socket::UNIX -e '${client}' /run/tserf-app-blog/php.sock`;
 

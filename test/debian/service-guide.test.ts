@@ -16,7 +16,10 @@ import { makeDebianImage } from '../harness/docker-images.ts';
 import { eventually } from '../harness/eventually.ts';
 import { root } from '../harness/pages.ts';
 
-/* Follows docs/guides/service.md on a cluster of two servers. One has the unit of the package, and the other the stricter drop-in. */
+/*
+ * Follows docs/guides/service.md on two servers. One uses the packaged unit, and the other the
+ * stricter drop-in.
+ */
 
 beforeAll(() => buildRelease(process.arch), 900_000);
 
@@ -40,12 +43,12 @@ describe.each(['bookworm', 'trixie'] as const)('on %s', (release) => {
       startServer(server, [`--hostname=${server}`], makeDebianImage(release));
     for (const server of servers) await untilBooted(server);
     inside(plain, install);
-    // Without dpkg, the installer takes the archive.
+    // Without dpkg, the installer falls back to the tarball.
     inside(strict, `mv /usr/bin/dpkg /root; ${install}`);
     inside(plain, "ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519");
     const invitation = /echo (\S+)/.exec(inside(plain, 'tserf init -trust-domain test'))?.[1];
     inside(strict, `echo ${invitation} | tserf init -join`);
-    // On a busy machine, a restart takes longer than the default profile waits for a member.
+    // On a busy machine, a restart can outlast the default profile's failure timeout.
     onBoth("echo 'profile: wan' > /etc/tserf/patient.yaml");
     onBoth('install -d -o tserf /srv/shop; systemctl restart tserf');
     for (const block of serviceGuide('Confinement')) inside(strict, block);
@@ -148,7 +151,7 @@ END
     }
   }, 600_000);
 
-  test('the prepared nodes take their configuration from a directory in Git', () => {
+  test('the prepared nodes get their configuration from a directory in Git', () => {
     const readme = readFileSync(join(root, 'docs/plugins/config-push.md'), 'utf8');
     const [preview, push, status] =
       readme.match(/tserf push [^`\n]*\/etc\/tserf\b[^`\n]*(?=` \|)/g) ?? [];

@@ -7,7 +7,7 @@ import { makeGuideImage } from '../harness/docker-images.ts';
 import { blocksOf, root } from '../harness/pages.ts';
 import { Running } from '../harness/processes.ts';
 
-/** The machines of the guides, and the last part of their addresses. */
+/** The machines in the guides, with the last octet of their addresses. */
 const hosts = { balancer: 5, db: 6, ci: 7, 'web-1': 11, 'web-2': 12, 'web-3': 13, 'web-4': 14 };
 
 export type Machine = keyof typeof hosts;
@@ -19,7 +19,7 @@ export interface Step {
   readonly shown: readonly string[];
 }
 
-/** A question that a command asks in its terminal, and what the reader types. */
+/** An interactive prompt and the reader's response. */
 export type Answer = readonly [question: RegExp, text: string];
 
 export const siteName = 'notes.example.com';
@@ -27,11 +27,11 @@ export const siteName = 'notes.example.com';
 const wheels = join(root, '.cache/wheels');
 
 /**
- * Servers with Debian on a network of their own, on which the commands of the guides work without the internet. Call `buildRelease`
- * first.
+ * Debian servers on a private network, where the guides' commands work without internet access.
+ * Call `buildRelease` first.
  */
 export class Site {
-  /** What is typed in place of the text of a page. */
+  /** Substitutions applied to a page's commands before they run. */
   readonly replacements = new Map([
     ['./tserf-x64.deb', `/dist/tserf-${process.arch}.deb`],
     ['apt-get update && ', ''],
@@ -130,7 +130,10 @@ export function stepsOf(page: string, heading: string): Step[] {
   return steps;
 }
 
-/** Takes the first free subnet, so that several sites can run at once. Returns the first three parts of its addresses. */
+/**
+ * Uses the first free subnet, so that several sites can run concurrently. Returns its first three
+ * octets.
+ */
 function createNetwork(name: string): string {
   for (let third = 1; ; third++) {
     try {

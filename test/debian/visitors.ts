@@ -5,13 +5,16 @@ import { siteName } from './site.ts';
 const everyMs = 50;
 const timeoutMs = 60_000;
 
-/** Uses the app `notes` over HTTPS until it is stopped. Two of five requests add a note. No request is repeated. */
+/**
+ * Uses the `notes` app over HTTPS until stopped. Two out of five requests add a note. Requests are
+ * never retried.
+ */
 export class Visitors {
   /** The failed requests, with their reasons. */
   readonly failures: string[] = [];
-  /** How many notes the app has confirmed. */
+  /** Number of notes that the app has confirmed. */
   saved = 0;
-  /** The answers to `GET /`, oldest first. */
+  /** The responses to `GET /`, oldest first. */
   readonly pages: string[] = [];
   readonly #address: string;
   readonly #ca: string;
@@ -20,7 +23,7 @@ export class Visitors {
   #isDown = false;
   #isStopped = false;
 
-  /** `ca` is the certificate of the authority, in PEM format. */
+  /** `ca` is the CA certificate in PEM format. */
   constructor(address: string, ca: string) {
     this.#address = address;
     this.#ca = ca;
@@ -36,7 +39,7 @@ export class Visitors {
     });
   }
 
-  /** Resolves when the requests that are in progress have finished. */
+  /** Resolves when all in-flight requests have finished. */
   async settle(): Promise<void> {
     await Promise.all(this.#pending.values());
   }
@@ -62,7 +65,8 @@ export class Visitors {
   }
 
   async #visit(count: number): Promise<void> {
-    // Five shares no factor with the number of servers, so round robin gives both kinds of request to each.
+    // Five is coprime with the number of servers, so round robin sends both kinds of request to
+    // each.
     if (count % 5 < 3) {
       this.pages.push(await this.#send('GET', '/'));
     } else {

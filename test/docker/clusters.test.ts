@@ -9,12 +9,12 @@ import { makeNodeImage, makeSerfImage, nodeImage, serfImage } from '../harness/d
 import { eventually } from '../harness/eventually.ts';
 import { endAll, run } from '../harness/processes.ts';
 
-/** Other clusters may be on this engine. */
+/** Unique, because other clusters may share this engine. */
 const name = `clusters-${process.pid}`;
 const [one = '', two = '', three = ''] = ['001', '002', '003'].map((number) => `${name}-${number}`);
 /** A network that tserf has not created. */
 const ownNetwork = `${name}-network`;
-/** Members notice failures faster than by default. */
+/** Speeds up failure detection. */
 const fast = '-agent-arg=-profile=local';
 
 let folder: string;
@@ -32,7 +32,7 @@ beforeEach(() => {
 
 afterEach(async () => {
   await endAll();
-  // Without time to leave.
+  // Don't wait for a graceful leave.
   await cli('cluster', 'down', name, '-yes', '-timeout=0s');
   const network = docker('network', 'ls', '-q', `--filter=name=${ownNetwork}`);
   if (network !== '') docker('network', 'rm', network);
@@ -44,7 +44,7 @@ afterAll(() => {
   docker('image', 'rm', '-f', nodeImage, serfImage);
 });
 
-test('ten nodes form a cluster, and twenty do', { tags: ['nightly'] }, async () => {
+test('clusters of ten and twenty nodes form', { tags: ['nightly'] }, async () => {
   const ten = await succeed('cluster', 'up', name, '-n=10', '-timeout=3m');
   const twenty = await succeed('cluster', 'scale', name, '-n=20', '-timeout=3m');
 
@@ -54,7 +54,7 @@ test('ten nodes form a cluster, and twenty do', { tags: ['nightly'] }, async () 
 });
 
 describe('up', () => {
-  test('a dry run changes nothing, and other settings need -recreate', async () => {
+  test('a dry run changes nothing, and changed settings require -recreate', async () => {
     const planned = await succeed('cluster', 'up', name, serfImage, '-n=1', '-dry-run');
     const create = `create ${one} from ${serfImage}: agent -node=${one} -retry-interval=1s`;
     expect(planned).toBe(`network tserf-${name}\n${create}\nstart ${one}\njoin ${name}\n`);
@@ -73,7 +73,7 @@ describe('up', () => {
     );
   });
 
-  test('published RPC answers those who have the token, and the commands in the container', async () => {
+  test('published RPC accepts clients with the token, and commands inside the container', async () => {
     const token = { TSERF_RPC_AUTH: 'open sesame' };
     const prefix = `web-${process.pid}`;
     const publish = ['-publish=rpc', '-publish=gossip'];
@@ -106,7 +106,7 @@ describe('up', () => {
     expect(docker('inspect', `${prefix}-001`)).not.toContain(token.TSERF_RPC_AUTH);
   });
 
-  test('uses an existing network, unless it keeps its containers apart', async () => {
+  test('uses an existing network, unless it isolates its containers', async () => {
     const up = ['cluster', 'up', name, serfImage, '-n=2', `-network=${ownNetwork}`];
     expect((await cli(...up)).code).toBe(4);
 
@@ -162,7 +162,7 @@ test('heal brings back a node whose address another container has taken', async 
 });
 
 describe('chaos', () => {
-  test('a killed node is missed by all others, comes back, and setup.db has its new interface', async () => {
+  test('a killed node is marked failed by all others, recovers, and setup.db lists its new interface', async () => {
     await succeed('cluster', 'up', name, `-dir=${folder}`);
     const file = join(folder, 'setup.db');
     const before = readFileSync(file, 'utf8');
@@ -182,7 +182,7 @@ describe('chaos', () => {
     await succeed('map', name, `-check=${file}`);
   });
 
-  test('a node that is cut off is missed by the others, and comes back', async () => {
+  test('a partitioned node is marked failed by the others, and recovers', async () => {
     await succeed('cluster', 'up', name, serfImage, fast);
 
     const result = JSON.parse(
@@ -211,7 +211,7 @@ describe('chaos', () => {
     expect(healed).toContain(`${two} sees ${one} alive`);
   });
 
-  test('a lossy node loses some packets in both directions, until heal', async () => {
+  test('a lossy node drops some packets in both directions until heal', async () => {
     await succeed('cluster', 'up', name, serfImage, '-n=2');
     await succeed('cluster', 'chaos', name, 'lossy', one, '-loss=25', '-for=1s', '-keep');
     const lossy = [one, two].map(rulesOf);
@@ -223,7 +223,7 @@ describe('chaos', () => {
     expect([one, two].map(rulesOf).join()).not.toContain('-A');
   });
 
-  test('an interrupted rehearsal repairs the node', { tags: ['nightly'] }, async () => {
+  test('an interrupted experiment restores the node', { tags: ['nightly'] }, async () => {
     await succeed('cluster', 'up', name, serfImage, '-n=2');
     const chaos = start('cluster', 'chaos', name, 'pause', one);
     await chaos.printed(/^pause /m);
@@ -236,7 +236,7 @@ describe('chaos', () => {
 });
 
 describe('listen', () => {
-  test('shows what two nodes tell each other, decrypted, and writes it for other programs', async () => {
+  test('shows the decrypted traffic between two nodes, and saves it for other tools', async () => {
     const key = join(folder, 'key');
     writeFileSync(key, 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s=\n');
     const up = ['cluster', 'up', name, serfImage, `-encrypt-key-file=${key}`, '-format=json'];
@@ -267,7 +267,7 @@ describe('listen', () => {
     expect(counted).toMatch(/^ack +\d+$/m);
   });
 
-  test('the same ping passes the interface of its target and the bridge', async () => {
+  test("the same ping is seen on its target's interface and on the bridge", async () => {
     await succeed('cluster', 'up', name, serfImage, '-n=2');
     const flags = ['-filter=icmp', '-count=2', '-format=json'];
     const places = [[one], [`-network=tserf-${name}`]];
@@ -289,7 +289,7 @@ describe('listen', () => {
     expect(atBridge).toEqual(atTarget);
   });
 
-  test('passes on packets to another program', async () => {
+  test('pipes packets to another process', async () => {
     await succeed('cluster', 'up', name, serfImage, '-n=2');
     const listen = [...tserf.before, 'docker', 'listen', one, '-count=3', '-w=-'];
 
@@ -300,7 +300,7 @@ describe('listen', () => {
     expect(stdout.trim().split('\n')).toHaveLength(3);
   });
 
-  test('ends when the container does', async () => {
+  test('exits when the container stops', async () => {
     await succeed('cluster', 'up', name, serfImage, '-n=2');
     const listener = start('listen', one, '-timeout=0');
     await listener.printed(/^Listening on veth/m);
@@ -340,7 +340,7 @@ async function succeed(...args: readonly string[]): Promise<string> {
 
 const readJson = (line: string) => JSON.parse(line);
 
-/** The packet filter in the network of a container. */
+/** The firewall rules in a container's network namespace. */
 function rulesOf(container: string): string {
   const pid = docker('inspect', '-f', '{{.State.Pid}}', container);
   const command = ['-t', pid, '-n', 'iptables-save', '-t', 'filter'];

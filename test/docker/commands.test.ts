@@ -12,7 +12,7 @@ import { play, type Reading } from '../harness/page-player.ts';
 import { endAll, run } from '../harness/processes.ts';
 
 const generous = { withinMs: 120_000 };
-/** Other clusters may be on this engine. */
+/** Unique, because other clusters may share this engine. */
 const name = `test-${process.pid}`;
 const nodes = ['001', '002', '003'].map((number) => `${name}-${number}`);
 
@@ -28,7 +28,7 @@ beforeAll(async () => {
 
 afterEach(async () => {
   await endAll();
-  // Without time to leave.
+  // Don't wait for a graceful leave.
   await cli('cluster', 'down', name, '-yes', '-timeout=0s');
   expect(everything()).toEqual(before);
 });
@@ -37,7 +37,7 @@ afterAll(() => {
   docker('image', 'rm', '-f', nodeImage, serfImage, 'greeter');
 });
 
-test('a cluster of tserf comes up, repairs itself on a second run, and welcomes an agent of Serf', async () => {
+test('a tserf cluster starts, is repaired by a second run, and accepts a Serf agent', async () => {
   const first = await cli('cluster', 'up', name);
   expect(first.code, first.stderr).toBe(0);
   expect(first.stdout.match(/running/g)).toHaveLength(3);
@@ -67,7 +67,7 @@ test("tserf's image runs without root, reaps orphans, and leaves on stop", async
   expect(inside(one, 'touch /opt/x || echo refused')).toBe('refused');
   inside(one, '(sleep 0.1 &)');
   await eventually(() => expect(inside(one, 'ps -o stat,comm')).not.toMatch(/sleep/), generous);
-  // "docs/guides/docker.md works as printed" waits until the health is known.
+  // The test "docs/guides/docker.md works as printed" waits for the health status.
   const { code, stdout } = await cli('cluster', 'status', name);
   expect(stdout.match(/ 2 of 2$/gm)).toHaveLength(3);
   expect(code).toBe(0);
@@ -86,7 +86,7 @@ test("an image without an init process gets Docker's, which reaps orphans", asyn
   await eventually(() => expect(inside(one, 'ps -o stat,comm')).not.toMatch(/sleep/), generous);
 });
 
-test('a second run completes what a killed one has begun', { tags: ['nightly'] }, async () => {
+test('a second run completes the work of a killed one', { tags: ['nightly'] }, async () => {
   const killed = start('cluster', 'up', name, serfImage);
   await killed.printed(/^create/m);
   await killed.kill();
@@ -99,7 +99,7 @@ test('a second run completes what a killed one has begun', { tags: ['nightly'] }
   }
 });
 
-test('an engine that goes away is reported, and a second run completes the cluster', {
+test('a lost engine is reported, and a second run completes the cluster', {
   tags: ['nightly'],
 }, async () => {
   const gateway = await startGateway();
@@ -144,7 +144,7 @@ test.each([
     { code: 5, text: /bridge overlaps 172\.17\.0\.0\/24/ },
   ],
   ['a missing image', ['tserf-test/nosuch'], { code: 4, text: /no image "tserf-test\/nosuch"/ }],
-])('reports %s, and leaves nothing', async (_, args, { code, text }) => {
+])('reports %s, and leaves nothing behind', async (_, args, { code, text }) => {
   const failed = await cli('cluster', 'up', name, ...args);
 
   expect(failed.stderr).toMatch(text);
@@ -152,7 +152,7 @@ test.each([
   expect(everything()).toEqual(before);
 });
 
-test('a failed run tells programs what it has removed again', async () => {
+test('a failed run reports what it cleaned up in its machine-readable output', async () => {
   const flags = ['-n=1', '-format=json', '-progress=json'];
   const { stdout, stderr } = await cli('cluster', 'up', name, nodeImage, ...flags);
 
@@ -165,7 +165,7 @@ test('a failed run tells programs what it has removed again', async () => {
   expect(JSON.parse(first)).toMatchObject({ name: 'network', subject: `tserf-${name}` });
 });
 
-test('the map and setup.db say what the kernel says, and show a container that has restarted', async () => {
+test('the map and setup.db match the kernel, and show a restarted container', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'tserf-setup-'));
   const made = await cli('init', serfImage, '3', `-name=${name}`, `-dir=${folder}`);
   expect(made.code, made.stderr).toBe(0);
@@ -203,7 +203,7 @@ test('the map and setup.db say what the kernel says, and show a container that h
   rmSync(folder, { recursive: true });
 });
 
-test('the map has a row for each network of a container, and says whose network it shares', async () => {
+test("the map has a row for each of a container's networks, and shows whose network it shares", async () => {
   await cli('cluster', 'up', name, serfImage, '-n=1');
   const [one = ''] = nodes;
   const second = `${name}-second`;
@@ -250,7 +250,7 @@ test('listen shows the gossip of a node', async () => {
   expect(packets.map(({ protocol }) => protocol)).toEqual(['udp', 'udp']);
 });
 
-test('the audit names the rule that lets containers of another network in', async () => {
+test('the audit reports the rule that admits containers from another network', async () => {
   await cli('cluster', 'up', name, serfImage, '-n=1');
   const network = docker('network', 'inspect', '-f', '{{.Id}}', `tserf-${name}`);
   const rule = ['DOCKER-ISOLATION-STAGE-2', '-o', `br-${network.slice(0, 12)}`, '-j', 'DROP'];
@@ -268,7 +268,7 @@ test('the audit names the rule that lets containers of another network in', asyn
   expect(code).toBe(7);
 });
 
-test('where containers may not talk to each other, agents form no cluster, and the audit says why', async () => {
+test('if inter-container traffic is blocked, agents form no cluster, and the audit explains why', async () => {
   const network = `${name}-quiet`;
   const agents = [`${name}-one`, `${name}-two`];
   docker('network', 'create', '-o', 'com.docker.network.bridge.enable_icc=false', network);
@@ -290,7 +290,8 @@ test('where containers may not talk to each other, agents form no cluster, and t
 });
 
 test('a cluster grows, shrinks and heals, with encryption', async () => {
-  // Serf accepts the new address of a healed node only when it has forgotten the old one, which this profile shortens.
+  // Serf accepts a healed node's new address only after forgetting the old one, and this profile
+  // speeds that up.
   await cli('cluster', 'up', name, serfImage, '-n=2', '-encrypt', '-agent-arg=-profile=local');
   const [one = ''] = nodes;
 
@@ -318,7 +319,7 @@ test('a cluster grows, shrinks and heals, with encryption', async () => {
   expect(membersOf(one)).toContain(`${name}-003 left`);
 });
 
-test('agents outside find the containers by their label', async () => {
+test('external agents discover the containers by label', async () => {
   await cli('cluster', 'up', name, serfImage, '-n=2');
 
   const address = `provider=docker label=tserf.cluster=${name}`;
@@ -368,7 +369,7 @@ test.each(readings)('$page works as printed', async (reading) => {
   }
 });
 
-/** Another way to the engine, which can be closed. */
+/** A proxy to the engine that the test can shut down. */
 async function startGateway() {
   const sockets = new Set<Socket>();
   const server = createServer((client) => {
@@ -385,7 +386,7 @@ async function startGateway() {
   return { port, close };
 }
 
-/** The host's end of a container's cable, as `ip` shows it from both sides. */
+/** The host end of a container's veth pair, as `ip` shows it from both sides. */
 function vethOf(container: string): string | undefined {
   const pid = docker('inspect', '-f', '{{.State.Pid}}', container);
   const links = (...args: readonly string[]) => {
@@ -398,7 +399,7 @@ function vethOf(container: string): string | undefined {
   return links().find(({ ifindex }: { ifindex: number }) => ifindex === inner.link_index)?.ifname;
 }
 
-/** All that a cluster could leave behind. */
+/** Everything that a cluster could leave behind. */
 function everything() {
   return {
     containers: docker('ps', '-aq'),

@@ -72,7 +72,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true });
 });
 
-/** Puts an image that runs this script into the registry, and only there. */
+/** Pushes an image that runs this script to the registry, and keeps no local copy. */
 function publish(version: string, script: string, change = 'EXPOSE 80'): void {
   const name = `${image}:${version}`;
   const build = docker('create', '--entrypoint', 'sh', shellImage, '-c', script);
@@ -95,7 +95,7 @@ function specFor(version: string, content: AcceptedSpec['content']): AcceptedSpe
   return { ...testSpec({ resource: app, version, content }), content };
 }
 
-/** The spec that a deploy without -checksum gets. */
+/** The spec that a deploy without -checksum resolves to. */
 async function resolved(version: string): Promise<AcceptedSpec> {
   return specFor(version, { digest: await open().lookUp(version, signal), isFromTag: true });
 }
@@ -111,7 +111,7 @@ const volumes = () =>
 const patience = { withinMs: 60_000 };
 const page = async () => (await fetch(`http://127.0.0.1:${port}/`)).text();
 
-test('a container is replaced by the next version, and runs again when that fails', async () => {
+test('a container is replaced by the next version, and restored if that fails', async () => {
   const resource = open();
   const healthy = () => eventually(() => resource.health?.check(signal), { withinMs: 60_000 });
   const one = await resolved('1.0');
@@ -153,7 +153,7 @@ test('a container is replaced by the next version, and runs again when that fail
   expect(docker('ps', '-aq', `--filter=name=${app}`)).toBe('');
 });
 
-test('refuses a container that was started by hand, and what is no pinned image', async () => {
+test('rejects a manually started container, and anything that is not a pinned image', async () => {
   const resource = open();
   const spec = await resolved('1.0');
   docker('create', `--name=${app}`, shellImage, 'true');
@@ -231,7 +231,7 @@ test('a changed secret is pending until a restart, and a rollback restores the p
   expect(await resource.find('2.0')).toEqual(spec.content);
 }, 180_000);
 
-test('migrate runs beside the app, with its secrets and volumes, and is killed when it is interrupted', async () => {
+test('migrate runs alongside the app with its secrets and volumes, and is killed when interrupted', async () => {
   const spec = await resolved('2.0');
   await change(open(), spec);
   const migrate = async (options: object) =>

@@ -16,10 +16,10 @@ import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
 import { endAll, Running, run } from '../harness/processes.ts';
 
-/** Begins the names of everything that these tests make. */
+/** Name prefix for everything that these tests create. */
 const prefix = `images-${process.pid}`;
 
-/** For the files of a test, and Docker's configuration. */
+/** Holds the test's files and Docker's configuration. */
 let folder: string;
 
 beforeAll(() => {
@@ -45,7 +45,7 @@ afterAll(() => {
   docker('image', 'rm', '-f', nodeImage, shellImage, serfImage);
 });
 
-test("tserf's own image takes plugins with it", async () => {
+test("tserf's own image includes plugins", async () => {
   write({
     'node_modules/images-plugin/package.json':
       '{"name":"images-plugin","version":"1.0.0","type":"module","exports":"./index.js"}',
@@ -65,7 +65,7 @@ test("tserf's own image takes plugins with it", async () => {
   expect(checked).toBe('/etc/agent.yaml: ok');
 });
 
-test('a cluster can have an image of a private registry, after docker login', async () => {
+test('a cluster can use an image from a private registry after docker login', async () => {
   const registry = await startRegistry();
   const image = `${registry}/${prefix}/serf:1`;
   const up = ['cluster', 'up', prefix, image, '-n=1'];
@@ -90,7 +90,7 @@ test('a cluster can have an image of a private registry, after docker login', as
   expect(allowed.stderr).toMatch(new RegExp(`^pull ${image} `, 'm'));
 });
 
-test('docker gets the keys, signals and terminal of a command that is passed on', async () => {
+test('a passthrough command forwards keystrokes, signals and the terminal to docker', async () => {
   const script = 'trap "echo stopped; exit 3" INT; tty; while :; do sleep 0.1; done';
   const app = [
     'docker',
@@ -112,7 +112,7 @@ test('docker gets the keys, signals and terminal of a command that is passed on'
   expect(terminal.stdout.match(/stopped/g)).toHaveLength(1);
 });
 
-test('containers reach each other only in the same network, and only if it lets them', async () => {
+test('containers reach each other only on the same network, and only if it allows that', async () => {
   const open = `${prefix}-open`;
   const closed = `${prefix}-closed`;
   docker('network', 'create', open);
@@ -138,7 +138,7 @@ test('containers reach each other only in the same network, and only if it lets 
   expect(without.code).toBe(1);
 });
 
-test('the audit finds open ports, and agents that take commands from everybody', async () => {
+test('the audit finds open ports, and agents that accept commands from anyone', async () => {
   const agent = [serfImage, 'agent', '-rpc-addr=0.0.0.0:7373'];
   const network = `${prefix}-net`;
   docker('network', 'create', network);
@@ -170,11 +170,11 @@ test('the audit finds open ports, and agents that take commands from everybody',
 
 const password = 'correct horse???';
 
-/** A registry that knows one user, at a free port of this machine. */
+/** Starts a registry with one user on a free local port. */
 async function startRegistry(): Promise<string> {
   const address = `127.0.0.1:${await freePort()}`;
   write({
-    // The password above, as bcrypt keeps it.
+    // The bcrypt hash of the password above.
     users: 'ada:$2y$05$LYGKbSMlLKRCBklTGhqLuO1L4Sft4xwVWxbVddNKP7v.cRJQlpOCy\n',
     'registry.yml': `version: 0.1
 log: { level: error }
@@ -197,7 +197,10 @@ function write(files: Readonly<Record<string, string>>): void {
   }
 }
 
-/** What these tests have created, by name. The arguments make Docker list one name on each line. */
+/**
+ * Names of the objects that these tests created. The arguments must make Docker print one name per
+ * line.
+ */
 function made(...list: readonly string[]): string[] {
   return docker(...list)
     .split('\n')

@@ -9,13 +9,13 @@ import { endAll, Running } from '../harness/processes.ts';
 
 const examples = readdirSync(join(root, 'examples'))
   .filter((name) => existsSync(join(root, 'examples', name, 'run.mjs')))
-  // It runs until Ctrl-C: see test/real/http-api.test.ts.
+  // This example runs until Ctrl-C, so test/real/http-api.test.ts covers it.
   .filter((name) => name !== 'dashboard')
   .filter((name) => name !== 'containers' || dockerIsMissing() === undefined);
 
 let folder: string;
 beforeAll(() => {
-  // Short, because the path of a socket may have no more than about a hundred characters.
+  // Keep the name short, because socket paths are limited to about a hundred characters.
   folder = mkdtempSync(join(tmpdir(), 'x-'));
 });
 afterAll(async () => {
@@ -39,7 +39,7 @@ describe.concurrent('an example prints what its page shows, and leaves nothing b
   });
 });
 
-test('Ctrl-C ends everything that an example has started', async () => {
+test('Ctrl-C stops everything that an example has started', async () => {
   const disk = mkdtempSync(join(folder, 'x-'));
   const example = start('load-balancer', disk);
   await example.printed(/web-4 has joined/, 60_000);
@@ -57,8 +57,8 @@ function start(name: string, disk: string): Running {
 }
 
 /**
- * Lines in this order. A line `…` stands for any lines. Numbers that stand alone may differ, except 0: "0 failed" is a
- * promise.
+ * Matches these lines in order. A `…` line matches any number of lines. Standalone numbers may
+ * differ, except for 0, so that "0 failed" is enforced.
  */
 function asPattern(output: string): RegExp {
   const lines = output
@@ -74,17 +74,17 @@ function asPattern(output: string): RegExp {
 
 async function expectNothingLeft(disk: string): Promise<void> {
   expect(readdirSync(disk)).toEqual([]);
-  // A killed process exists until it is scheduled again, which takes a while on a busy machine.
+  // A killed process lingers until it is next scheduled, which can take a while on a busy machine.
   await eventually(() => expect(processesIn(disk)).toEqual([]), { withinMs: 10_000 });
 }
 
-/** The processes that work in a folder, also in a deleted one. */
+/** The processes whose working directory is in `disk`, even if it has been deleted. */
 function processesIn(disk: string): string[] {
   return readdirSync('/proc').filter((pid) => {
     try {
       return /^\d+$/.test(pid) && readlinkSync(`/proc/${pid}/cwd`).startsWith(disk);
     } catch {
-      return false; // it has ended
+      return false; // The process has exited.
     }
   });
 }

@@ -9,7 +9,7 @@ import { type Finished, Running, run } from './processes.ts';
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
-/** The `tserf` or the `serf` executable, and the arguments that always come first. */
+/** The `tserf` or `serf` executable, and its leading arguments. */
 export interface CommandLine {
   readonly kind: 'tserf' | 'serf';
   readonly command: string;
@@ -23,14 +23,17 @@ export const tserf: CommandLine = {
   before: [join(root, 'packages', 'cli', 'bin', 'tserf.js')],
 };
 
-/** The Serf to compare with: `SERF_UNDER_TEST`, or the newest one on this machine. */
+/** The Serf binary to compare against: `SERF_UNDER_TEST`, or the newest one on this machine. */
 export function serfUnderTest(): CommandLine {
   const path = process.env['SERF_UNDER_TEST'] ?? serfBinaries.findLast((each) => each.path)?.path;
   if (!path) throw new Error(`this test needs Serf: ${serfBinaries[0].remedy}`);
   return { kind: 'serf', command: path, before: [] };
 }
 
-/** Runs a command until it exits. tserf runs inside the test process, which is a hundred times faster. */
+/**
+ * Runs a command to completion. tserf runs in-process, which is a hundred times faster than
+ * spawning it.
+ */
 export function call(line: CommandLine, ...args: readonly string[]): Promise<Finished> {
   return line === tserf ? runInProcess(args) : run(line.command, [...line.before, ...args]);
 }
@@ -55,7 +58,10 @@ export interface ListedMember {
   readonly tags: Readonly<Record<string, string>>;
 }
 
-/** One for each test file, so that an agent without `data_dir` doesn't miss the nodes of another cluster that had its name. */
+/**
+ * Separate for each test file, so that an agent without `data_dir` doesn't remember the members of
+ * an earlier cluster that used the same node name.
+ */
 const stateDir = join(tmpdir(), `tserf-state-${process.pid}`);
 
 /** A running tserf or Serf agent. */
@@ -81,7 +87,7 @@ export class Agent {
     this.process = process;
   }
 
-  /** Starts an agent on loopback and waits until its log says that it is running. */
+  /** Starts an agent on loopback and waits for its startup message. */
   static async start(line: CommandLine, settings: AgentSettings): Promise<Agent> {
     const bind = `${settings.host ?? '127.0.0.1'}:${settings.gossipPort ?? (await freePort())}`;
     const rpc = `127.0.0.1:${settings.rpcPort ?? (await freePort())}`;
@@ -102,12 +108,13 @@ export class Agent {
     });
     const agent = new Agent(line, settings.node, settings.advertise ?? bind, rpc, running);
     await running.printed(/Log data will now stream in/);
-    // Serf installs its signal handlers after it has printed this line. Until then, SIGHUP or SIGINT kills it.
+    // Serf installs its signal handlers only after printing this line. Until then, SIGHUP or SIGINT
+    // kills it.
     if (line.kind === 'serf') await running.idle();
     return agent;
   }
 
-  /** Runs `members` against this agent, with its own command line or with `by`. */
+  /** Runs `members` against this agent. `by` selects the CLI, and defaults to the agent's own. */
   async members(by: CommandLine = this.line): Promise<ListedMember[]> {
     const answer = await call(by, 'members', '-format=json', `-rpc-addr=${this.rpc}`);
     if (answer.code !== 0)
@@ -125,7 +132,10 @@ export class Agent {
     );
   }
 
-  /** Tries again after a timeout: with the profile `local`, connections have one second, which can be too short on a busy machine. */
+  /**
+   * Retries on timeout, because the `local` profile's one-second connection timeout can be too
+   * short on a busy machine.
+   */
   async join(...others: readonly Agent[]): Promise<Finished> {
     const addresses = others.map(({ gossip }) => gossip);
     for (let attempt = 1; ; attempt += 1) {
@@ -134,13 +144,13 @@ export class Agent {
     }
   }
 
-  /** Leaves over RPC and waits for the process to end. */
+  /** Leaves over RPC and waits for the process to exit. */
   async leave(): Promise<number> {
     await call(this.line, 'leave', `-rpc-addr=${this.rpc}`);
     return this.process.exited;
   }
 
-  /** Kills the process: the agent does not leave the cluster. */
+  /** Kills the process without leaving the cluster. */
   kill(): Promise<void> {
     return this.process.kill();
   }

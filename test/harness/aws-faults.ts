@@ -2,21 +2,21 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 
-/** What goes wrong with some requests. */
+/** A fault to inject into matching requests. */
 export interface Fault {
   /** Such as `RunInstances`, or `RunInstances?DryRun` for its dry run. */
   readonly action: string;
-  /** How many requests it hits. By default all. */
+  /** Number of requests to affect. Default: all. */
   readonly times?: number;
-  /** AWS's answer, instead of the emulator's. */
+  /** An AWS error to return in place of the emulator's response. */
   readonly error?: { readonly status: number; readonly code: string; readonly message?: string };
-  /** Changes the emulator's answer. */
+  /** Rewrites the emulator's response. */
   readonly edit?: (xml: string) => string;
-  /** The emulator carries out the request, but the connection breaks before its answer. */
+  /** The emulator executes the request, but the connection drops before the response is sent. */
   readonly losesReply?: boolean;
 }
 
-/** A request that has come by. */
+/** A request recorded by the proxy. */
 export interface SeenRequest {
   /** Such as `ec2:RunInstances`. */
   readonly action: string;
@@ -29,14 +29,17 @@ interface Answer {
   readonly type?: string | null;
 }
 
-/** Stands between the AWS SDK and the emulator, records all requests, and lets some fail as they fail in AWS. */
+/**
+ * A proxy between the AWS SDK and the emulator that records all requests and injects realistic AWS
+ * failures.
+ */
 export class FaultyAws {
   readonly url: string;
   readonly requests: SeenRequest[] = [];
   #faults: { fault: Fault; left: number }[] = [];
   readonly #target: string;
   readonly #server: ReturnType<typeof createServer>;
-  /** As AWS, and unlike the emulator, a repeated request with the same token launches nothing. */
+  /** Launches by client token. AWS deduplicates retried requests, but the emulator doesn't. */
   readonly #launches = new Map<string, { readonly body: string; readonly answer: Answer }>();
 
   static async start(target: string): Promise<FaultyAws> {
@@ -54,7 +57,7 @@ export class FaultyAws {
     });
   }
 
-  /** From now on, these faults happen, and no others. */
+  /** Replaces the active faults. */
   set faults(faults: readonly Fault[]) {
     this.#faults = faults.map((fault) => ({
       fault,
@@ -114,7 +117,7 @@ export class FaultyAws {
   }
 }
 
-/** In the format of EC2. */
+/** Builds an error response in EC2's format. */
 function errorAnswer({ status, code, message = code }: NonNullable<Fault['error']>): Answer {
   const error = `<Error><Code>${code}</Code><Message>${message}</Message></Error>`;
   const body = `<Response><Errors>${error}</Errors><RequestID>1</RequestID></Response>`;

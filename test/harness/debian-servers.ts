@@ -8,14 +8,17 @@ import { blocksOf, root } from './pages.ts';
 import { run } from './processes.ts';
 import { signRelease } from './release-key.ts';
 
-/* Servers with Debian: containers with systemd as their first process, and a signed release of this clone in /dist. */
+/*
+ * Debian test servers: containers with systemd as PID 1 and a signed release of this checkout in
+ * /dist.
+ */
 
 const dist = join(root, 'dist');
 const servers: string[] = [];
 
 export const install = 'curl -fsS $TSERF_URL/install.sh | sh';
 
-/** `packages` is the argument of `npm run package`. The test files of one run share the result. */
+/** Builds and signs a release, once per test run. `packages` is passed to `npm run package`. */
 export async function buildRelease(packages: string): Promise<void> {
   const stamp = join(dist, `${packages}-${process.env['TSERF_TEST_RUN']}.stamp`);
   if (existsSync(stamp)) return;
@@ -25,14 +28,14 @@ export async function buildRelease(packages: string): Promise<void> {
   writeFileSync(stamp, '');
 }
 
-/** `options` are those of `docker run`. */
+/** `options` are passed to `docker run`. */
 export function startServer(
   name: string,
   options: readonly string[],
   image = makeDebianImage('bookworm'),
 ): void {
   servers.push(name);
-  // systemd needs a control group of its own, which Docker makes only on some machines.
+  // systemd needs its own cgroup, which Docker provides only on some hosts.
   const init = `cd /sys/fs; umount -R cgroup; mount -t cgroup2 none cgroup
     group=$(mktemp -d cgroup/${name}-XXXX); chmod 755 $group; echo $$ >$group/cgroup.procs; exec /sbin/init`;
   docker(
@@ -61,7 +64,7 @@ export async function untilBooted(server: string): Promise<void> {
   await eventually(() => inside(server, 'systemctl is-system-running'), { withinMs: 60_000 });
 }
 
-/** Starts a server again once it has shut down, which is how a container reboots. */
+/** Waits for a server to shut down and restarts it, which completes a container's reboot. */
 export async function powerOn(server: string): Promise<void> {
   await run('docker', ['wait', server]);
   await run('docker', ['start', server]);
@@ -77,7 +80,7 @@ export function failureOf(server: string, command: string): string {
   return inside(server, `! { ${command}; } 2>&1`);
 }
 
-/** Sends a request to `tserf-control` as the user of the agent, and returns the response. */
+/** Sends a request to `tserf-control` as the agent's user, and returns the response. */
 export function sendToRootScript(server: string, request: string): string {
   const client = 'net.connect("/run/tserf-control.sock").end(process.argv[1]).pipe(process.stdout)';
   return docker('exec', '--user=tserf', server, '/usr/lib/tserf/node', '--eval', client, request);

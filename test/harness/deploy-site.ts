@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Agent, type AgentSettings, tserf } from './agents.ts';
 import { run } from './processes.ts';
 
-/** Real agents with the plugin `deploy`, and an operator who signs releases of the app `shop`. */
+/** Real agents with the `deploy` plugin, and an operator who signs releases of the `shop` app. */
 export class DeploySite {
   readonly #dir = mkdtempSync(join(tmpdir(), 'tserf-site-'));
   readonly #agents: Agent[] = [];
@@ -22,7 +22,7 @@ export class DeploySite {
 
   private constructor() {}
 
-  /** Only a target has the app. */
+  /** Only targets are configured with the app. */
   async startAgent(role: 'coordinator' | 'target', settings: AgentSettings): Promise<Agent> {
     const dir = join(this.#dir, role);
     const config = join(this.#dir, `${role}.json`);
@@ -43,7 +43,7 @@ export class DeploySite {
     return agent;
   }
 
-  /** Writes a small release. Resolves to the arguments of `tserf` that deploy it. */
+  /** Writes a small release and returns the `tserf` arguments that deploy it. */
   async release(version: string): Promise<string[]> {
     const source = join(this.#dir, 'release');
     mkdirSync(source, { recursive: true });

@@ -13,20 +13,20 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 
 /*
- * Images for tests, because tests use no registry. All but Debian are made from programs of this machine, with busybox as their
- * shell.
+ * Test images, built locally because tests don't use a registry. Except for Debian, they consist of
+ * this machine's executables, with busybox as the shell.
  */
 
-/** Stands in for the official image of Node.js, on which tserf's own image is based. */
+/** Stands in for the official Node.js image, which is the base of tserf's image. */
 export const nodeImage = 'tserf-test/node';
 
-/** Only busybox, which is faster to make. */
+/** Contains only busybox, so it builds faster. */
 export const shellImage = 'tserf-test/shell';
 
 /** HashiCorp's Serf. */
 export const serfImage = 'tserf-test/serf';
 
-/** `docker` is the command that reaches the engine. */
+/** `docker` is the command line used to reach the Docker Engine. */
 export function makeNodeImage(name = nodeImage, docker: readonly string[] = ['docker']): void {
   const programs = { '/usr/local/bin/node': process.execPath, '/sbin/tini': '/usr/bin/tini' };
   importImage(name, programs, [], docker);
@@ -43,15 +43,18 @@ export function makeSerfImage(): void {
 /** Debian 12 has systemd 252, and Debian 13 has systemd 257. */
 type DebianRelease = 'bookworm' | 'trixie';
 
-/** Makes a new Debian with systemd and curl, and returns the name of its image. */
+/** Builds a minimal Debian image with systemd and curl, and returns its name. */
 export function makeDebianImage(release: DebianRelease): string {
-  // Machines keep the image, so raise its number when its packages change.
+  // The image is cached, so bump the tag whenever the package list changes.
   return bootstrapDebian(`tserf-test/debian-${release}:3`, release, [
     '--include=systemd-sysv,curl,openssl,haproxy,nginx-light,openssh-client',
   ]);
 }
 
-/** Makes a Debian 12 on which `apt-get install` works offline for the packages that the guides name, and returns the name of its image. */
+/**
+ * Builds a Debian 12 image in which the packages used by the guides can be installed offline, and
+ * returns its name.
+ */
 export function makeGuideImage(): string {
   const downloaded =
     'caddy haproxy nginx nodejs npm openssh-server php-fpm postgresql python3-venv';
@@ -82,7 +85,7 @@ function importImage(
 ): void {
   const root = mkdtempSync(join(tmpdir(), 'tserf-root-'));
   try {
-    // This becomes the root directory, which users other than root must be able to enter.
+    // This becomes `/`, so non-root users must be able to traverse it.
     chmodSync(root, 0o755);
     mkdirSync(join(root, 'bin'));
     for (const applet of lines('busybox', ['--list'])) {
@@ -97,7 +100,7 @@ function importImage(
     }
     mkdirSync(join(root, 'tmp'));
     chmodSync(join(root, 'tmp'), 0o1777);
-    // busybox has no /usr/bin/env of its own, where scripts look for it.
+    // Scripts expect /usr/bin/env, which busybox doesn't provide at that path.
     mkdirSync(join(root, 'usr/bin'), { recursive: true });
     symlinkSync('/bin/busybox', join(root, 'usr/bin/env'));
     const archive = `${root}.tar`;
@@ -111,7 +114,9 @@ function importImage(
   }
 }
 
-/** The shared libraries of a program, at the places where its loader looks for them. A static program has none. */
+/**
+ * The paths from which an executable loads its shared libraries. Empty if it is statically linked.
+ */
 function libraries(program: string): readonly string[] {
   const { stdout } = spawnSync('ldd', [program], { encoding: 'utf8' });
   return stdout.split('\n').flatMap((line) => /(\/\S+) \(0x/.exec(line)?.[1] ?? []);

@@ -13,7 +13,10 @@ export function start(...args: readonly string[]): Running {
   return new Running(tserf.command, [...tserf.before, 'docker', ...args]);
 }
 
-/** Runs Docker's own command line, and returns what it prints. If it fails, the error has both stdout and stderr. */
+/**
+ * Runs the Docker CLI and returns its output. On failure, the error includes both stdout and
+ * stderr.
+ */
 export function docker(...args: readonly string[]): string {
   try {
     return execFileSync('docker', args, { encoding: 'utf8', stdio: 'pipe' }).trim();
@@ -24,12 +27,12 @@ export function docker(...args: readonly string[]): string {
   }
 }
 
-/** Runs a shell command in a container, and returns what it prints. */
+/** Runs a shell command in a container and returns its output. */
 export function inside(container: string, command: string): string {
   return docker('exec', container, 'sh', '-c', command);
 }
 
-/** What the agent in a container knows, as `name status`. */
+/** The members known to the agent in a container, each as `name status`. */
 export function membersOf(container: string): string[] {
   const program = docker('inspect', '-f', '{{.Path}}', container) === 'serf' ? 'serf' : 'tserf';
   const { members } = JSON.parse(docker('exec', container, program, 'members', '-format=json'));

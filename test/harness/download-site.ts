@@ -6,14 +6,14 @@ import { basename, dirname, join } from 'node:path';
 import { root } from './pages.ts';
 
 /**
- * What a new machine downloads: Node.js, the packed packages of this repository, and third-party
- * packages, for which it redirects to the real npm registry. Its registry has no tserf packages.
+ * Serves what a new machine downloads: Node.js and this repository's packed packages. It also acts
+ * as an npm registry that has no tserf packages and redirects everything else to the real registry.
  */
 export class DownloadSite {
   readonly packageUrls: string[] = [];
   readonly #server: Server;
 
-  /** Writes its files into `folder`. */
+  /** Writes its files into `dir`. */
   static async start(folder: string): Promise<DownloadSite> {
     packNode(folder);
     const server = createServer();
@@ -43,7 +43,7 @@ export class DownloadSite {
     });
   }
 
-  /** The address of the registry. The folder `files` has the release of Node.js. */
+  /** The registry URL. The Node.js release is under `/files`. */
   get url(): string {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
@@ -54,7 +54,7 @@ export class DownloadSite {
   }
 }
 
-/** Makes a release of the Node.js that runs the tests, in the form of those on nodejs.org. */
+/** Packs the Node.js that runs the tests in the layout of an official release. */
 function packNode(folder: string): void {
   const release = `node-${process.version}-linux-${process.arch}`;
   const npm = dirname(dirname(realpathSync(join(dirname(process.execPath), 'npm'))));

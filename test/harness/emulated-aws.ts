@@ -5,16 +5,16 @@ import { runInProcess } from './in-process.ts';
 import { type Moto, startMoto } from './moto.ts';
 import type { Finished } from './processes.ts';
 
-/** The emulator of AWS, behind a server that can inject faults. */
+/** The AWS emulator, behind a fault-injecting proxy. */
 export class EmulatedAws {
   readonly moto: Moto;
   readonly proxy: FaultyAws;
-  /** For processes that shall use it. */
+  /** Environment variables that point a process at the emulator. */
   readonly environment: Readonly<Record<string, string>>;
-  /** What all commands have printed. */
+  /** The combined output of all commands so far. */
   output = '';
 
-  /** From now on, this process uses it, too. */
+  /** Starts the emulator and points the current process at it. */
   static async start(): Promise<EmulatedAws> {
     const moto = await startMoto();
     return new EmulatedAws(moto, await FaultyAws.start(moto.url));
@@ -24,11 +24,14 @@ export class EmulatedAws {
     this.moto = moto;
     this.proxy = proxy;
     this.environment = { ...moto.environment, AWS_ENDPOINT_URL: proxy.url };
-    // The AWS SDK reads the variables of this process.
+    // The AWS SDK reads `process.env`.
     Object.assign(process.env, this.environment);
   }
 
-  /** Runs a command of `tserf aws`. It must need no more permissions than its policy has, and print no secret. */
+  /**
+   * Runs a `tserf aws` command, and asserts that it stays within its IAM policy and prints no
+   * secrets.
+   */
   async run(...args: readonly string[]): Promise<Finished> {
     const from = this.proxy.requests.length;
     const finished = await runInProcess(['aws', ...args], process.env);
@@ -40,13 +43,13 @@ export class EmulatedAws {
     const policy = policyFor([args.includes('-apply') ? `${name} -apply` : name]);
     const allowed = policy.Statement.flatMap(({ Action }) => Action);
     const used = this.proxy.requests.slice(from).map(({ action }) => action);
-    // Everybody may ask who they are.
+    // Looking up the caller's identity requires no permission.
     const others = used.filter((each) => !each.startsWith('sts:') && !allowed.includes(each));
-    expect(others, `missing in the policy of ${name}`).toEqual([]);
+    expect(others, `missing from the policy of ${name}`).toEqual([]);
     return finished;
   }
 
-  /** Ends all faults, and removes everything that was made. */
+  /** Clears all faults and deletes all resources. */
   async reset(): Promise<void> {
     this.proxy.faults = [];
     await this.moto.reset();

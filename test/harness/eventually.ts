@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /**
- * Repeats `check` until it stops throwing, and returns its result. After `withinMs`, throws the last error of `check`.
+ * Retries `check` until it stops throwing, and returns its result. After `withinMs`, fails with the
+ * last error.
  */
 export async function eventually<T>(
   check: () => T | Promise<T>,

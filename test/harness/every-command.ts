@@ -26,7 +26,7 @@ async function next<T>(records: AsyncIterator<T>, matches: (record: T) => boolea
 /** An iterator that leaves the stream open between reads; `for await` closes it. */
 const readerOf = <T>(stream: RecordStream<T>) => stream[Symbol.asyncIterator]();
 
-/** Tests each command of the client, with success and failure, against tserf or Serf agents. */
+/** Tests the success and failure paths of every client command against tserf or Serf agents. */
 export function everyCommand(line: CommandLine): void {
   const start = (node: string, settings: Partial<AgentSettings> = {}) =>
     Agent.start(line, { node, ...settings });
@@ -249,7 +249,7 @@ export function everyCommand(line: CommandLine): void {
 
       agent.freeze();
 
-      // The agent may still answer until all of its threads have stopped.
+      // The agent may still respond until all of its threads have stopped.
       await eventually(() => expect(client.members()).rejects.toMatchObject({ code: 'TIMEOUT' }), {
         withinMs: 60_000,
       });

@@ -3,11 +3,14 @@ import type { TestProject } from 'vitest/node';
 import { build } from '../../tools/setup.mjs';
 import { suites } from '../../tools/suites.mjs';
 
-/** Builds tserf, and fails with the remedy if the machine lacks a component that the suite needs. */
+/**
+ * Builds tserf. Fails with installation instructions if the suite needs a component that is
+ * missing.
+ */
 export default async function setup({ name }: TestProject): Promise<void> {
   const remedy = suites.find((suite) => suite.name === name)?.missing?.();
-  if (remedy !== undefined) throw new Error(`the suite ${name} cannot run here: ${remedy}`);
-  // The workers inherit it, and can tell what this run has built.
+  if (remedy !== undefined) throw new Error(`the ${name} suite cannot run here: ${remedy}`);
+  // Workers inherit this ID and use it to recognize artifacts built during this run.
   process.env['TSERF_TEST_RUN'] ??= randomUUID();
   await build();
 }

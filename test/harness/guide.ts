@@ -4,12 +4,13 @@ import type { Machine } from './machine.ts';
 import { Terminal } from './page-player.ts';
 import { type Block, blocksOf } from './pages.ts';
 
-/** An update of all replicas takes minutes on a busy machine. */
+/** Updating all replicas can take minutes on a busy machine. */
 const commandTimeoutMs = 300_000;
 
 /**
- * Follows the guide of an orchestrator, one section at a time, in one shell. A command whose output the guide shows only observes,
- * so it is repeated until it prints those lines, in any order and with any generated names and addresses.
+ * Follows an orchestrator's guide section by section in a single shell. Commands whose output the
+ * guide shows are read-only, so they are retried until the output matches, ignoring order and
+ * generated names and addresses.
  */
 export class Guide {
   readonly #terminal: Terminal;
@@ -20,7 +21,7 @@ export class Guide {
     this.#blocks = [...blocksOf(page)];
   }
 
-  /** The headings of the sections with commands that were neither followed nor skipped. */
+  /** Headings of the sections with commands that have not been run or skipped yet. */
   get remaining(): string[] {
     return [...new Set(this.#blocks.map(({ heading }) => heading))];
   }
@@ -44,7 +45,7 @@ export class Guide {
 
   /** Runs commands in the reader's shell, and resolves to their output. Rejects if one fails. */
   type(commands: string): Promise<string> {
-    // Commands must not read the lines that follow them.
+    // Keep commands from consuming the rest of the shell's input.
     return this.#terminal.type(`{ ${commands.trim()}\n} </dev/null`, false, commandTimeoutMs);
   }
 
@@ -75,7 +76,7 @@ function normalize(output: string): string[] {
         .replaceAll(/\b[0-9a-f]{12}\b/g, 'CONTAINER')
         .replaceAll(/-[a-z0-9]{6,10}-[a-z0-9]{5}\b/g, '-POD')
         .replaceAll(/\b(\d+[ms])+\b/g, 'AGE')
-        // The order of tags is not fixed.
+        // Tags can appear in any order.
         .split(/[\s,]+/)
         .filter(Boolean)
         .sort()

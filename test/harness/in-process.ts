@@ -6,7 +6,7 @@ import type { Finished } from './processes.ts';
 // Agents that fail to start do not remove their signal listeners, so Node would warn about a leak.
 process.setMaxListeners(0);
 
-/** Runs tserf inside the test process, which is a hundred times faster than a new process. */
+/** Runs tserf in the test process, which is a hundred times faster than spawning it. */
 export async function runInProcess(
   args: readonly string[],
   env: Io['env'] = {},

@@ -7,8 +7,9 @@ export const here = '10.0.0.7';
 export const there = '10.0.0.5';
 
 /*
- * Linux namespaces, which need no root, simulate two machines with separate ports. They share the real file system, but
- * have another /etc/hosts and writable, empty /etc/serf and /var/lib/serf.
+ * Unprivileged Linux namespaces simulate two machines with separate network stacks. They share the
+ * real file system, but get their own /etc/hosts and an empty, writable /etc/serf and
+ * /var/lib/serf.
  */
 const makeMachines = `
 set -e
@@ -36,14 +37,14 @@ echo "there is $!"
 exec cat >/dev/null
 `;
 
-/** Two simulated machines on which every port and path from the documentation is free. */
+/** Two simulated machines on which every port and path used in the documentation is available. */
 export class Lab {
   readonly #holder: Running;
   readonly #folder: string;
   readonly #there: string;
   readonly #started: Running[] = [];
 
-  /** `folder` must be empty; the caller deletes it. */
+  /** `dir` must be empty. The caller deletes it. */
   static async start(folder: string): Promise<Lab> {
     mkdirSync(join(folder, 'lab'));
     const script = `exec 3<&0; ${makeMachines}`;
@@ -73,7 +74,7 @@ export class Lab {
     this.#there = there;
   }
 
-  /** Starts a program on one of the machines, in the lab's folder. */
+  /** Starts a command on one of the machines, in the lab's directory. */
   start(
     machine: typeof here | typeof there,
     command: readonly string[],

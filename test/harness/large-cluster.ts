@@ -6,24 +6,27 @@ import { run } from './processes.ts';
 import { type Exchange, SimulatedMembers } from './simulated-members.ts';
 import { simulatedTarget } from './simulated-target.ts';
 
-/** The members joined at this many different times, so they know different parts of the earlier rollouts. */
+/** Members joined at this many different times, so their rollout histories differ. */
 const generations = 20;
 
 const earlierRollouts = 100;
 
-/** One run of the command line. */
+/** The result of one CLI invocation. */
 export interface Measurement {
   readonly stdout: string;
   readonly seconds: number;
-  /** All queries of the coordinator meanwhile. */
+  /** The queries that the coordinator sent during the run. */
   readonly exchanges: readonly Exchange[];
 }
 
-/** One real coordinator, and simulated targets. All names have 63 characters. Each target has reconciled once. */
+/**
+ * One real coordinator with simulated targets. Every name is 63 characters long, and every target
+ * has reconciled once.
+ */
 export class LargeCluster {
   readonly coordinator: Agent;
   readonly members: SimulatedMembers;
-  /** How many distinct entries the histories of the members had at the start. */
+  /** Number of distinct history entries across all members at startup. */
   readonly historySize: number;
   readonly #site: DeploySite;
 
@@ -50,12 +53,12 @@ export class LargeCluster {
     this.historySize = entries;
   }
 
-  /** With the default plan: one canary, and then a quarter of the nodes at a time. */
+  /** Deploys with the default plan: one canary, then a quarter of the nodes at a time. */
   async deploy(version: string): Promise<Measurement> {
     return this.run(...(await this.#site.release(version)), '-to=role=web');
   }
 
-  /** Runs `tserf` in a process of its own. Rejects unless it exits with 0. */
+  /** Runs `tserf` in a child process. Rejects on a non-zero exit code. */
   async run(...args: readonly string[]): Promise<Measurement> {
     this.members.exchanges = [];
     const fromMs = performance.now();
@@ -77,7 +80,7 @@ export function largestMessageBytes({ exchanges }: Measurement): number {
   return exchanges.reduce((most, each) => Math.max(most, each.requestBytes, each.replyBytes), 0);
 }
 
-/** How many history entries the members have sent. */
+/** Number of history entries that the members sent. */
 export function transferredEntries({ exchanges }: Measurement): number {
   return exchanges.flatMap(({ name, output }) => (name === 'historyEntries' ? output : [])).length;
 }

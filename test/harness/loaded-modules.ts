@@ -4,7 +4,7 @@ import type { Running } from './processes.ts';
 
 const lister = new URL('../system/fixtures/list-modules.mjs', import.meta.url);
 
-/** A command line whose processes answer `loadedModules`. */
+/** Wraps a command line so that `loadedModules` can inspect its processes. */
 export function listingModules(line: CommandLine): CommandLine {
   return { ...line, before: ['--import', lister.href, ...line.before] };
 }
@@ -16,7 +16,7 @@ export async function loadedModules(running: Running): Promise<string[]> {
   return JSON.parse(list);
 }
 
-/** For each part of tserf, a text that only one of its modules contains. */
+/** For each part of tserf, a string that appears in exactly one of its modules. */
 const markers = {
   zod: 'Encountered Promise during synchronous parse',
   engine: 'tserf-engine.cjs',
@@ -28,7 +28,8 @@ const markers = {
 /** How many copies of each part these files contain. */
 export function countCopies(files: readonly string[]): Record<keyof typeof markers, number> {
   const texts = files.map((file) => readFileSync(file, 'utf8'));
-  // The text of the engine's thread contains its own copy of the core, which the main thread doesn't evaluate.
+  // The engine worker's source embeds its own copy of the core, which the main thread doesn't
+  // evaluate.
   const evaluated = texts.filter((text) => !text.includes(markers.engine));
   const count = (marker: string) => evaluated.filter((text) => text.includes(marker)).length;
   return {

@@ -1,8 +1,8 @@
 import type { Moto } from './moto.ts';
 
-/** Instances of the emulator with addresses of this machine, so that agents can play their part. */
+/** Emulated instances with loopback addresses, so that local agents can stand in for them. */
 export class LoopbackInstances {
-  /** Its addresses begin with 127.77. */
+  /** ID of the subnet, 127.77.0.0/16. */
   readonly subnet: string;
   readonly #moto: Moto;
 
@@ -10,7 +10,7 @@ export class LoopbackInstances {
     const CidrBlock = '127.77.0.0/16';
     const vpc = await moto.call('ec2', { Action: 'CreateVpc', CidrBlock });
     const VpcId = textOf('vpcId', vpc);
-    // By default the emulator chooses any zone, also one without small instances.
+    // By default, the emulator may pick a zone that has no small instance types.
     const place = { VpcId, CidrBlock, AvailabilityZone: 'us-east-1a' };
     const subnet = await moto.call('ec2', { Action: 'CreateSubnet', ...place });
     return new LoopbackInstances(moto, textOf('subnetId', subnet));
@@ -42,7 +42,7 @@ export class LoopbackInstances {
     await this.#moto.call('ec2', { Action: 'TerminateInstances', 'InstanceId.1': id });
   }
 
-  /** The script that the instance runs at its first start. */
+  /** The script that the instance runs on first boot. */
   async userDataOf(id: string): Promise<string> {
     const request = { InstanceId: id, Attribute: 'userData' };
     const answer = await this.#moto.call('ec2', {

@@ -6,7 +6,9 @@ import { makeNodeImage } from './docker-images.ts';
 import { root } from './pages.ts';
 import { Running, run } from './processes.ts';
 
-/** Engines keep their sockets, images and logs in memory, so nothing outlives the machine. */
+/**
+ * Container engines keep their sockets, images and logs on tmpfs, so nothing outlives the machine.
+ */
 const boot = `
 set -e
 hostname "$1"
@@ -19,14 +21,14 @@ cat <&0 >/dev/null & wait $!
 `;
 
 /**
- * A Linux machine made of namespaces, with its own network, processes and container engines. It shares the rest of the file system,
- * and has no route to the outside. Needs root.
+ * A Linux machine simulated with namespaces. It has its own network, processes and container
+ * engines, shares the rest of the file system, and has no outside route. Requires root.
  */
 export class Machine {
-  /** The working directory: like a built clone of the repository, with a copy of `examples`. */
+  /** The working directory, which resembles a built checkout and has its own copy of `examples`. */
   readonly dir: string;
   readonly #holder: Running;
-  /** Of the machine's PID 1, as seen from outside. */
+  /** The host PID of the machine's init process. */
   readonly #pid: string;
 
   /** Creates the directory `name` in `parent`, which the caller deletes. */
@@ -63,7 +65,10 @@ export class Machine {
     return stdout;
   }
 
-  /** Starts a Docker Engine. It has a stand-in for the official Node.js image, which it can't download. */
+  /**
+   * Starts a Docker Engine with a stand-in for the official Node.js image, which can't be
+   * downloaded here.
+   */
   async startDocker(...flags: readonly string[]): Promise<void> {
     await this.run(`
       dockerd --dns 127.0.0.1 ${flags.join(' ')} >/var/log/dockerd.log 2>&1 &
@@ -71,7 +76,10 @@ export class Machine {
     makeNodeImage('node:24-alpine', ['nsenter', ...this.#enter('docker')]);
   }
 
-  /** Connects two machines by a cable, whose ends are called `lan0` and have these addresses in a /24. */
+  /**
+   * Connects two machines with a veth pair. Each end is named `lan0` and gets the given address in
+   * a /24.
+   */
   async connect(address: string, other: Machine, otherAddress: string): Promise<void> {
     const end = (machine: Machine) => ['name', 'lan0', 'netns', machine.#pid];
     execFileSync('ip', ['link', 'add', ...end(this), 'type', 'veth', 'peer', ...end(other)]);
@@ -98,7 +106,7 @@ export class Machine {
     await this.run(`ip addr add ${address}/24 dev lan0; ip link set lan0 up`);
   }
 
-  /** Kills every process of the machine. */
+  /** Kills every process on the machine. */
   async stop(): Promise<void> {
     this.#holder.child.stdin?.end();
     await this.#holder.exited;

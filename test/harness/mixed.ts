@@ -36,7 +36,10 @@ export async function startJoined(ofEach: number, flags: readonly string[]): Pro
   return agents;
 }
 
-/** Gossip can miss a member. The next push/pull updates that member: each node starts one every 30 s. */
+/**
+ * Gossip can miss a member, which then catches up at the next push/pull. Each node starts one every
+ * 30s.
+ */
 const missedNewsMs = 75_000;
 
 export async function allSee(

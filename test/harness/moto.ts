@@ -6,27 +6,33 @@ import { motoPath } from '../../tools/components.mjs';
 import { eventually } from './eventually.ts';
 import { freePort } from './ports.ts';
 
-/** The images that the emulator knows. Others do not exist, as in AWS. */
+/** The only images that exist in the emulator. As in AWS, other IDs are rejected. */
 const images = [
   image('ami-0a000000000000001', 'x86_64', 'ubuntu-noble-24.04-amd64-server-20260101'),
   image('ami-0a000000000000002', 'x86_64', 'ubuntu-noble-24.04-amd64-server-20260601'),
   image('ami-0a000000000000003', 'arm64', 'ubuntu-noble-24.04-arm64-server-20260601'),
 ];
 
-/** An emulator of AWS on this machine. */
+/** A local AWS emulator. */
 export interface Moto {
-  /** For `-endpoint-url` and the `endpoint` of clients. */
+  /** For `-endpoint-url` and the SDK clients' `endpoint` option. */
   readonly url: string;
-  /** For processes that shall use the emulator, and nothing of this machine's own AWS configuration. */
+  /**
+   * Environment variables that point a process at the emulator and hide this machine's AWS
+   * configuration.
+   */
   readonly environment: Readonly<Record<string, string>>;
-  /** Sends a request of the AWS API, such as `call('ec2', { Action: 'AllocateAddress' })`, and returns the answer in XML. */
+  /**
+   * Sends an AWS API request, such as `call('ec2', { Action: 'AllocateAddress' })`, and returns the
+   * XML response.
+   */
   call(service: string, parameters: Readonly<Record<string, string>>): Promise<string>;
-  /** Removes everything that was created in it. */
+  /** Deletes all resources. */
   reset(): Promise<void>;
   stop(): Promise<void>;
 }
 
-/** Its addresses of instances look like real ones: never connect to them. */
+/** Starts the emulator. Its instances get real-looking IP addresses, so never connect to them. */
 export async function startMoto(): Promise<Moto> {
   if (motoPath === undefined) throw new Error('moto_server is missing');
   const port = await freePort();
@@ -49,7 +55,10 @@ export async function startMoto(): Promise<Moto> {
   };
 }
 
-/** The environment variables with which the emulator knows our images, and refuses unknown names. Writes into `folder`. */
+/**
+ * Environment variables that make the emulator load our images and reject unknown names. Writes
+ * into `dir`.
+ */
 export function motoSettings(folder: string): Readonly<Record<string, string>> {
   const file = join(folder, 'images.json');
   writeFileSync(file, JSON.stringify(images));
@@ -66,7 +75,8 @@ async function call(
   service: string,
   parameters: Readonly<Record<string, string>>,
 ): Promise<string> {
-  // The emulator checks no signature, but reads service and region there.
+  // The emulator doesn't verify signatures, but reads the service and region from the credential
+  // scope.
   const credential = `Credential=test/20260101/us-east-1/${service}/aws4_request`;
   const response = await fetch(url, {
     method: 'POST',
@@ -78,7 +88,7 @@ async function call(
   return text;
 }
 
-/** `home` is a folder without AWS configuration. */
+/** `home` is a directory without any AWS configuration. */
 export function awsEnvironment(url: string, home: string): Readonly<Record<string, string>> {
   return {
     HOME: home,
@@ -86,7 +96,7 @@ export function awsEnvironment(url: string, home: string): Readonly<Record<strin
     AWS_REGION: 'us-east-1',
     AWS_ACCESS_KEY_ID: 'AKIATESTTESTTESTTEST',
     AWS_SECRET_ACCESS_KEY: 'secret-of-the-tests',
-    // Without credentials, the SDK would ask an address outside of this machine.
+    // Otherwise, the SDK would contact the instance metadata service when it finds no credentials.
     AWS_EC2_METADATA_DISABLED: 'true',
   };
 }
@@ -111,7 +121,7 @@ function image(ami_id: string, architecture: string, name: string) {
 }
 
 function expectOk({ ok, status, url }: Response): void {
-  if (!ok) throw new Error(`${url} answered ${status}`);
+  if (!ok) throw new Error(`${url} returned ${status}`);
 }
 
 async function end(child: ChildProcess): Promise<void> {

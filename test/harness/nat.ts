@@ -7,8 +7,8 @@ import { promisify } from 'node:util';
 const running = new Set<Nat>();
 
 /**
- * A NAT in front of an agent, for UDP and TCP. It forwards traffic to the agent from a new source port, and sends the
- * answers back from its own port.
+ * A UDP and TCP NAT in front of an agent. It forwards traffic to the agent from a new source port,
+ * and returns responses from its own port.
  */
 export class Nat {
   readonly #outer = createSocket('udp4');
@@ -18,15 +18,18 @@ export class Nat {
   readonly #mappings = new Map<string, Datagrams>();
   readonly #innerPort: number;
   forwarded = 0;
-  /** What was sent to the agent, so that a test can send it again: datagrams, and the pieces of each stream. */
+  /** The datagrams and stream chunks sent to the agent, so that tests can replay them. */
   readonly recorded = { datagrams: [] as Uint8Array[], streams: [] as Uint8Array[][] };
   /** While true, the NAT drops all traffic in both directions. */
   isCut = false;
-  /** The NAT drops what arrives with this protocol, as a firewall does. */
+  /** Drops inbound traffic of this protocol, like a firewall. */
   blocked: 'udp' | 'tcp' | undefined;
-  /** Datagrams from these ports are dropped. Streams do not show who opened them, so all are refused meanwhile. */
+  /**
+   * Drops datagrams from these ports. A stream doesn't reveal its sender's gossip port, so all
+   * streams are refused while this is non-empty.
+   */
   refused: ReadonlySet<number> = new Set();
-  /** The process that has these ports. If it is known, only its streams are refused. */
+  /** The process that owns the refused ports. If set, only its streams are refused. */
   refusedPid: number | undefined;
 
   /** Listens on UDP and TCP `port` of 127.0.0.1. */
@@ -69,7 +72,7 @@ export class Nat {
     const known = this.#mappings.get(key);
     if (known !== undefined) return known;
     const inner = createSocket('udp4');
-    // If the agent is dead, its port refuses datagrams. A NAT does not report that to the outside.
+    // If the agent is dead, sending to its port fails. A NAT doesn't pass that error on.
     inner.on('error', () => {});
     inner.on('message', (bytes) => {
       if (!this.isCut) this.#outer.send(bytes, port, address, () => {});
@@ -107,9 +110,12 @@ export class Nat {
   }
 }
 
-/** Whether the other end of a connection belongs to this process, or is closed and belongs to none. */
+/**
+ * Whether the remote end of a connection belongs to process `pid`, or is closed and has no owner.
+ */
 async function mayBeFrom(pid: number, { remotePort = 0, localPort = 0 }: Socket): Promise<boolean> {
-  // Not from /proc/net/tcp: it lists thousands of closed connections, and reading them would hold up the datagrams.
+  // Avoid /proc/net/tcp. It lists thousands of closed connections, and reading it would delay the
+  // datagrams.
   const ports = `sport = :${remotePort} and dport = :${localPort}`;
   const { stdout } = await promisify(execFile)('ss', ['-Htne', 'exclude', 'time-wait', ports]);
   const [, inode = '0'] = /ino:(\d+)/.exec(stdout) ?? [];
@@ -118,7 +124,7 @@ async function mayBeFrom(pid: number, { remotePort = 0, localPort = 0 }: Socket)
     try {
       return readlinkSync(`/proc/${pid}/fd/${file}`) === `socket:[${inode}]`;
     } catch {
-      return false; // It was closed meanwhile.
+      return false; // The descriptor was closed in the meantime.
     }
   });
 }

@@ -4,7 +4,7 @@ import { root } from '../../tools/setup.mjs';
 import { run } from './processes.ts';
 
 export interface Published {
-  /** In `packages/`. */
+  /** Directory name under `packages/`. */
   readonly dir: string;
   readonly name: string;
   readonly dependencies: readonly string[];
@@ -15,7 +15,9 @@ export const published: readonly Published[] = readdirSync(join(root, 'packages'
   return { dir, name: manifest.name, dependencies: Object.keys(manifest.dependencies ?? {}) };
 });
 
-/** A package and the workspace packages that it depends on: the registry may not have these versions yet. */
+/**
+ * A package and its workspace dependencies, whose current versions may not be in the registry yet.
+ */
 export function withDependencies(name: string): Published[] {
   const all = new Set(published.filter((each) => each.name === name));
   for (const { dependencies } of all)
@@ -41,7 +43,10 @@ export async function npm(...args: readonly string[]): Promise<string> {
   return stdout;
 }
 
-/** Packs the packages in `dirs` into `destination`. Resolves to the paths of the tarballs, by the names of the packages. */
+/**
+ * Packs the packages in `dirs` into `destination`. Resolves to the tarball paths, keyed by package
+ * name.
+ */
 export async function pack(
   dirs: readonly string[],
   destination: string,

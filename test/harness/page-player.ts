@@ -7,21 +7,24 @@ import { here, Lab, there } from './lab.ts';
 import { type Block, blocksOf, root } from './pages.ts';
 import type { Running } from './processes.ts';
 
-/** Settings for single blocks. Each key is a text that occurs in exactly one block of the page. */
+/** Per-block settings. Each key is a substring of exactly one code block on the page. */
 type ByBlock<T> = Readonly<Record<string, T>>;
 
-/** A page of the documentation, and what the test needs to know to follow it. */
+/** A documentation page, with the settings that the test needs to follow it. */
 export interface Reading {
   readonly page: string;
-  /** Commands that prepare the reader's folder. */
+  /** Commands that prepare the reader's working directory. */
   readonly given?: string;
   /** Whether an agent runs on the second machine. */
   readonly agentThere?: boolean;
-  /** Commands to run before the block, which the page only describes. */
+  /** Commands to run before a block, for steps that the page describes only in prose. */
   readonly before?: ByBlock<string>;
-  /** Expected output of a program. Once it appears, the program is interrupted. */
+  /** Expected output of a script. The script is interrupted once it appears. */
   readonly prints?: ByBlock<RegExp>;
-  /** Identifies YAML blocks that show output of the command before; other YAML is configuration. */
+  /**
+   * Identifies YAML blocks that show the previous command's output. Other YAML blocks are
+   * configuration.
+   */
   readonly answers?: readonly string[];
   /** Blocks whose commands may fail, and why. */
   readonly mayFail?: ByBlock<string>;
@@ -30,8 +33,8 @@ export interface Reading {
 }
 
 /**
- * Follows a page as a reader would: runs its commands, keeps each agent in its own terminal, and expects the output
- * that the page shows. Numbers, such as ids and times, may differ.
+ * Follows a page as a reader would. Runs its commands, gives each agent its own terminal, and
+ * expects the output shown on the page. Numbers, such as IDs and times, may differ.
  */
 export async function play(reading: Reading, folder: string): Promise<void> {
   const lab = await Lab.start(folder);
@@ -54,7 +57,7 @@ class Player {
   readonly #terminal: Terminal;
   /** Processes in the foreground of a terminal, by node name. */
   readonly #foreground = new Map<string, Running>();
-  /** Output of the last command or program. */
+  /** Output of the last command or script. */
   #output = '';
 
   constructor(lab: Lab, folder: string, reading: Reading) {
@@ -144,7 +147,7 @@ class Player {
     if (text.trim() !== '') this.#output = await this.#terminal.type(text, mayFail);
   }
 
-  /** Starts a foreground command, after it has interrupted the one with the same node name. */
+  /** Starts a foreground command, first interrupting any that has the same node name. */
   async #open(line: string, machine: typeof here | typeof there): Promise<string> {
     const node = /-node=(\S+)|main\.js (\S+)/.exec(line)?.slice(1).join('') ?? '';
     await this.#interrupt(node);
@@ -199,7 +202,7 @@ class Player {
   }
 }
 
-/** A shell that runs one command after another. */
+/** A shell that runs commands one at a time. */
 export class Terminal {
   readonly #shell: Running;
   #typed = 0;
@@ -231,7 +234,7 @@ function about<T>({ text }: Block, notes: ByBlock<T>): T | undefined {
   return Object.entries(notes).find(([words]) => text.includes(words))?.[1];
 }
 
-/** Matches a line of the page, with any numbers, checksums and column widths. */
+/** Builds a pattern for a line of the page that ignores numbers, checksums and column widths. */
 function asPattern(line: string): RegExp {
   return new RegExp(
     line

@@ -16,7 +16,7 @@ export interface Block {
   readonly heading: string;
 }
 
-/** Paths of all pages for users, relative to the root of the repository. */
+/** Paths of all user-facing pages, relative to the repository root. */
 export const pages: readonly string[] = [
   'README.md',
   ...['guides', 'plugins', 'reference', 'internals'].flatMap((part) =>
@@ -41,7 +41,7 @@ export function blocksOf(page: string): readonly Block[] {
   const matches = [...text.matchAll(fenced)].filter(([, language]) => language !== 'mermaid');
   return matches.map((match) => {
     const before = text.slice(0, match.index);
-    // A comment in a block looks like a heading.
+    // Shell comments in code blocks would be mistaken for headings.
     const prose = before.replace(fenced, '');
     return {
       page,
@@ -53,7 +53,7 @@ export function blocksOf(page: string): readonly Block[] {
   });
 }
 
-/** These are for Compose, Swarm and Kubernetes, whose suites apply them. */
+/** Compose, Swarm and Kubernetes files, which their own suites cover. */
 const orchestratorFile = /\b(compose|stack|kustomization)\.yaml$|\bmanifests\b/;
 
 /** Absolute paths of the agent configurations in `examples/`. */

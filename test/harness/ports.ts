@@ -1,11 +1,17 @@
 import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
 
-/** Tests use ports from this range. To reserve port N, a test process listens on N + `count`. `fetch` refuses 10080. */
+/**
+ * The port range for tests. A process reserves port N by listening on N + `count`. The range starts
+ * above 10080, which `fetch` blocks.
+ */
 const first = 10_100;
 const count = 10_000;
 
-/** Reserves a port of 127.0.0.1 that is free for TCP and UDP, until this process exits. */
+/**
+ * Finds a port on 127.0.0.1 that is free for both TCP and UDP, and reserves it until this process
+ * exits.
+ */
 export async function freePort(): Promise<number> {
   for (let attempt = 0; attempt < 200; attempt += 1) {
     const port = first + Math.floor(Math.random() * count);

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** The processes that tests have started and that still run. */
+/** Processes started by tests that are still running. */
 const running = new Set<Running>();
 
 /** A child process and its output so far. */
@@ -33,7 +33,7 @@ export class Running {
     running.add(this);
     this.exited = new Promise((resolve, reject) => {
       this.child.once('error', reject);
-      // 'close' comes after the last output, 'exit' may come before it.
+      // Unlike 'exit', 'close' fires only after all output has been read.
       this.child.once('close', (code, signal) => {
         running.delete(this);
         resolve(code ?? 128 + (signalNumbers[signal ?? ''] ?? 0));
@@ -70,14 +70,17 @@ export class Running {
     }
   }
 
-  /** Waits until the process has nothing to do: all its threads sleep, in two samples in a row. */
+  /** Waits until all of the process's threads are sleeping in two consecutive samples. */
   async idle(): Promise<void> {
     for (let samples = 0; samples < 2 && this.alive; await sleep(10)) {
       samples = threadsOf(this.pid).every(({ state }) => state === 'S') ? samples + 1 : 0;
     }
   }
 
-  /** Tells a starved process (R) from one that waits for the disk (D) or for an event (S). */
+  /**
+   * Shows whether the process is starved of CPU (R), blocked on disk (D) or waiting for an event
+   * (S).
+   */
   #threadReport(): string {
     if (!this.alive) return '';
     const threads = threadsOf(this.pid).map(({ state, waitsIn }) => `${state} ${waitsIn}`);
@@ -124,7 +127,7 @@ export async function run(
   return { code, stdout: process.stdout, stderr: process.stderr };
 }
 
-/** Kills the processes that tests have started and that still run; for `afterEach`. */
+/** Kills every process that tests have left running. Intended for `afterEach`. */
 export async function endAll(): Promise<void> {
   await Promise.all([...running].map((process) => process.kill()));
 }

@@ -2,7 +2,9 @@ import { expect } from 'vitest';
 import { Agent, type AgentSettings, type CommandLine, tserf } from './agents.ts';
 import { type Received, WireClient } from './wire-client.ts';
 
-/** Sends requests to an agent and returns its replies. Without a second agent, `peer` is the same as `agent`. */
+/**
+ * Sends requests to an agent and returns its replies. Without a second agent, `peer` is `agent`.
+ */
 export type Session = (agent: Agent, peer: Agent) => Promise<readonly Received[]>;
 
 export interface Setting extends Omit<AgentSettings, 'node'> {
@@ -32,7 +34,7 @@ async function runSession(line: CommandLine, setting: Setting, session: Session)
   return normalized(received);
 }
 
-/** Removes ports, and differences between versions of Serf (protocol/rpc §17). */
+/** Masks ports and the differences between Serf versions (protocol/rpc §17). */
 function normalized(received: unknown): unknown {
   if (Array.isArray(received)) return received.map(normalized);
   if (typeof received === 'string') {

@@ -30,7 +30,10 @@ import {
 import type { Agent } from './agents.ts';
 import { freePort } from './ports.ts';
 
-/** The members share this many loopback addresses, because an agent limits its connections to each. */
+/**
+ * Members are spread over this many loopback addresses, because an agent limits connections per
+ * address.
+ */
 const addressCount = 8;
 
 const seal: PacketSeal = {
@@ -41,10 +44,10 @@ const seal: PacketSeal = {
   verifyOutgoing: true,
 };
 
-/** Resolves to the output of a declared query, whose input is still JSON. */
+/** Handles a declared query, given its input as raw JSON, and resolves to its output. */
 export type Responder = (query: QueryAddress, json: Uint8Array, from: string) => Promise<unknown>;
 
-/** A declared query that a member has answered. The sizes are those of whole Serf messages, without compression. */
+/** A declared query that a member answered. Sizes refer to complete, uncompressed Serf messages. */
 export interface Exchange {
   readonly name: string;
   readonly requestBytes: number;
@@ -54,7 +57,7 @@ export interface Exchange {
 
 export interface SimulatedMember {
   readonly name: string;
-  /** Tells the agent, if they have changed. */
+  /** Notifies the agent if the tags have changed. */
   setTags(tags: Tags): void;
 }
 
@@ -65,11 +68,12 @@ interface MemberState {
 }
 
 /**
- * Thousands of members in this process, which speak the wire protocol with one real agent: they answer its probes, state exchanges and
- * direct queries, and refute its suspicions. They send nothing to each other.
+ * Thousands of in-process members that speak the wire protocol to one real agent. They respond to
+ * its probes, push/pulls and direct queries, and refute its suspicions, but never talk to each
+ * other.
  */
 export class SimulatedMembers {
-  /** Tests and benchmarks empty it to measure one command. */
+  /** Tests and benchmarks reset this to measure a single command. */
   exchanges: Exchange[] = [];
   readonly #agent: { readonly host: string; readonly port: number };
   readonly #members = new Map<string, MemberState>();
@@ -77,7 +81,7 @@ export class SimulatedMembers {
   readonly #sockets: UdpSocket[] = [];
   #hasJoined = false;
 
-  /** Resolves when the agent has been sent the list of members. */
+  /** Resolves once the member list has been sent to the agent. */
   static async join(
     agent: Agent,
     names: readonly string[],

@@ -15,7 +15,7 @@ const { queries } = rolloutProtocol(plugin);
 const nothing = async () => undefined;
 const ignore = () => {};
 
-/** A change drains it for a second, but it fetches and installs nothing. */
+/** A resource that drains for one second on each change, but fetches and installs nothing. */
 const shop: ManagedResource = {
   service: 'shop',
   health: undefined,
@@ -29,8 +29,9 @@ const shop: ManagedResource = {
 };
 
 /**
- * Gives a simulated member the app `shop`, with the real rollout engine and lease table. It only answers: it has no disk, verifies no
- * operator, and runs neither anti-entropy nor reconciliation.
+ * Gives a simulated member the `shop` app, backed by the real rollout engine and lease table. The
+ * member is passive. It has no disk, doesn't verify operators, and runs neither anti-entropy nor
+ * reconciliation.
  */
 export async function simulatedTarget(
   member: SimulatedMember,

@@ -3,7 +3,9 @@ import { join } from 'node:path';
 import { freePort } from './ports.ts';
 import { Running, run } from './processes.ts';
 
-/** A real SSH server on a port of this machine, for the user of this process. `more` adds to its configuration. */
+/**
+ * Starts a real SSH server on loopback for the current user. `overrides` extends its configuration.
+ */
 export async function startSshd(
   folder: string,
   more: Readonly<Record<string, string>> = {},
@@ -13,7 +15,7 @@ export async function startSshd(
   const key = join(folder, 'key');
   for (const file of [host, key])
     await run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', file]);
-  // Started by root, OpenSSH's server needs this folder to give up its rights.
+  // When started as root, sshd needs this directory for privilege separation.
   if (process.getuid?.() === 0) mkdirSync('/run/sshd', { recursive: true });
   const settings = {
     ListenAddress: `127.0.0.1:${port}`,

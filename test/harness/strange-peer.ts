@@ -78,7 +78,7 @@ export class StrangePeer {
     for await (const object of decodeMultiStream(socket)) {
       const { Command, Seq } = object as { readonly Command?: string; readonly Seq: number };
       if (Command === command) this.#sendFaultyReply(socket, faultyReply, Seq);
-      // Only headers have a command, not bodies.
+      // Skip request bodies, which have no `Command` field.
       else if (Command !== undefined) socket.write(answer(Seq, '', replies[Command]));
     }
   }

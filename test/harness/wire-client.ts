@@ -1,13 +1,16 @@
 import { connect, type Socket } from 'node:net';
 import { decodeMultiStream, encode } from '@msgpack/msgpack';
 
-/** An object from the agent, or a text that says why there is none: `hung up` or `silence`. */
+/** An object from the agent, or the reason why none arrived: `hung up` or `silence`. */
 export type Received = unknown;
 
 const hungUp = 'hung up';
 const silence = 'silence';
 
-/** An RPC client that sends any MessagePack objects, also invalid requests, and records all replies. */
+/**
+ * An RPC client that sends arbitrary MessagePack objects, including invalid requests, and records
+ * all replies.
+ */
 export class WireClient {
   readonly #socket: Socket;
   readonly #received: Received[] = [];
@@ -85,7 +88,7 @@ export class WireClient {
     return taken;
   }
 
-  /** Returns all objects up to the first pause of `quietMs`. */
+  /** Returns all objects received until the connection has been quiet for `quietMs`. */
   async takeUntilQuiet(quietMs: number): Promise<readonly Received[]> {
     const all: Received[] = [];
     for (;;) {
@@ -96,7 +99,7 @@ export class WireClient {
     }
   }
 
-  /** Returns all objects up to the first that `isLast` accepts, or fewer if the agent sends nothing more in time. */
+  /** Returns all objects up to the first that `isLast` accepts. Stops early on a timeout. */
   async takeUntil(isLast: (received: Received) => boolean): Promise<readonly Received[]> {
     const all: Received[] = [];
     for (;;) {
@@ -122,12 +125,15 @@ export class WireClient {
   }
 }
 
-/** Encodes any value. Integers from 2^32 must be bigints; the library writes such numbers as floats. */
+/**
+ * Encodes any value. Integers of 2^32 and above must be bigints, or the library encodes them as
+ * floats.
+ */
 function encodeWire(value: unknown): Uint8Array {
   return encode(value, { useBigInt64: true });
 }
 
-/** A readable form for `toEqual` and JSON. */
+/** Converts a value to a readable form for `toEqual` and JSON. */
 function show(value: unknown): unknown {
   if (value instanceof Uint8Array) return `bytes ${Buffer.from(value).toString('hex')}`;
   if (typeof value === 'bigint') return String(value);

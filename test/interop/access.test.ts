@@ -6,7 +6,7 @@ const serf = serfUnderTest();
 
 afterEach(endAll);
 
-test("Serf's command line reads without a token, shows refusals, and uses a token", async () => {
+test("Serf's CLI reads without a token, shows denials, and uses a token", async () => {
   const agent = await Agent.start(tserf, { node: 'a', flags: ['-rpc-anonymous=read'] });
   const address = `-rpc-addr=${agent.rpc}`;
   const made = await call(tserf, 'token', 'temporary', address, '-permissions=event');
@@ -14,7 +14,7 @@ test("Serf's command line reads without a token, shows refusals, and uses a toke
 
   expect(await call(serf, 'members', address)).toMatchObject({ code: 0 });
   expect(await call(serf, 'event', address, token, 'restart')).toMatchObject({ code: 0 });
-  // Serf waits for the body of some replies, also after an error.
+  // Serf waits for the body of some replies even after an error.
   for (const line of ['event restart', 'keys -list', 'join a', 'query load', `info ${token}`]) {
     const [command = '', ...rest] = line.split(' ');
     const { code, stdout, stderr } = await call(serf, command, address, ...rest);

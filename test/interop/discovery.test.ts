@@ -8,7 +8,7 @@ const serf = serfUnderTest();
 
 afterEach(endAll);
 
-test('tserf and Serf discover each other by mDNS, but no agent of another cluster', async () => {
+test('tserf and Serf discover each other by mDNS, but not agents of another cluster', async () => {
   // Unique, since other agents on this machine can receive the mDNS queries.
   const cluster = `interop-${randomUUID()}`;
   const flags = ['-iface=lo', `-discover=${cluster}`];

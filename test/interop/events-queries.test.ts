@@ -63,7 +63,7 @@ test.each(plainAndEncrypted)(
     const query = await cluster.query('size', 'x'.repeat(50_000), options);
     const { responses, early } = await query.finished;
 
-    // Scripts get the payload with a line feed behind it.
+    // Scripts receive the payload with a trailing newline.
     expect(responses.map(({ from, text }) => [from, text.trim()])).toEqual([['theirs', '50001']]);
     expect(early).toBe(true);
     await endAll();
@@ -109,7 +109,10 @@ describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags }) => {
     for (const each of all) each.answer = ({ payload }) => `${each.agent.node}:${hex(payload)}`;
 
     for (const { agent, client } of all) {
-      /** Repeats the query until gossip reaches all members: push/pulls do not transfer queries. */
+      /**
+       * Retries the query until gossip reaches all members, because push/pull doesn't carry
+       * queries.
+       */
       const expectResponsesFrom = async (wanted: readonly string[], options: QueryOptions) => {
         const isAcked = options.requestAck !== false;
         const expected = {
@@ -145,7 +148,7 @@ describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags }) => {
     }
   });
 
-  test('`serf query` prints the whole of a 100 kB response from tserf', async () => {
+  test('`serf query` prints a 100 kB response from tserf in full', async () => {
     const [mine] = await listenToAll([ours(agents)[1]]);
     const large = Array.from({ length: 20_000 }, (_, index) => `${10_000 + (index % 90_000)}`).join(
       '',
@@ -154,7 +157,7 @@ describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags }) => {
 
     for (const asker of [theirs(agents)[0], ours(agents)[0]]) {
       const flags = [`-rpc-addr=${asker.rpc}`, '-format=json', '-no-ack', '-timeout=3s'];
-      // Gossip can miss a member: repeat the query.
+      // Retry the query, because gossip can miss a member.
       await eventually(
         async () => {
           const { code, stdout } = await call(serf, 'query', ...flags, 'dump');
@@ -200,7 +203,9 @@ test('key changes from tserf and from Serf reach all agents and their keyring fi
     [lastOf(agents, tserf), keys[1], keys[2]],
   ] as const) {
     const { client } = all.find(({ agent }) => agent === initiator) as Listening;
-    /** Repeats a key command until all members respond: it is a query, and gossip can miss a member. */
+    /**
+     * Retries a key command until all members respond. It is a query, and gossip can miss a member.
+     */
     const untilAllRespond = (run: () => Promise<KeyReport>) =>
       eventually(
         async () => {

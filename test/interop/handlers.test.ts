@@ -65,10 +65,13 @@ class TestCluster {
       flags.push(`-config-file=${file}`);
     }
     this.#tested = await Agent.start(this.#line, { node: 'nodeA', tags, flags });
-    this.#keepLog(this.#tested.rpc).catch(() => {}); // It ends with the agent.
+    this.#keepLog(this.#tested.rpc).catch(() => {}); // The stream closes when the agent stops.
   }
 
-  /** Over RPC, records arrive whole. On its output, Serf writes them in pieces, with others between these. */
+  /**
+   * Reads the log over RPC, where records arrive whole. On stdout, Serf writes them in pieces that
+   * can interleave.
+   */
   async #keepLog(address: string): Promise<void> {
     await using client = await Client.connect({ address });
     for await (const record of await client.monitor('DEBUG')) this.#log.push(record);
@@ -119,7 +122,7 @@ class TestCluster {
     expect(await peer.join(this.#testedAgent())).toMatchObject({ code: 0 });
   }
 
-  /** Sends several tag changes without a pause. */
+  /** Sends several tag changes in quick succession. */
   async changeTags(
     node: string,
     ...changes: readonly Parameters<Client['updateTags']>[0][]
@@ -244,8 +247,9 @@ test('tserf passes handlers the same input and environment as Serf, for every ev
 test('handlers receive the same sequence of member events as with Serf', async () => {
   const clusters = [new TestCluster(serf), new TestCluster(tserf)];
   const both = <T>(work: (cluster: TestCluster) => Promise<T>) => Promise.all(clusters.map(work));
-  // Both programs look every 15 seconds for members to reap. A member that left must stay until it joins again, and the
-  // failure and the removal of a member must not be coalesced into one event, which can happen within 3 seconds.
+  // Both agents reap members every 15 seconds. A member that left must remain until it rejoins, and
+  // a member's failure and removal must not be coalesced into one event, which can happen within 3
+  // seconds.
   const config = { reconnect_timeout: '5s' };
   await both((cluster) => cluster.start([cluster.sequence()], config));
   const events: string[] = [];
@@ -330,7 +334,7 @@ test('tserf responds to queries with the same script output as Serf', async () =
     'query:error=echo on the other channel >&2',
     'query:input=cat',
     'query:late=sleep 2; echo late',
-    // The largest response that fits next to a node name of five bytes.
+    // The largest response that fits alongside a five-byte node name.
     'query:fits=head -c 978 /dev/zero | tr "\\0" x',
   ];
   await Promise.all(clusters.map((cluster) => cluster.start(handlers)));

@@ -30,7 +30,8 @@ const leaveRepairMs = 90_000;
 const forms = [...plainAndEncrypted, { form: 'uncompressed', flags: ['-disable-compression'] }];
 
 describe.each(forms)('a mixed $form cluster', ({ form, flags }) => {
-  // Joining shows that a form works on the wire. Failures and leaves are the same in every form.
+  // The join test covers the wire format of each variant. Failures and leaves behave the same in
+  // all of them.
   const repeat = { tags: form === 'encrypted' ? [] : ['nightly'] };
 
   test('joins in both directions and agrees on members and tags', async () => {
@@ -81,7 +82,7 @@ describe.each(forms)('a mixed $form cluster', ({ form, flags }) => {
       const leaver = ours(agents)[1];
       const [theirFirst] = theirs(agents);
 
-      // Connect first: a new process for each command could start too late.
+      // Connect first, because spawning a process for each command could take too long.
       const [asking, joining] = await Promise.all(
         [leaver, theirFirst].map(({ rpc }) => Client.connect({ address: rpc })),
       );

@@ -8,7 +8,7 @@ const serf = serfUnderTest();
 
 afterEach(endAll);
 
-test('handlers -all lists the handlers of tserf agents, and names the agents of Serf', async () => {
+test('handlers -all lists the handlers of tserf agents, and identifies Serf agents', async () => {
   const agents = await startJoined(1, ['-event-handler=user:deploy=true']);
 
   const { stdout } = await call(tserf, 'handlers', '-all', `-rpc-addr=${ours(agents)[0].rpc}`);
@@ -48,7 +48,7 @@ describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags }) => {
     );
 
     for (const { agent, line } of changes) {
-      // Gossip can miss a member, also in clusters of Serf agents only.
+      // Gossip can miss a member, even in Serf-only clusters.
       await eventually(
         async () => {
           const { code, stdout } = await ask(agent, line, 'reachability');

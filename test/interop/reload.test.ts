@@ -39,7 +39,7 @@ async function reloads(line: CommandLine) {
       () => expect(messages().length, lastWords([agent])).toBeGreaterThan(before + 1),
       { withinMs: 60_000 },
     );
-    // Further messages follow immediately.
+    // Any additional messages follow immediately.
     await new Promise((resolve) => setTimeout(resolve, 1_000));
     return messages().slice(before);
   };

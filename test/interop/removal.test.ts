@@ -55,7 +55,7 @@ describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags: form }) =
         60_000,
       );
       const without = { ...statuses(others, 'alive'), ...statuses(cutOff, 'failed') };
-      // Gossip can miss a member, and no push/pull repairs a missed prune: repeat it.
+      // Retry, because gossip can miss a member and push/pull doesn't repair a missed prune.
       await eventually(
         async () => {
           await remove('-prune');
@@ -72,7 +72,7 @@ describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags: form }) =
       );
       for (const agent of joined)
         expect(await agent.join(here[0] as Agent)).toMatchObject({ code: 0 });
-      // New members do not learn of members that failed before.
+      // New members don't learn about members that failed before they joined.
       await allSee(joined, statuses([...here, ...joined], 'alive'));
       await allSee(here, { ...without, ...statuses(joined, 'alive') });
 

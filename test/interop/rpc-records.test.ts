@@ -22,13 +22,16 @@ const hasSender = (record: Received) => (record as { readonly From?: string }).F
 /** Serf answers a `stream` request a moment before the stream receives events. */
 const streamDelayMs = 200;
 
-/** The answer to a rejected query is its only record. */
+/** A rejected query has no records other than its reply. */
 const isEndOfQuery = (record: Received) => {
   const { Type: type, Error: error = '' } = record as Readonly<Record<string, string | undefined>>;
   return type === 'done' || error !== '';
 };
 
-/** The answer to a query, its records in a fixed order, and the end record. A header precedes each record. */
+/**
+ * The reply to a query, its records in a fixed order, and the final record. A header precedes each
+ * record.
+ */
 async function queryResult(asker: WireClient): Promise<readonly Received[]> {
   const [answer, ...rest] = await asker.takeUntil(isEndOfQuery);
   const records = rest.filter((_, index) => index % 2 === 1);
@@ -84,7 +87,8 @@ describe('streams', () => {
       const received: Received[] = await all((listener, type) =>
         listener.ask('stream', 50, { Type: type }, 1),
       );
-      // The agent delays member events to coalesce them. Its own join arrives late, or was there before the listeners.
+      // The agent delays member events to coalesce them, so its own join event may or may not reach
+      // the listeners.
       await sleep(1_500);
       await all((listener) => listener.takeUntilQuiet(1_000));
       const event = { Payload: bytes('abc'), Coalesce: false };
@@ -190,7 +194,7 @@ describe('queries', () => {
         await respond(2, bytes('again')),
         await queryResult(asker),
       );
-      // The deadline of the responding side is a moment later.
+      // The responder's deadline is slightly later.
       await sleep(streamDelayMs);
       received.push(await respond(1, bytes('late')), await respond(2, bytes('late')));
       return received;

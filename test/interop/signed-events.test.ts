@@ -44,7 +44,7 @@ async function ask(through: Agent, ...args: readonly string[]): Promise<string> 
   return (await call(tserf, 'query', `-rpc-addr=${through.rpc}`, to, ...wait, ...args)).stdout;
 }
 
-test('Serf passes on a query that is signed with a certificate', async () => {
+test('Serf forwards a query that is signed with a certificate', async () => {
   const answers = await ask(old, `-identity=${bob.path}`, '-trust-domain=test', 'hello', 'hi');
 
   expect(answers).toContain("Response from 'web': bob@example.com says hi");
@@ -59,7 +59,7 @@ test('the signature of an RSA key, which is too large for gossip, reaches the no
   expect(answers).toContain('rsa says hi');
 });
 
-test('an event needs the signature of somebody with the role, and each one is recorded', async () => {
+test('an event must be signed by someone with the role, and each one is recorded', async () => {
   const send = (...args: readonly string[]) =>
     call(tserf, 'event', `-rpc-addr=${web.rpc}`, '-wait', '-to=name=web', ...args);
 
@@ -82,7 +82,7 @@ test('an event needs the signature of somebody with the role, and each one is re
   ]);
 });
 
-test('a recorded query is refused with another payload, and when it comes again after a crash', async () => {
+test('a recorded query is rejected with a different payload, and when replayed after a crash', async () => {
   const sha256 = payloadHash(Buffer.from('hi'));
   const order = ada.sign({ action: 'query', resource: 'hello', sha256 });
   const replay = (payload: string) => {

@@ -82,7 +82,7 @@ describe.each(restarts)('$what', ({ before, after }) => {
   });
 });
 
-test('Serf ignores the notes of tserf about failed members in a snapshot', async () => {
+test("Serf ignores tserf's snapshot entries about failed members", async () => {
   const { peer, node } = await clusterOfTwo(tserf);
   await peer.kill();
   const note = new RegExp(`^not-alive: peer\\n# failed: peer ${peer.gossip}$`, 'm');
@@ -114,7 +114,7 @@ function restart(line: CommandLine, { node, gossip }: Agent, ...flags: string[])
   return Agent.start(line, { node, gossipPort, flags: [`-snapshot=${snapshot}`, ...flags] });
 }
 
-/** Stops an agent with SIGTERM, without a leave. */
+/** Stops an agent with SIGTERM, without leaving the cluster. */
 async function stop(agent: Agent): Promise<void> {
   // Agents write their snapshot with a delay of up to half a second.
   await new Promise((resolve) => setTimeout(resolve, 700));

@@ -17,7 +17,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-test('an event for some members reaches those that run tserf, and a query those of Serf, too', async () => {
+test('a targeted event reaches only tserf members, while a query also reaches Serf members', async () => {
   const [web, db, old] = await Promise.all([
     Agent.start(tserf, { node: 'web', tags: { role: 'web' }, flags: eventsTo('web') }),
     Agent.start(tserf, { node: 'db', tags: { role: 'db' }, flags: eventsTo('db') }),
@@ -25,7 +25,7 @@ test('an event for some members reaches those that run tserf, and a query those 
   ]);
   for (const peer of [db, old]) expect(await peer.join(web)).toMatchObject({ code: 0 });
 
-  // The event is sent through an agent of Serf, which only passes it on.
+  // The event is sent through a Serf agent, which only forwards it.
   const event = (...args: readonly string[]) =>
     call(tserf, 'event', `-rpc-addr=${old.rpc}`, ...args);
   const some = await event('-to=role=web', 'some', 'v1');
@@ -51,7 +51,7 @@ test('an event for some members reaches those that run tserf, and a query those 
   expect(asked.stdout).toContain('Total Acks: 2\n');
 });
 
-/** A handler for everything but members, which records what it gets. */
+/** A handler that records everything except member events. */
 function eventsTo(node: string): readonly string[] {
   const script = `echo $SERF_EVENT $SERF_USER_EVENT$SERF_QUERY_NAME $(cat) >>${join(folder, node)}`;
   return [`-event-handler=user,query=${script}`];

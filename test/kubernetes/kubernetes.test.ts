@@ -8,7 +8,7 @@ import { Guide } from '../harness/guide.ts';
 import { Machine } from '../harness/machine.ts';
 import { endAll } from '../harness/processes.ts';
 
-// The tests continue one another, on one cluster.
+// The tests share one cluster and build on each other.
 vi.setConfig({ testTimeout: 900_000 });
 
 let dir: string;

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Starts Kubernetes with one node on a Machine of test/harness/machine.ts, and returns when the node is ready.
+# Starts single-node Kubernetes on a Machine (test/harness/machine.ts) and waits until the node is ready.
 # It has no kube-proxy, which headless Services don't need. Logs are in /var/log.
 set -euo pipefail
 
@@ -20,7 +20,7 @@ wait_for() {
   "$@"
 }
 
-# The kubelet would set these for the real machine, so show it files that already have its values.
+# The kubelet would set these on the host, so give it stand-in files that already contain the expected values.
 for setting in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 \
   kernel/keys/root_maxkeys=1000000 kernel/keys/root_maxbytes=25000000; do
   file=$(mktemp -p /run)

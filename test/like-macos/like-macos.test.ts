@@ -3,7 +3,9 @@ import { afterAll, expect, test } from 'vitest';
 import { root } from '../../tools/setup.mjs';
 import { endAll, run } from '../harness/processes.ts';
 
-/* What a developer on a Mac runs first, under the conditions of tools/like-macos.sh. */
+/*
+ * Runs a new developer's first commands in the simulated macOS environment of tools/like-macos.sh.
+ */
 
 afterAll(endAll);
 
@@ -32,7 +34,7 @@ test('an example runs with all its machines on 127.0.0.1', async () => {
   expect(stdout).toContain('chat message: web: 1 of 2 serving; down on web-1');
 });
 
-test('an example that needs more addresses says how to add them, before it builds', async () => {
+test('an example that needs more addresses explains how to add them before it builds', async () => {
   const example = [process.execPath, join(root, 'tools/example.mjs'), 'dns'];
 
   const { code, stdout, stderr } = await likeMacos('env', '-u', 'TSERF_IS_BUILT', ...example);

@@ -1,4 +1,5 @@
-// Plugins and commands with a globally installed tserf. All files are outside of the repository, so no `node_modules` is above them.
+// Tests plugins and commands with a globally installed tserf. All files are outside the repository,
+// so there is no `node_modules` above them.
 import {
   existsSync,
   mkdirSync,
@@ -95,7 +96,9 @@ function writeFiles(dir: string, files: Readonly<Record<string, string>>): strin
   return dir;
 }
 
-/** Writes a configuration with one handler, and other files beside it. Returns its path. */
+/**
+ * Writes a configuration with one handler, plus any other files next to it, and returns its path.
+ */
 function configure(entry: object, files: Readonly<Record<string, string>> = {}): string {
   const dir = mkdtempSync(join(workshop, 'config-'));
   const config = JSON.stringify({ data_dir: join(dir, 'data'), handlers: [entry] });
@@ -155,7 +158,7 @@ test('the package of docs/guides/writing-commands.md adds a signed command', asy
   expect(tested.code, tested.stdout).toBe(0);
 });
 
-// Node.js 20 has another API for hooks than newer versions.
+// Node.js 20 has a different hooks API than newer versions.
 const nodes = newestNodeIsMissing() ? [process.execPath] : [process.execPath, newestNodePath];
 
 describe.each(nodes)('with %s', (node) => {
@@ -180,7 +183,7 @@ describe.each(nodes)('with %s', (node) => {
   test.each([
     ['npm', global],
     ['a system package', packaged],
-  ])('a lone plugin file and its job import the packages installed by %s', async (_, line) => {
+  ])('a standalone plugin file and its job import the packages installed by %s', async (_, line) => {
     const agent = await startAgent(line, configure({ use: './plugin.mjs' }, loneFiles));
 
     const copies = countCopies(await loadedModules(agent.process));
@@ -188,11 +191,11 @@ describe.each(nodes)('with %s', (node) => {
     expect(copies).toEqual({ zod: 1, engine: 1, core: 1, agent: 1, signing: 1 });
   });
 
-  test('a lone plugin file runs in a thread', async () => {
+  test('a standalone plugin file runs in a thread', async () => {
     await startAgent(global, configure({ use: './plugin.mjs', thread: true }, loneFiles));
   });
 
-  test('a plugin package that is installed globally runs', async () => {
+  test('a globally installed plugin package runs', async () => {
     await startAgent(global, configure({ use: 'greet' }));
   });
 
@@ -214,7 +217,7 @@ describe.each(nodes)('with %s', (node) => {
     expect(stdout + stderr).toContain("Cannot find package '@tserf/extra'");
   });
 
-  test('tserf config check checks the options of a lone plugin file', async () => {
+  test('tserf config check validates the options of a standalone plugin file', async () => {
     const file = configure({ use: './plugin.mjs', with: { greting: 'hi' } }, loneFiles);
 
     const { code, stdout, stderr } = await tserf('config', 'check', file);
@@ -223,7 +226,7 @@ describe.each(nodes)('with %s', (node) => {
     expect(code).toBe(1);
   });
 
-  test('tserf dev runs a lone plugin file', async () => {
+  test('tserf dev runs a standalone plugin file', async () => {
     const file = join(writeFiles(mkdtempSync(join(workshop, 'dev-')), loneFiles), 'plugin.mjs');
     const args = ['dev', '-nodes=1', '-plain', `-use=${file}`];
     for (const kind of ['gossip', 'rpc', 'http']) args.push(`-${kind}-port=${await freePort()}`);
@@ -240,7 +243,7 @@ describe.each(nodes)('with %s', (node) => {
   test.each([
     ['plugin', () => ['config', 'check', configure({ use: 'future' })]],
     ['command', () => ['future']],
-  ])('a %s that needs another version is refused with both versions', async (_, args) => {
+  ])('a %s that requires a different version is rejected, and the error shows both versions', async (_, args) => {
     const { code, stdout, stderr } = await tserf(...args());
 
     expect(stdout + stderr).toMatch(

@@ -9,7 +9,7 @@ import { pack, published, withDependencies } from '../harness/pack.ts';
 import { freePort } from '../harness/ports.ts';
 import { endAll, type Finished, run } from '../harness/processes.ts';
 
-/** Packs every published package and installs it into an empty folder. */
+/** Packs every published package and installs it into an empty directory. */
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const tool = (path: string) => join(root, 'node_modules', ...path.split('/'));
@@ -52,7 +52,7 @@ describe.each(published)('$name', ({ dir, name }) => {
     expect(attw.code, attw.stdout + attw.stderr).toBe(0);
   });
 
-  test('installs into an empty folder, where the first example of its README runs', async () => {
+  test('installs into an empty directory, where the first example in its README runs', async () => {
     const home = await install(name);
 
     const example = firstExample(readFileSync(join(root, 'packages', dir, 'README.md'), 'utf8'));
@@ -74,7 +74,7 @@ describe.each(published)('$name', ({ dir, name }) => {
 test.each([
   ['aws', ['ls'], 'tag_key=cluster tag_value=web'],
   ['docker', ['cluster', 'ls'], 'label=app=web'],
-])('tserf comes without the tools for %s, and says how to get them', async (name, args, keys) => {
+])('tserf ships without the tools for %s, and explains how to install them', async (name, args, keys) => {
   const home = await install('tserf');
   const tools = `@tserf/${name}-tools`;
 
@@ -133,18 +133,19 @@ test('an installed agent serves the dashboard', async () => {
   expect(await (await fetch(`http://${address}/page.js`)).text()).toContain('Live from');
 });
 
-test('a server that runs an agent installs few packages of others', async () => {
+test('an agent-only installation has few third-party packages', async () => {
   const home = await install('tserf');
 
   const lock = readFileSync(join(home, 'node_modules', '.package-lock.json'), 'utf8');
   const names = Object.keys(JSON.parse(lock).packages);
   const others = names.filter((path) => !/node_modules\/(@tserf\/[^/]+|tserf)$/.test(path));
-  // Eight of them encrypt secrets: age-encryption and what it needs. Three are croner, p-limit and its queue. Three are socks and its two.
-  // Four read releases and show changes: ignore, yauzl, pend and diff.
+  // Eight are for encrypting secrets (age-encryption and its dependencies). Three are croner,
+  // p-limit and its queue. Three are socks and its dependencies. Four are for reading releases and
+  // showing diffs (ignore, yauzl, pend and diff).
   expect(others.length).toBeLessThanOrEqual(45);
 });
 
-/** Installs a package into a folder of its own, once, and returns the folder. */
+/** Installs a package into its own directory, once, and returns that directory. */
 async function install(name: string): Promise<string> {
   const home = join(workshop, `home-${name.replace('/', '-')}`);
   if (existsSync(home)) return home;
@@ -178,7 +179,8 @@ async function runTyped(home: string, code: string): Promise<Finished> {
   if (compiled.code !== 0) return compiled;
   // Readers also paste it into a JavaScript file, and the compiler would hide syntax that Node.js 20 lacks.
   expect(code).not.toMatch(/^\s*(await )?using /m);
-  // Without credentials, the AWS SDK would ask an address outside of this machine.
+  // Otherwise, the AWS SDK would contact the instance metadata service when it finds no
+  // credentials.
   const environment = { AWS_EC2_METADATA_DISABLED: 'true' };
   return run(process.execPath, [join(home, 'example.js')], environment);
 }

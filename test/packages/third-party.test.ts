@@ -1,4 +1,5 @@
-// The example plugin package, installed the way its users would: packed, beside a packed and globally installed tserf.
+// Tests the example plugin package as users would install it: from a tarball, next to a globally
+// installed tserf.
 import {
   mkdirSync,
   mkdtempSync,
@@ -93,7 +94,7 @@ afterAll(async () => {
   rmSync(workshop, { recursive: true, force: true });
 });
 
-test('the package brings no dependencies, and its command has help and completion', async () => {
+test('the package has no dependencies, and its command has help and completion', async () => {
   expect(readdirSync(join(modules, plugin))).not.toContain('node_modules');
   expect((await tserf('-h')).stderr).toMatch(/flag +Rolls out feature flags/);
   expect((await tserf('flag kill -h')).stderr).toContain('-identity');
@@ -170,7 +171,7 @@ test("the dashboard shows the rollout kind, and another node's timeline entry", 
   );
 });
 
-test("a failing service check sets the node's down tag, and says why", async () => {
+test("a failing service check sets the node's down tag, and reports the reason", async () => {
   writeFileSync(flagFile('web-3'), '{');
 
   await eventually(

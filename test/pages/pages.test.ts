@@ -6,8 +6,8 @@ import { play, type Reading } from '../harness/page-player.ts';
 import { pages } from '../harness/pages.ts';
 
 /*
- * Runs the commands and programs of every documentation page as printed, and compares their output.
- * Each page gets two simulated machines. Blocks that are not run state the reason.
+ * Runs the commands and scripts on every documentation page as printed, and compares their output.
+ * Each page gets two simulated machines. Every skipped block has a stated reason.
  */
 
 const untilUp = 'until tserf members; do sleep 1; done';

@@ -20,7 +20,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-test('an agent ends soon after its leave, even if a file never answers', async () => {
+test('an agent exits soon after leaving, even if a file read hangs', async () => {
   const pipe = join(folder, 'pipe');
   execFileSync('mkfifo', [pipe]);
   writeFileSync(
@@ -92,7 +92,7 @@ test('a misbehaving plugin stops neither the agent nor the other plugins', async
   expect(await agent.process.exited).toBe(0);
 });
 
-test('a plugin with a thread harms neither the agent nor the other plugins, and handlers tells what happened', async () => {
+test('a threaded plugin harms neither the agent nor other plugins, and handlers reports what happened', async () => {
   const release = join(folder, 'release');
   const plugins = {
     blocked: `const { existsSync } = process.getBuiltinModule('fs'); while (!existsSync('${release}'));`,
@@ -163,7 +163,7 @@ test('a plugin with a thread harms neither the agent nor the other plugins, and 
   expect(await agent.process.exited).toBe(0);
 });
 
-test('config check ends although a plugin has left a timer', async () => {
+test('config check exits even if a plugin leaves a timer running', async () => {
   const plugin = 'setInterval(() => {}, 1_000); export default { name: "timer", onUser() {} };';
   writeFileSync(join(folder, 'timer.mjs'), plugin);
   const file = join(folder, 'agent.yaml');

@@ -15,7 +15,10 @@ afterEach(() => fleet.end());
 
 const accept = '-new-recipients=accept';
 
-/** The app records its secrets at each start. It is unhealthy, and prints `TOKEN`, if that contains the name of its node. */
+/**
+ * The app records its secrets on each start. If `TOKEN` contains the node's name, the app prints it
+ * and is unhealthy.
+ */
 function startWeb(name: string): Promise<void> {
   const notes = {
     dir: fleet.path(name, 'notes'),
@@ -52,7 +55,7 @@ const deploy = () => fleet.run(balancer, 'deploy', 'notes', '1', fleet.writeRele
 
 const status = () => fleet.run(balancer, 'deploy', 'status');
 
-/** Apart from the app's own record. */
+/** Excludes the app's own record. */
 function filesWith(text: string, ...names: readonly string[]): string[] {
   const args = ['-rlsF', '--exclude=starts', text, ...names.map((name) => fleet.path(name))];
   return spawnSync('grep', args, { encoding: 'utf8' }).stdout.split('\n').filter(Boolean);
@@ -109,7 +112,7 @@ test('a new server waits, drained, for a grant', { tags: ['nightly'] }, async ()
     expect(startsOn(name)).toEqual(['swordfish marlin']);
 });
 
-test('a node that was away restarts once with all changes', { tags: ['nightly'] }, async () => {
+test('a node that was offline restarts once with all changes', { tags: ['nightly'] }, async () => {
   await succeeds(set('TOKEN=swordfish-1\nOTHER=marlin', accept));
   await succeeds(deploy());
   await fleet.retire('web-2');

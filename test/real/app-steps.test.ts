@@ -11,7 +11,7 @@ afterAll(() => site.end());
 const migrations = join(site.folder, 'migrations');
 const gate = join(site.folder, 'gate');
 
-/** The migration of the release `slow` outlasts its time limit. */
+/** The migration of the `slow` release exceeds its timeout. */
 const commands = {
   migrate: `basename "$PWD" >> ${migrations}; case "$PWD" in *slow) sleep 600;; esac`,
   command_timeout: '15s',
@@ -31,7 +31,8 @@ test('a version migrates once, a restart keeps it, and a new node starts it afte
     result: { code: 'migration_interrupted', migration: { state: 'unknown' } },
   });
 
-  // The file takes long on the new node, and its reload fails, because nothing runs yet.
+  // The file is slow to install on the new node, and its reload fails because nothing is running
+  // yet.
   const validate = `until [ -e ${gate} ]; do sleep 0.2; done`;
   await site.start(['web-3'], {
     commands,

@@ -9,13 +9,13 @@ import { freePort } from '../harness/ports.ts';
 import { generous, type NodeSettings, Site } from './site.ts';
 import { get, Traffic } from './traffic.ts';
 
-/** In the order in which they change. */
+/** In rollout order. */
 export const webs = ['web-1', 'web-2', 'web-3'] as const;
 export const coordinator = 'web-3';
-/** Its agent also looks after HAProxy. */
+/** This node's agent also manages HAProxy. */
 const balancer = 'web-2';
 
-/** What a node does during a rollout, in this order. */
+/** The phases that a node goes through during a rollout, in order. */
 export type Phase =
   | 'fetching'
   | 'installing'
@@ -27,18 +27,18 @@ export type Phase =
 
 export type Moment = readonly [name: string, phase: Phase, version: string];
 
-/** Lets a node go on. With the status 500, its command fails. */
+/** Lets a held node continue. Status 500 makes its command fail. */
 type Resume = (status?: number) => void;
 
-/** Asks less often, because several sites run at the same time. */
+/** Polls less often, because several sites run concurrently. */
 export const patient = { ...generous, everyMs: 250 };
 
 /** Three web servers behind HAProxy, under steady load. A test can hold a node in each phase of a rollout. */
 export class BusySite extends Site {
   #traffic: Traffic | undefined;
-  /** By the path that a command requests. */
+  /** Keyed by the path that a command requests. */
   readonly #holds = new Map<string, ((response: ServerResponse) => void)[]>();
-  /** The commands of the app report here, and wait for the answer. */
+  /** The app's commands check in here and block until they get a response. */
   readonly #gate = createServer(({ url = '' }, response) => {
     const hold = this.#holds.get(url)?.shift();
     if (hold === undefined) response.end();
@@ -50,7 +50,7 @@ export class BusySite extends Site {
     return this.#traffic;
   }
 
-  /** Starts everything, with the release `first`. */
+  /** Starts everything and deploys the `first` release. */
   async open(settingsOf: (name: string) => NodeSettings = () => ({})): Promise<void> {
     const gatePort = await freePort();
     this.#gate.listen(gatePort, '127.0.0.1');
@@ -75,13 +75,13 @@ export class BusySite extends Site {
     await this.startTraffic();
   }
 
-  /** Begins as soon as HAProxy has a server. */
+  /** Starts sending requests as soon as HAProxy has a server. */
   async startTraffic(): Promise<void> {
     await eventually(() => get(this.haproxy.port), patient);
     this.#traffic = new Traffic(this.haproxy.port, { path: '/slow', everyMs: 100 });
   }
 
-  /** Deploys a new release to one node after another. Resolves when the command exits. */
+  /** Deploys a new release one node at a time. Resolves when the command exits. */
   release(version: string, about?: object) {
     const source = this.writeRelease(version, about);
     // These files make fetching and installing last long enough to be interrupted.
@@ -91,7 +91,10 @@ export class BusySite extends Site {
     return this.run(coordinator, 'deploy', 'shop', version, source, ...flags);
   }
 
-  /** Call it before the node gets there. Resolves when it is in this phase. It stays there if the phase runs a command. */
+  /**
+   * Resolves when the node reaches this phase, so call it beforehand. If the phase runs a command,
+   * the node is held there.
+   */
   async hold(name: string, phase: Phase, version: string): Promise<Resume> {
     switch (phase) {
       case 'fetching': {
@@ -123,7 +126,7 @@ export class BusySite extends Site {
     }
   }
 
-  /** Makes the command `after` of this release fail on one node. */
+  /** Makes this release's `after` command fail on one node. */
   fail(name: string, version: string): void {
     this.#holds.set(`/${name}/after/${version}`, [(response) => response.writeHead(500).end()]);
   }
@@ -138,14 +141,14 @@ export class BusySite extends Site {
     });
   }
 
-  /** Cuts the power of a node at each of these moments, and starts it again. */
+  /** Simulates a power loss on a node at each of these points, and restarts it. */
   async killAt(victim: string, ...moments: readonly Moment[]): Promise<void> {
     const holdNext = (index: number) => moments[index] && this.hold(...moments[index]);
     let held = holdNext(0);
     for (const [index, [name]] of moments.entries()) {
       const resume = await held;
       await this.cutPower(victim);
-      // Its commands end with a node. Those of other nodes go on.
+      // A node's commands die with it, while those on other nodes continue.
       held = holdNext(index + 1);
       resume?.(name === victim ? 500 : 200);
       await Promise.all([this.#boot(victim), held]).catch((error) => {
@@ -154,13 +157,13 @@ export class BusySite extends Site {
     }
   }
 
-  /** Begins with the errors of the coordinator, which are rarely among its last lines. */
+  /** Starts with the coordinator's errors, which are rarely among its last log lines. */
   override report(result?: unknown): string {
     const errors = this.agent(coordinator).process.stdout.match(/.*\[ERR\] agent.*\n/g) ?? [];
     return errors.join('') + super.report(result);
   }
 
-  /** Waits for the end of the rollout of a version. */
+  /** Waits for a version's rollout to finish. */
   resultOf(version: string): Promise<HistoryEntry['result']> {
     const ask = async () => {
       const { result } = await this.run(coordinator, 'history');
@@ -171,7 +174,10 @@ export class BusySite extends Site {
     return eventually(ask, { ...generous, everyMs: 1_000 });
   }
 
-  /** Waits until all nodes are in use with this version, and no rollout runs. No request may have been lost. */
+  /**
+   * Waits until all nodes are serving this version and no rollout is running. Asserts that no
+   * request was lost.
+   */
   async settles(version: string): Promise<void> {
     const isSettled = async () => {
       const { code, result } = await this.run(balancer, 'deploy', 'status', 'shop');
@@ -198,7 +204,7 @@ export class BusySite extends Site {
     expect(this.traffic.failures, this.report()).toEqual([]);
   }
 
-  /** Unlike `end`, it leaves the processes of other sites alone. */
+  /** Unlike `end`, this leaves other sites' processes running. */
   async close(): Promise<void> {
     await this.#traffic?.stop();
     this.#gate.close().closeAllConnections();

@@ -72,7 +72,7 @@ async function startCache(name: string): Promise<void> {
   caches.push({ name, port, member });
 }
 
-/** Waits until twemproxy was restarted with these servers. */
+/** Waits until twemproxy has been restarted with these servers. */
 async function proxyUses(servers: string): Promise<void> {
   await eventually(
     async () => {
@@ -84,7 +84,7 @@ async function proxyUses(servers: string): Promise<void> {
   );
 }
 
-/** Writes all keys through twemproxy. Resolves to the server of each. */
+/** Writes all keys through twemproxy. Resolves to the server that holds each key. */
 async function placeKeys(): Promise<Map<string, string>> {
   for (const { port } of caches) await redis(port, 'flushall');
   await redis(proxyPort, 'mset', ...keys.flatMap((key) => [key, 'value']));
@@ -100,7 +100,7 @@ async function redis(port: number, ...command: readonly string[]): Promise<strin
   return (await run('redis-cli', ['-p', String(port), ...command])).stdout.trim();
 }
 
-/** The port is free when the old process has ended. */
+/** The port is free only once the old process has exited. */
 function restartScript(statsPort: number): string {
   return `
 if test -e ${folder}/pid; then

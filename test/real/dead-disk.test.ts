@@ -18,7 +18,10 @@ import { eventually } from '../harness/eventually.ts';
 import { Running } from '../harness/processes.ts';
 import { generous, Site } from './site.ts';
 
-/** The network disk is a file system in user space. While its process is stopped, each system call on it waits, as with NFS. */
+/**
+ * The network disk is a FUSE file system. While its process is suspended, every system call on it
+ * blocks, as with NFS.
+ */
 
 const site = new Site();
 const folder = mkdtempSync(join(tmpdir(), 'tserf-disk-'));
@@ -34,7 +37,7 @@ afterAll(async () => {
 });
 
 test.runIf(existsSync('/dev/fuse'))(
-  'a dead disk costs only the apps, files and scripts on it, until it is back',
+  'a hung disk affects only the apps, files and scripts on it, until it recovers',
   async () => {
     for (const path of [server, mounted]) mkdirSync(path, { recursive: true });
     writeFileSync(join(server, 'script'), '#!/bin/sh\n', { mode: 0o755 });
@@ -49,7 +52,7 @@ test.runIf(existsSync('/dev/fuse'))(
     });
     const run = (...args: string[]) => site.run('web-1', ...args);
     await site.deploy('web-1', '1');
-    // More than Node.js has threads for files.
+    // More files than the Node.js thread pool has threads.
     for (const name of 'abcde') await site.push('web-1', `/shop/${name}.conf`, name);
     const complaints = (said: unknown) =>
       JSON.stringify(said).match(/disk of \S+ is not responding/g);

@@ -11,7 +11,7 @@ const site = new Site();
 const { haproxy } = site;
 const toWeb = '-to=role=web';
 const shop = { drain: '1s', healthy_for: '5s' };
-/** What the plugin `notify` has sent. */
+/** The messages sent by the `notify` plugin. */
 let messages = '';
 const chat = createServer(async (request, response) => {
   const { text } = (await json(request)) as { text: string };
@@ -70,7 +70,7 @@ test('no request is lost while releases, their files and the load balancer chang
   ]);
 });
 
-test('a release that ends after three seconds reaches only one node', async () => {
+test('a release that crashes after three seconds reaches only one node', async () => {
   const source = site.writeRelease('2.0', { livesMs: 3_000 });
 
   const { code, result } = await site.run('balancer', 'deploy', 'shop', '2.0', source, toWeb);
@@ -87,7 +87,7 @@ test.each([
   ['succeeded', 'INFO', 'shop 1.1 succeeded on 2 nodes (ada@example.com)'],
   ['failed', 'ERR', 'shop 2.0 failed on web-1 (ada@example.com): '],
 ])(
-  'a deploy that has %s is in the log of its coordinator, and in the chat',
+  "a deploy that has %s is reported in its coordinator's log and in the chat",
   async (result, level, text) => {
     const lines = site.agent('balancer').process.stdout.split('\n');
 
@@ -99,7 +99,7 @@ test.each([
   },
 );
 
-test('nodes that were away, and new ones, get the release and its files before any request', async () => {
+test('new and returning nodes get the release and its files before any request', async () => {
   await site.cutPower('web-2');
   const members = async () =>
     new Map((await site.agent('balancer').members()).map((member) => [member.name, member]));

@@ -14,7 +14,9 @@ import { endAll, Running, run } from '../harness/processes.ts';
 const secret = 'c2VjcmV0IG9mIHRoZSB0ZXN0cw==';
 const longMs = 60_000;
 
-/** A BIND with the zones cluster.test and 127.in-addr.arpa, which the key `ddns` may update. */
+/**
+ * A BIND server with the zones cluster.test and 127.in-addr.arpa, which the `ddns` key may update.
+ */
 class Bind {
   readonly port: number;
   readonly #folder: string;
@@ -49,12 +51,12 @@ class Bind {
     await this.#process?.exited;
   }
 
-  /** The records that a query finds, one on each line. */
+  /** The records that a query returns, one per line. */
   dig(name: string, type = 'A'): Promise<string[]> {
     return dig(this.port, name, type);
   }
 
-  /** Changes the zone as another client does. */
+  /** Changes the zone as another client would. */
   async update(...commands: readonly string[]): Promise<void> {
     const file = join(this.#folder, 'nsupdate');
     writeFileSync(file, [`server 127.0.0.1 ${this.port}`, ...commands, 'send', ''].join('\n'));
@@ -100,7 +102,7 @@ function optionsFor(change: object = {}) {
   };
 }
 
-test('members of a cluster appear and disappear, in BIND and in the own server', async () => {
+test('cluster members appear and disappear in both BIND and the built-in server', async () => {
   const port = await freePort();
   const handlers = [
     { use: '@tserf/handlers/dns', with: { zone: 'cluster.test', port, ttl: 1 } },
@@ -127,7 +129,7 @@ test('members of a cluster appear and disappear, in BIND and in the own server',
     );
 
   await expectServices('web-1', 'web-2', 'web-3');
-  // The reverse zone follows the other one.
+  // The reverse zone is updated after the forward zone.
   await eventually(async () => expect(await dig(bind.port, '127.0.0.1', 'PTR')).toHaveLength(3), {
     withinMs: longMs,
   });
@@ -145,11 +147,11 @@ test('members of a cluster appear and disappear, in BIND and in the own server',
   await expectServices('web-1');
 });
 
-test('300 members are written in batches, and records of others are never deleted', async () => {
+test('300 members are written in batches, and foreign records are never deleted', async () => {
   await bind.update(
     'update add web-7.node.cluster.test 60 TXT "written by hand"',
     'update add web-7.node.cluster.test 60 A 127.0.0.99',
-    // The same as the record of a member, which does not make it the cluster's own.
+    // This is identical to a member's record, but the cluster still doesn't own it.
     'update add db.cluster.test 60 A 127.0.0.2',
   );
   const members = Array.from({ length: 300 }, (_, index) =>
@@ -185,7 +187,7 @@ test('300 members are written in batches, and records of others are never delete
   await handler.stop();
 });
 
-test('after a restart, records of members that are gone are deleted, but not before the others had time to join', async () => {
+test('after a restart, stale records are deleted, but only once the other members have had time to join', async () => {
   const web = (name: string, address: string) =>
     testMember({ name, address, tags: { role: 'web' } });
   const a = web('a', '127.0.0.2');
@@ -243,7 +245,7 @@ test('agents with the same settings do the same work without conflicts', async (
   await Promise.all(handlers.map((handler) => handler.stop()));
 });
 
-test('an update continues when the server is back', async () => {
+test('an update resumes when the server recovers', async () => {
   await bind.stop();
   const handler = await TestHandler.start(dns, { options: optionsFor() });
   await eventually(() => expect(handler.problem).toContain('connection refused'), {
@@ -283,7 +285,7 @@ test.each([
   await handler.stop();
 });
 
-test('a wrong clock is named as the reason', async () => {
+test('clock skew is reported as the cause', async () => {
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() - 3_600_000 });
   try {
     const handler = await TestHandler.start(dns, { options: optionsFor() });

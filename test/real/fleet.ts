@@ -8,7 +8,7 @@ import { eventually } from '../harness/eventually.ts';
 import { generous, type NodeSettings, Site } from './site.ts';
 import { get, Traffic } from './traffic.ts';
 
-/** It coordinates the rollouts and configures HAProxy, and runs no app. */
+/** The node that coordinates rollouts and configures HAProxy. It runs no app. */
 export const balancer = 'balancer';
 
 /** Polls less often, because each poll is a command. */
@@ -17,7 +17,7 @@ const patiently = { ...generous, everyMs: 300 };
 /** Long enough for a tag to reach HAProxy on a busy machine, and for the requests in progress to finish. */
 export const drain = '3s';
 
-/** A load balancer and web servers that a test can break in the ways in which real ones break. */
+/** A load balancer and web servers that tests can break in realistic ways. */
 export class Fleet extends Site {
   /** With the profile `local`, a busy machine makes members declare each other failed. */
   async startBalancer(settings: NodeSettings = {}): Promise<void> {
@@ -48,14 +48,14 @@ export class Fleet extends Site {
     return join(this.folder, name, ...parts);
   }
 
-  /** Without a script, it removes the hook. */
+  /** Omit `script` to remove the hook. */
   setHook(name: string, script?: string): void {
     mkdirSync(this.path(name), { recursive: true });
     if (script === undefined) rmSync(this.path(name, 'hook'), { force: true });
     else writeFileSync(this.path(name, 'hook'), script);
   }
 
-  /** Holds a node in its next change, after it has drained and before it switches. */
+  /** Holds a node during its next change, after draining and before switching releases. */
   hold(name: string): { reached(command?: Promise<unknown>): Promise<void>; release(): void } {
     const marker = this.path(name, 'held');
     this.setHook(name, `touch ${marker}; while [ -e ${marker} ]; do sleep 0.2; done`);
@@ -75,13 +75,13 @@ export class Fleet extends Site {
     };
   }
 
-  /** Deploys a new release of the shop through the balancer, whatever the result. */
+  /** Deploys a new shop release through the balancer, without checking the result. */
   release(version: string, ...flags: readonly string[]) {
     const source = this.writeRelease(version);
     return this.run(balancer, 'deploy', 'shop', version, source, '-to=role=web', ...flags);
   }
 
-  /** Whether the content store of a node has the files of a release. */
+  /** Whether a node's content store contains the files of a release. */
   stores(name: string, version: string): boolean {
     const store = ChunkStore.at(this.path(name, 'data', name, 'deploy', 'content'));
     return store.has(sha256Of(JSON.stringify({ version })));
@@ -92,7 +92,7 @@ export class Fleet extends Site {
     for (const dir of ['data', 'shop']) rmSync(this.path(name, dir), { recursive: true });
   }
 
-  /** Makes a web server leave the cluster for good. */
+  /** Makes a web server leave the cluster permanently. */
   async retire(name: string): Promise<void> {
     await this.agent(name).leave();
     await this.cutPower(name);
@@ -106,7 +106,7 @@ export class Fleet extends Site {
     expect(done.code, done.stdout).toBe(0);
   }
 
-  /** As the balancer sees them. */
+  /** A node's tags as seen by the balancer. */
   async tagsOf(name: string): Promise<Readonly<Record<string, string>> | undefined> {
     return (await this.agent(balancer).members()).find((member) => member.name === name)?.tags;
   }
@@ -121,7 +121,7 @@ export class Fleet extends Site {
     });
   }
 
-  /** Leaves out the debug lines, which would be all that it shows. */
+  /** Omits debug lines, which would crowd out everything else. */
   override report(result?: unknown): string {
     const logs = this.agents.map(({ node, process }) => {
       const lines = process.stdout.split('\n').filter((line) => !line.includes('[DEBUG'));
@@ -130,7 +130,7 @@ export class Fleet extends Site {
     return [JSON.stringify(result, null, 2), ...logs].join('\n');
   }
 
-  /** Like `eventually`, with the last lines of the agents in its error. */
+  /** Like `eventually`, but includes the agents' recent output in the error. */
   until<T>(check: () => T | Promise<T>, { withinMs } = generous): Promise<T> {
     return eventually(check, { ...patiently, withinMs }).catch((error) => {
       throw new Error(`${error}\n${this.report()}`);
@@ -155,7 +155,7 @@ export class Fleet extends Site {
     expect(servedBy(traffic)).toBeGreaterThan(50);
   }
 
-  /** Waits until this many further requests have been answered. */
+  /** Waits until `count` more requests have been answered. */
   async answersMore(traffic: Traffic, count: number): Promise<void> {
     const target = servedBy(traffic) + count;
     await this.until(() => expect(servedBy(traffic)).toBeGreaterThanOrEqual(target));

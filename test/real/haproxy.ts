@@ -6,19 +6,19 @@ import { root } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
 import { Running } from '../harness/processes.ts';
 
-/** The HAProxy of a site, with the configuration of the example `load-balancer`. */
+/** A site's HAProxy, configured as in the `load-balancer` example. */
 export class Haproxy {
   /** The path of its configuration. */
   readonly config: string;
-  /** The handler that gives it the members with the tag `role=web`. */
+  /** The handler that feeds it the members tagged `role=web`. */
   readonly plugin: object;
-  /** Where customers reach the shop, also after a restart. */
+  /** The shop's public port, which stays the same across restarts. */
   port = 0;
   readonly #folder: string;
   readonly #socket: string;
   #process: Running | undefined;
 
-  /** @param pool Further options of the handler. */
+  /** @param pool Additional handler options. */
   constructor(folder: string, pool: object = { service: 'shop' }) {
     this.#folder = folder;
     this.#socket = join(folder, 'haproxy.sock');
@@ -30,7 +30,7 @@ export class Haproxy {
     };
   }
 
-  /** The signal USR2 to this process reloads the configuration. */
+  /** Sending SIGUSR2 to this process reloads the configuration. */
   get pid(): number | undefined {
     return this.#process?.pid;
   }
@@ -54,7 +54,7 @@ export class Haproxy {
       .split('\n')
       .map((line) => line.replace('# ', '').split(' '));
     const numberIn = (row: string[], column: string) => Number(row[header.indexOf(column)]);
-    // The flag 4 only says that the configuration has disabled the slot, and stays set.
+    // Flag 4 only means that the slot was disabled in the configuration, and is never cleared.
     const enabled = rows.filter((row) => [0, 4].includes(numberIn(row, 'srv_admin_state')));
     return enabled.map((row) => numberIn(row, 'srv_port'));
   }

@@ -6,7 +6,7 @@ import { root } from '../harness/pages.ts';
 import { Running } from '../harness/processes.ts';
 import { generous } from './site.ts';
 
-/* The tests work on the cluster of examples/dashboard, one after another. */
+/* The tests run in order against the cluster from examples/dashboard. */
 
 let example: Running;
 let url: URL;
@@ -26,7 +26,7 @@ afterAll(async () => {
   await example.exited;
 });
 
-/** Asks db-1, which neither coordinates the rollouts nor takes part in them. */
+/** Queries db-1, which neither coordinates nor takes part in the rollouts. */
 const read = async (path: string) =>
   (await fetch(`${url.origin.replace('.1:', '.4:')}/api/${path}`)).json();
 

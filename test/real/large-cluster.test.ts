@@ -1,7 +1,10 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { LargeCluster, largestMessageBytes, transferredEntries } from '../harness/large-cluster.ts';
 
-/* `npm run bench -- rollout` does the same with 2,000 members. These are more than a page of progress or a list of sources holds. */
+/*
+ * Large enough to overflow a page of progress and a list of sources. `npm run bench -- rollout`
+ * does the same with 2,000 members.
+ */
 const size = 300;
 
 let cluster: LargeCluster;
@@ -12,7 +15,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.close());
 
-test('a deploy reaches all members, and no message names all of them', async () => {
+test('a deploy reaches all members, and no message lists all of them', async () => {
   const deploy = await cluster.deploy('1.0');
   const status = await cluster.run('deploy', 'status');
 

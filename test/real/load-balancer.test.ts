@@ -43,18 +43,18 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  // The workers of nginx end with their master only after SIGTERM.
+  // nginx's workers exit with their master only on SIGTERM.
   nginx?.signal('SIGTERM');
   await nginx?.exited;
   await endAll();
   rmSync(folder, { recursive: true, force: true });
 });
 
-test('no request fails when back ends join and leave, nor after one has crashed', async () => {
+test('no request fails when backends join and leave, or after one has crashed', async () => {
   const backEnds = await Promise.all(['web-1', 'web-2', 'web-3'].map(startBackEnd));
   await balancersUse('3 servers (web-1, web-2, web-3)');
   const traffic = [new Traffic(ports.haproxy), new Traffic(ports.nginx)];
-  // A reload of nginx continues after the command has ended.
+  // An nginx reload continues after the command has exited.
   await eventually(
     () => {
       const seen = traffic.map(({ failures, served }) => [failures, Object.keys(served).length]);
@@ -70,7 +70,7 @@ test('no request fails when back ends join and leave, nor after one has crashed'
   backEnds.push(await startBackEnd('web-4'));
   await balancersUse('4 servers (web-1, web-2, web-3, web-4)');
 
-  // More requests than back ends, so that the leaving one has some of them.
+  // Send more requests than there are backends, so that the departing one gets some.
   const slow = Object.values(ports).flatMap((port) =>
     Array.from({ length: 12 }, () => get(port, '/slow')),
   );
@@ -95,7 +95,7 @@ test('no request fails when back ends join and leave, nor after one has crashed'
 test('a reload of HAProxy loses no request, no server, and no state that an operator has set', async () => {
   const [, drained] = / (\w+) 127\.0\.0\.1 2 4 /.exec(await ask('show servers state web')) ?? [];
   await ask(`set server web/${drained} state drain`);
-  // The agent notices it and writes HAProxy's state file.
+  // The agent detects the change and writes HAProxy's state file.
   await eventually(() => {
     const saved = readFileSync(join(folder, 'web.state'), 'utf8');
     expect(saved).toMatch(new RegExp(`${drained} 127\\.0\\.0\\.1 2 12 `));
@@ -112,7 +112,7 @@ test('a reload of HAProxy loses no request, no server, and no state that an oper
   expect(Object.keys(traffic.served)).toHaveLength(1);
 });
 
-test('HAProxy gets its servers and their states again after a restart without a state file', async () => {
+test("HAProxy's servers and their states are restored after a restart without a state file", async () => {
   await haproxy.kill();
   await balancer.process.printed(/Problem with plugin 'load-balancer': haproxy: cannot reach/);
   rmSync(join(folder, 'web.state'));
@@ -122,11 +122,11 @@ test('HAProxy gets its servers and their states again after a restart without a 
   await eventually(async () => expect(await get(ports.haproxy)).toMatch(/^web-/), generous);
   await balancer.process.printed(/Problem with plugin 'load-balancer' resolved: haproxy/);
   expect(balancer.process.stdout.match(/'load-balancer': haproxy: cannot reach/g)).toHaveLength(1);
-  // One was set to drain before.
+  // One server was set to drain earlier.
   expect(await ask('show servers state web')).toMatch(/ 127\.0\.0\.1 \d 12 /);
 });
 
-test('HAProxy checks the servers that it gets, and leaves out one that is down although its member lives', async () => {
+test('HAProxy health-checks its servers, and skips one that is down although its member is alive', async () => {
   const backEnd = await startBackEnd('web-5');
   await eventually(async () => expect(await get(ports.haproxy)).toBe('web-5'), generous);
 
@@ -166,7 +166,7 @@ test('with the configuration of the first-deploy guide, a reload of HAProxy lose
   const plugin = await TestHandler.start(loadBalancer, { options });
   await plugin.join(testMember({ name: 'web', address: '127.0.0.1', tags: { role: 'web' } }));
   await eventually(() => expect(plugin.log).toContain('INFO haproxy: 1 server (web)'), generous);
-  // The plugin would add the server again within a second, and so hide most of the loss.
+  // The plugin would re-add the server within a second, which would hide most of the loss.
   await plugin.stop();
   const traffic = new Traffic(port);
 
@@ -178,7 +178,7 @@ test('with the configuration of the first-deploy guide, a reload of HAProxy lose
   expect(traffic.failures).toEqual([]);
 });
 
-test('nginx is not reloaded for each change of a weight, but at once for a drain', async () => {
+test('nginx is not reloaded for every weight change, but immediately for a drain', async () => {
   const port = await freePort();
   const dir = mkdtempSync(join(folder, 'weights-'));
   const upstream = () => readFileSync(join(dir, 'upstream.conf'), 'utf8');
@@ -205,7 +205,7 @@ test('nginx is not reloaded for each change of a weight, but at once for a drain
 
   for (const weight of ['2', '3', '4']) {
     await plugin.update('web-1', { role: 'web', weight });
-    // Longer than the quiet period in which changes are merged.
+    // Longer than the debounce period.
     await sleep(500);
   }
   await plugin.update('web-2', { role: 'web', drain: 'true' });
@@ -241,7 +241,7 @@ function startHaproxy(...flags: readonly string[]): Running {
   return new Running('haproxy', ['-db', '-f', join(folder, 'haproxy.cfg'), ...flags]);
 }
 
-/** Sends a command to HAProxy, as an operator does. */
+/** Sends a command to HAProxy, as an operator would. */
 async function ask(command: string): Promise<string> {
   const connection = connect(socket());
   connection.write(`${command}\n`);
@@ -252,7 +252,7 @@ function socket(): string {
   return join(folder, 'haproxy.sock');
 }
 
-/** The one of the example, with the ports and paths of this test. */
+/** The example's configuration, with this test's ports and paths. */
 function haproxyConfig(): string {
   return readFileSync(join(root, 'examples/load-balancer/haproxy.cfg'), 'utf8')
     .replace('10.0.0.5:8000', `127.0.0.1:${ports.haproxy}`)

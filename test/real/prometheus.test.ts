@@ -19,13 +19,13 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** What Prometheus answers to `alerts` and `query`. */
+/** Prometheus's response to `alerts` and `query`. */
 interface Answer {
   readonly alerts?: readonly { readonly labels: Readonly<Record<string, string>> }[];
   readonly result?: readonly unknown[];
 }
 
-/** Starts an agent with two services, of which one does not exist. */
+/** Starts an agent with two services, one of which doesn't exist. */
 async function startAgent(node: string, join?: string) {
   const http = `127.0.0.1:${await freePort()}`;
   const checks = {
@@ -49,7 +49,7 @@ function writeConfig(name: string, content: object): string {
   return path;
 }
 
-test('Prometheus reads the agents; the alerts of the example fire, and its dashboard has data', async () => {
+test("Prometheus scrapes the agents, the example's alerts fire, and its dashboard has data", async () => {
   const one = await startAgent('one');
   const two = await startAgent('two', one.agent.gossip);
   await call(tserf, 'event', `-rpc-addr=${one.agent.rpc}`, 'hello');
@@ -90,7 +90,7 @@ test('Prometheus reads the agents; the alerts of the example fire, and its dashb
   expect(empty).toEqual([]);
 }, 240_000);
 
-test('metrics follow the conventions of Prometheus', async () => {
+test('metrics follow Prometheus conventions', async () => {
   const { http } = await startAgent('three');
   const response = await fetch(`http://${http}/metrics`, {
     headers: { authorization: 'Bearer TOKEN' },
@@ -104,7 +104,7 @@ test('metrics follow the conventions of Prometheus', async () => {
   });
 }, 120_000);
 
-test('the first rollout that fails causes an alert, which ends later', async () => {
+test('the first failed rollout fires an alert, which later resolves', async () => {
   const series = 'tserf_handler_counts_total{handler="deploy",what="failed"}';
   const expr = 'count(ALERTS{alertname="RolloutFailed"})';
   const firing = [{ labels: '{}', value: 1 }];

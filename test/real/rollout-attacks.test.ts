@@ -1,4 +1,5 @@
-// A hostile member, which can also read and repeat all traffic to web-2. See docs/internals/protocol/rollouts.md, "What a node acts on".
+// A hostile member that can also read and replay all traffic to web-2. See
+// docs/internals/protocol/rollouts.md, "What a node acts on".
 
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -17,10 +18,13 @@ const fleet = new Fleet();
 const names = ['web-1', 'web-2', 'web-3'];
 const atOnce = ['-to=role=web', '-canary=0', '-batch=3'];
 const evilKey = new RolloutKey();
-/** Everything that is sent to web-2 goes through it. */
+/** All traffic to web-2 passes through this relay. */
 let nat: Nat;
 let evil: Cluster;
-/** Its replies, by the name of the query. To all others, it replies that it lacks the plugin. */
+/**
+ * The hostile member's replies, keyed by query name. For any other query, it claims not to have the
+ * plugin.
+ */
 const lies = new Map<string, unknown>();
 const asked = new Set<string>();
 
@@ -31,7 +35,7 @@ beforeAll(async () => {
   const settings = { seeds, shop: { healthy_for: '1ms' } };
   await Promise.all([
     fleet.startWeb('web-1', settings),
-    // The defenses against replays work without operators' signatures, too.
+    // Replay protection must also work without operator signatures.
     fleet.startWeb('web-2', { ...settings, signatures: 'log', advertise: `127.0.0.1:${outside}` }),
     fleet.startWeb('web-3', settings),
   ]);
@@ -52,7 +56,10 @@ afterAll(async () => {
   await fleet.end();
 });
 
-/** Asks a member until it answers, as its peers do. `query` is `PLUGIN/NAME`; the plugin `tserf` is the agent itself. */
+/**
+ * Queries a member as its peers would, retrying until it responds. `query` is `PLUGIN/NAME`, where
+ * the plugin `tserf` is the agent itself.
+ */
 function askWithBytes(node: string, query: string, input: object) {
   const [plugin = '', name = ''] = query.split('/');
   const options = { filterNodes: [node], isDirect: true, timeoutMs: 5_000 };
@@ -97,13 +104,13 @@ async function replay({ datagrams, streams }: Nat['recorded']): Promise<void> {
   socket.close();
 }
 
-/** The lease of the shop, as coordinators ask for it. */
+/** The shop's lease scope, as coordinators request it. */
 function shopScope() {
   const { keys, services } = overheard('tserf/acquire')[0];
   return { keys, services };
 }
 
-/** Any member can get a free lease, in the name of any rollout. */
+/** Any member can acquire a free lease on behalf of any rollout. */
 async function acquire(node: string, id: string) {
   const { offer: token } = await ask(node, 'tserf/survey', shopScope());
   const holder = { id, coordinator: 'evil', description: 'evil', sinceMs: 0, isPreemptible: false };
@@ -128,7 +135,10 @@ async function pausedAt(version: string) {
   return { finished, rollout: progress.id, envelope: progress.spec.envelope };
 }
 
-/** Expects that all nodes have this version as their actual and desired state, and that no rollout has a lease. */
+/**
+ * Expects this version to be the actual and desired state of all nodes, and that no rollout holds a
+ * lease.
+ */
 async function expectSettled(version: string): Promise<void> {
   // On a busy machine, an agent may not answer in time.
   const nodes = await fleet.until(async () => {
@@ -225,7 +235,7 @@ test('a member cannot perform, undo, commit or steer a rollout, even on a node t
   }
   expect(await fleet.answers(...names)).toEqual(['3.0 hello', before, before]);
 
-  // web-2 does not hear that the rollout is canceled, and the member keeps its lease alive.
+  // web-2 misses the cancellation, and the hostile member keeps its lease alive.
   await ask('web-2', 'tserf/renew', { token: fencingToken, seq: Number.MAX_SAFE_INTEGER });
   nat.blocked = 'tcp';
   await fleet.run('web-3', 'deploy', 'cancel', 'shop');
@@ -290,7 +300,7 @@ test('a member cannot start or commit a rollout by putting its own key into a si
   ]).toMatchObject([rejection('unauthorized'), rejection('unauthorized')]);
 });
 
-test('a spec from the end of time stops nobody', async () => {
+test('a spec dated in the far future blocks nothing', async () => {
   const { spec: signed } = overheard('deploy/commit').at(-1).envelope;
   const changes = { version: '6.6', atMs: Number.MAX_SAFE_INTEGER, rolloutKey: evilKey.publicKey };
   const spec = { command: JSON.stringify({ ...JSON.parse(signed.command), ...changes }) };
@@ -316,7 +326,8 @@ test('a file can be read by its targets only', async () => {
   const known = await ask('web-1', 'config-push/specs', { ids });
   const [, manifest] = /manifest\W+([0-9a-f]{64})/.exec(JSON.stringify(known)) ?? [];
 
-  // The root and the only page come before the file. It is so short that compression leaves it readable.
+  // The root and the only page come before the file, which is so short that it stays readable after
+  // compression.
   const request = { manifest, batch: [2] };
   const chunks = () =>
     Promise.all(names.map((node) => askWithBytes(node, 'config-push/batch', request)));

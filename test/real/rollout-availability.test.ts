@@ -62,7 +62,7 @@ afterAll(async () => {
   await fleet.end();
 });
 
-test('a server whose app has stopped goes first, and the healthy one only when it is back', () =>
+test('a server whose app has stopped is updated first, and the healthy one only after it recovers', () =>
   fleet.losesNoRequest(async (traffic) => {
     await traffic.excuse(async () => {
       kill('web-2', 'pid');
@@ -81,7 +81,7 @@ test('a server whose app has stopped goes first, and the healthy one only when i
     await fleet.areInService(...webs);
   }));
 
-test('with one server drained by hand, a deploy leaves the other alone, and the tag too', () =>
+test('with one server drained manually, a deploy changes neither the other server nor the tag', () =>
   fleet.losesNoRequest(async (traffic) => {
     await fleet.setTags('web-2', '-set=drain=true');
 
@@ -146,7 +146,7 @@ test('a push waits for a deploy of the same service', () =>
     await fleet.areInService(...webs);
   }));
 
-test('a first push that fails leaves no drain behind', () =>
+test('a failed first push leaves no node drained', () =>
   fleet.losesNoRequest(async () => {
     const file = fleet.path(balancer, 'greeting');
 
@@ -156,7 +156,7 @@ test('a first push that fails leaves no drain behind', () =>
     await fleet.areInService(...webs);
   }));
 
-test('with one server dead, a deploy stops and explains, unless downtime is allowed', async () => {
+test('with one server dead, a deploy stops and explains why, unless downtime is allowed', async () => {
   const [before] = await fleet.answers('web-1');
   await fleet.losesNoRequest(async (traffic) => {
     await traffic.excuse(async () => {

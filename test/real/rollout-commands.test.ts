@@ -1,4 +1,4 @@
-// What operators type, against two web servers that accept only signed commands.
+// Tests operator commands against two web servers that accept only signed commands.
 
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
@@ -9,7 +9,10 @@ const fleet = new Fleet();
 const webs = ['web-1', 'web-2'];
 const asStranger = `-identity=${TestKey.make(fleet.folder, 'stranger').path}`;
 
-/** Two pairs of files with the same base name. Each is healthy while its directory has the file `up`. */
+/**
+ * Two pairs of files with the same base name. Each is healthy while its directory contains a file
+ * named `up`.
+ */
 function namesakes(name: string): object[] {
   return ['a', 'b', 'c', 'd'].map((dir) => {
     mkdirSync(fleet.path(name, dir), { recursive: true });
@@ -34,7 +37,7 @@ beforeAll(async () => {
 
 afterAll(() => fleet.end());
 
-/** Resolves when the canary has the release, and the rollout waits. */
+/** Resolves when the canary has the release and the rollout is paused. */
 async function pausedAt(version: string) {
   const finished = fleet.release(version, '-pause-after-canary');
   await fleet.until(async () => {
@@ -44,7 +47,7 @@ async function pausedAt(version: string) {
   return { finished };
 }
 
-test('a rollback after a deploy that has failed leaves the good release alone', async () => {
+test('a rollback after a failed deploy leaves the good release in place', async () => {
   await fleet.deploy(balancer, '1.1', '-to=role=web');
   fleet.setHook('web-2', 'test $DEPLOY_VERSION != 1.2');
   onTestFinished(() => fleet.setHook('web-2'));
@@ -72,7 +75,7 @@ test('an operator promotes a paused deploy through any agent, and nobody else ca
     expect(await fleet.run('web-2', 'deploy', verb, 'shop', asStranger)).toMatchObject({ code: 1 });
   expect(await fleet.answers(...webs)).toEqual(['2.0 hello', before]);
 
-  // The canary may be done a moment before its coordinator knows that.
+  // The canary may finish slightly before its coordinator finds out.
   const promoted = await fleet.until(async () => {
     const done = await fleet.run('web-2', 'deploy', 'promote', 'shop');
     expect(done.result).not.toEqual(expect.stringContaining('not waiting to be promoted'));

@@ -9,7 +9,7 @@ import { balancer, drain, Fleet } from './fleet.ts';
 
 const fleet = new Fleet();
 const webs = ['web-1', 'web-2', 'web-3'];
-/** Everything that is sent to web-3 goes through it. */
+/** All traffic to web-3 passes through this relay. */
 let firewall: Nat;
 
 beforeAll(async () => {
@@ -59,7 +59,7 @@ test('a machine that is recreated with its name and address gets no request befo
     await fleet.until(async () => expect(await fleet.haproxy.ports()).toContain(port));
   }));
 
-test('a node whose TCP port was blocked during a deploy starts to catch up within a minute', () =>
+test('a node whose TCP port was blocked during a deploy starts reconciling within a minute', () =>
   fleet.losesNoRequest(async () => {
     firewall.blocked = 'tcp';
     const done = await fleet.release('1.1');
@@ -78,7 +78,7 @@ test('a node whose TCP port was blocked during a deploy starts to catch up withi
     await fleet.areInService(...webs);
   }));
 
-test('a node that dies while it waits for its turn is skipped and named, and the deploy goes on', () =>
+test('a node that dies while waiting for its turn is skipped and reported, and the deploy continues', () =>
   fleet.losesNoRequest(async (traffic) => {
     const canary = fleet.hold('web-1');
     const deploying = fleet.release('1.2');

@@ -5,9 +5,10 @@ import { closeNats, Nat } from '../harness/nat.ts';
 import { freePort } from '../harness/ports.ts';
 import { BusySite, coordinator, type Moment, patient, webs } from './busy-site.ts';
 
-// No request may be lost, except those in progress on a killed node: `settles` checks that.
+// No request may be lost, except those in flight on a killed node. `settles` checks this.
 
-// Each test has a site of its own, and waits most of the time. More sites at once would starve each other while their agents start.
+// Each test has its own site and mostly waits. With more concurrency, the sites would starve each
+// other while their agents start.
 vi.setConfig({ maxConcurrency: 2 });
 
 const sites: BusySite[] = [];
@@ -37,7 +38,7 @@ test.concurrent('a node is killed in each phase, and no request is lost', async 
       site.release(version),
       site.killAt('web-1', ...phases.map((phase) => ['web-1', phase, version] as const)),
     ]);
-    // It depends on whether the node is back before the cluster takes it for failed.
+    // The outcome depends on whether the node returns before the cluster declares it failed.
     if (code === 0) desired = version;
     await site.settles(desired);
   }
@@ -60,7 +61,7 @@ test.concurrent('a node is killed in each phase, and no request is lost', async 
   await site.settles(desired);
 });
 
-test.concurrent('the coordinator is killed in each phase, and goes on, and no request is lost', async (context) => {
+test.concurrent('the coordinator is killed in each phase and resumes, and no request is lost', async (context) => {
   const site = newSite(context);
   await site.open();
   const resultAfterKills = async (version: string, ...moments: readonly Moment[]) => {
@@ -80,7 +81,7 @@ test.concurrent('the coordinator is killed in each phase, and goes on, and no re
   expect(good, site.report()).toBe('succeeded');
   await site.settles('good');
 
-  // The release fails on web-2, which rolls back by itself. The coordinator then rolls back web-1.
+  // The release fails on web-2, which rolls itself back. The coordinator then rolls back web-1.
   site.fail('web-2', 'bad');
   const bad = await resultAfterKills(
     'bad',
@@ -93,7 +94,7 @@ test.concurrent('the coordinator is killed in each phase, and goes on, and no re
   await site.settles('good');
 });
 
-test.concurrent('after a partition with a deploy on each side, and after a power cut of all nodes, they run the same release, and no request is lost', async (context) => {
+test.concurrent('nodes converge without losing requests after a partition with a deploy on each side, and after a cluster-wide power loss', async (context) => {
   const site = newSite(context);
   const relays = new Map<string, Nat>();
   const addresses = new Map<string, string>();
@@ -129,7 +130,8 @@ test.concurrent('after a partition with a deploy on each side, and after a power
 
   await site.settles('newer');
 
-  // The power fails when one node has the next release, one is changing, and one has the old one. No request is sent until it is back.
+  // Power fails while one node has the new release, one is updating, and one has the old release.
+  // No requests are sent until it returns.
   const deploying = site.release('next');
   const resume = await site.hold('web-2', 'after', 'next');
   await site.traffic.stop();
@@ -145,6 +147,6 @@ test.concurrent('after a partition with a deploy on each side, and after a power
   await site.start(webs);
   await deploying;
 
-  // A coordinator that is away for half a minute gives up.
+  // A coordinator that is down for half a minute abandons the rollout.
   await site.settles((await site.resultOf('next')) === 'succeeded' ? 'next' : 'newer');
 });

@@ -48,7 +48,7 @@ test('a rollback works after every node was replaced, and a fleet can be scaled 
   await fleet.serves('1.0 hello', 'web-2', 'web-3');
 });
 
-test('a node that fails to catch up sends an alert, and shows what its hook printed', async () => {
+test("a node that fails to reconcile sends an alert, and shows its hook's output", async () => {
   let messages = '';
   const chat = createServer(async (request, response) => {
     messages += `${((await json(request)) as { text: string }).text}\n`;
@@ -84,7 +84,7 @@ test('a node that fails to catch up sends an alert, and shows what its hook prin
 test('a node that receives no UDP can coordinate a deploy, and take part in one', async () => {
   const outside = await freePort();
   const firewall = await Nat.start(outside, (await fleet.ports('web-2')).gossip);
-  // Only its pings over TCP keep it alive. With this profile, they have time on a busy machine.
+  // Only TCP pings keep the node alive. This profile gives them enough time on a busy machine.
   const seeds = [`127.0.0.1:${(await fleet.ports('web-1')).gossip}`];
   const settings = { ...quick, seeds, profile: 'wan' } as const;
   await Promise.all([

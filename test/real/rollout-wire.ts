@@ -1,8 +1,8 @@
-// What a hostile member sends and receives. It builds the bytes by hand, so that no schema keeps it honest.
+// Wire helpers for a hostile member. Messages are built by hand to bypass schema validation.
 
 import type { Cluster, QueryOptions } from '@tserf/core';
 
-/** The Serf query behind a declared query between the plugins of members. */
+/** The name of the Serf query that carries a plugin's declared query between members. */
 export function memberQuery(plugin: string, query: string): string {
   return `_serf_tserf_plugin/member/${plugin}/${query}`;
 }

@@ -23,7 +23,7 @@ test('a command that restarts the agent runs once', async () => {
   expect(readFileSync(join(site.folder, 'web-2', 'agent.yaml.log'), 'utf8')).toBe('reload\n');
 });
 
-test('an agent that has missed a deploy shows the right status as soon as it has started', async () => {
+test('an agent that missed a deploy shows the correct status as soon as it starts', async () => {
   await site.start(['web-1', 'web-2']);
   await site.deploy('web-1', '1.0', '-canary=0', '-batch=2');
   await site.agent('web-2').kill();

@@ -21,7 +21,7 @@ const accept = '-new-recipients=accept';
 const fileOf = (name: string) => join(site.folder, name, path);
 const read = (name: string) => readFileSync(fileOf(name), 'utf8');
 
-/** Pushes through `web`, which is no receiver. */
+/** Pushes through `web`, which is not a recipient. */
 function push(content: string, ...args: readonly string[]) {
   const file = join(site.folder, 'pushed');
   writeFileSync(file, content);
@@ -69,7 +69,7 @@ test('only confirmed nodes get a secret, also when they were away', async () => 
   const hostKeys = join(site.folder, 'db-1/etc/ssh');
   const knownHosts = join(site.folder, 'hosts');
   mkdirSync(hostKeys, { recursive: true });
-  // With this one, the answer of the node is too large for a packet.
+  // This key makes the node's response too large for one packet.
   TestKey.make(hostKeys, 'ssh_host_rsa_key', '-t rsa');
   writeFileSync(knownHosts, `db-1 ${TestKey.make(hostKeys, 'ssh_host_ed25519_key').line}\n`);
   const shown = `known host  ${await keyOf('db-1')}  db-1\n  UNPROVEN    ${await keyOf('db-2')}  db-2`;

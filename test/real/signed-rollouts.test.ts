@@ -19,7 +19,7 @@ let evil: Cluster;
 /** The committed specs for 1.0 and 1.1, as any member can get them. */
 let first: Envelope;
 let current: Envelope;
-/** The rollout key of the specs that the member makes up. */
+/** The rollout key for the specs that the member forges. */
 const key = new RolloutKey();
 
 beforeAll(async () => {
@@ -45,7 +45,10 @@ async function ask(query: string, input: object, { node = 'web-2', plugin = 'dep
   return reply?.output;
 }
 
-/** Acts as a coordinator: takes the lease of web-2, and asks it to admit a spec. Resolves to the reason why it does not. */
+/**
+ * Acts as a coordinator by acquiring web-2's lease and asking it to admit a spec. Resolves to the
+ * rejection reason.
+ */
 async function admit(envelope: Envelope): Promise<string | undefined> {
   const id = specIdOf(envelope.spec);
   const agent = { plugin: leaseProtocol.plugin };
@@ -61,7 +64,9 @@ async function admit(envelope: Envelope): Promise<string | undefined> {
   return reply.message;
 }
 
-/** Claims that the rollout of a spec has succeeded. Resolves to the reason why web-2 does not believe that. */
+/**
+ * Claims that a spec's rollout has succeeded. Resolves to web-2's reason for rejecting the claim.
+ */
 async function commit(envelope: Envelope): Promise<string | undefined> {
   const proof = key.prove(specIdOf(envelope.spec), { type: 'commit' });
   return (await ask('commit', { envelope: { ...envelope, commit: proof } })).message;
@@ -130,7 +135,7 @@ test('a spec that has failed stays failed, whatever a member says', async () => 
   expect(await status()).toMatchObject(unchanged);
 });
 
-test('a new node gets a rollback, and records who has signed it', async () => {
+test('a new node receives a rollback, and records who signed it', async () => {
   for (const _ of ['rollback', 'the same again'])
     expect(await site.run('web-2', 'deploy', 'rollback', 'shop', '1.0')).toMatchObject({ code: 0 });
   await site.start(['web-3']);

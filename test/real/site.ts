@@ -30,19 +30,19 @@ interface Ports {
 /** Settings of an agent and of its plugins. */
 export interface NodeSettings {
   readonly handlers?: readonly object[];
-  /** Options of the app `shop` and of its file, in addition to those of all nodes. */
+  /** Options for the `shop` app and its file, added to the site-wide ones. */
   readonly shop?: object;
-  /** Options of the app alone. */
+  /** Options for the app only. */
   readonly commands?: object;
-  /** Options of the file alone. */
+  /** Options for the file only. */
   readonly greeting?: object;
-  /** Further apps. `shop: undefined` removes that one. */
+  /** Additional apps. `shop: undefined` removes the default one. */
   readonly apps?: object;
   /** Default: `local`. */
   readonly profile?: 'lan' | 'wan';
-  /** Rules for pushed files, in addition to the one of all nodes. */
+  /** Rules for pushed files, added to the site-wide rule. */
   readonly files?: readonly object[];
-  /** With `log`, the node also carries out orders without a signature. */
+  /** With `log`, the node also accepts unsigned commands. */
   readonly signatures?: 'log';
   readonly advertise?: string;
   /** Default: the addresses on which the nodes listen. */
@@ -50,17 +50,20 @@ export interface NodeSettings {
   readonly tags?: Readonly<Record<string, string>>;
 }
 
-/** Web servers that run the app `shop`, which reads the pushed file `/greeting`. Each has an agent and a folder, which survive restarts. */
+/**
+ * Web servers that run the `shop` app, which reads the pushed file `/greeting`. Each has an agent
+ * and a directory that persists across restarts.
+ */
 export class Site {
   readonly folder = mkdtempSync(join(tmpdir(), 'tserf-site-'));
-  /** Signs all orders, and has all roles in the file `/operators` of each node. */
+  /** Signs all commands, and has every role in each node's `/operators` file. */
   readonly ada = TestKey.make(this.folder, 'ada');
   readonly haproxy = new Haproxy(this.folder);
   readonly #agents = new Map<string, Agent>();
   readonly #ports = new Map<string, Ports>();
   readonly #settings = new Map<string, NodeSettings>();
 
-  /** Starts agents that know each other. One that has run before continues with its old settings. */
+  /** Starts agents and joins them. A restarted agent keeps its previous settings. */
   async start(names: readonly string[], settings: NodeSettings = {}): Promise<void> {
     for (const name of names) {
       await this.ports(name);
@@ -94,26 +97,32 @@ export class Site {
     return agent;
   }
 
-  /** Kills agents and apps at the same moment, as a power cut does. */
+  /** Kills agents and apps simultaneously to simulate a power loss. */
   async cutPower(...names: readonly string[]): Promise<void> {
     const killed = names.map((name) => this.agent(name).kill());
     for (const name of names) this.#endShop(name);
     await Promise.all(killed);
   }
 
-  /** Starts the apps after a power cut, as a service manager does, with the release to which `current` leads. */
+  /**
+   * Starts the apps after a power loss as a service manager would, from the release that `current`
+   * points to.
+   */
   async startShops(...names: readonly string[]): Promise<void> {
     for (const name of names) await run('sh', ['-c', await this.restartCommand(name)]);
   }
 
-  /** The command that starts the app of a node, after it has ended the one that runs. */
+  /** The command that stops a node's app and starts it again. */
   async restartCommand(name: string): Promise<string> {
     const root = join(this.folder, name);
     const ports = await this.ports(name);
     return `cd ${root}; kill $(cat pid); ${process.execPath} shop/current/shop.mjs ${ports.shop} greeting > log 2>&1 & echo $! > ${root}/pid`;
   }
 
-  /** Writes a release of the shop, and returns its directory. One with `livesMs` exits so long after its start; with 0, it does not start. */
+  /**
+   * Writes a shop release and returns its directory. With `livesMs`, the app exits that long after
+   * starting. With 0, it doesn't start.
+   */
   writeRelease(version: string, about: object = {}): string {
     const content = join(this.folder, `content-${version}`);
     mkdirSync(content);
@@ -135,7 +144,7 @@ export class Site {
     };
   }
 
-  /** Deploys a new release, and expects that it succeeds. */
+  /** Deploys a new release and expects success. */
   async deploy(name: string, version: string, ...args: readonly string[]): Promise<void> {
     const done = await this.run(
       name,
@@ -148,7 +157,7 @@ export class Site {
     expect(done.code, this.report(done)).toBe(0);
   }
 
-  /** Pushes a file with this content, and expects that it succeeds. */
+  /** Pushes a file with this content and expects success. */
   async push(name: string, path: string, content: string, ...args: readonly string[]) {
     const file = join(this.folder, 'pushed');
     writeFileSync(file, content);
@@ -156,7 +165,7 @@ export class Site {
     expect(done.code, this.report(done)).toBe(0);
   }
 
-  /** Waits until all these nodes serve the same, and no agent reports a difference. */
+  /** Waits until all these nodes serve the same response and no agent reports drift. */
   async serves(answer: string, ...names: readonly string[]): Promise<void> {
     await eventually(
       async () => expect(await this.answers(...names)).toEqual(names.map(() => answer)),
@@ -172,7 +181,7 @@ export class Site {
     );
   }
 
-  /** For the messages of failed tests. */
+  /** Diagnostics for failure messages. */
   report(result?: unknown): string {
     return `${JSON.stringify(result, null, 2)}\n${lastWords(this.agents)}`;
   }
@@ -189,9 +198,9 @@ export class Site {
     try {
       process.kill(Number(readFileSync(file, 'utf8')), 'SIGKILL');
     } catch {
-      // It has ended.
+      // The process has already exited.
     }
-    // Another process may get this number.
+    // The PID may be reused.
     rmSync(file);
   }
 
@@ -241,7 +250,7 @@ export class Site {
     const config = {
       profile,
       data_dir: join(root, 'data'),
-      // Nothing starts a shop after a power cut unless the test does, so there is nothing to wait for.
+      // Only the test restarts a shop after a power loss, so there is nothing to wait for.
       startup_grace: '0s',
       operators,
       trust_domain: 'test',

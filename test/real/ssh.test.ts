@@ -24,7 +24,9 @@ import { freePort } from '../harness/ports.ts';
 import { endAll, Running, run } from '../harness/processes.ts';
 import { startSshd } from '../harness/sshd.ts';
 
-/* `-rpc-addr=ssh://…` with a real SSH server, as docs/guides/laptop-and-ci.md describes it. */
+/*
+ * Tests `-rpc-addr=ssh://…` with a real SSH server, as described in docs/guides/laptop-and-ci.md.
+ */
 
 const dir = mkdtempSync(join(tmpdir(), 'tserf-ssh-'));
 const socket = join(dir, 'rpc.sock');
@@ -40,7 +42,7 @@ function script(path: string, body: string): void {
   writeFileSync(join(dir, path), `#!/bin/sh\n${body}\n`, { mode: 0o755 });
 }
 
-/** Adds a host whose key the server restricts with these options of authorized_keys. */
+/** Adds a host whose key is restricted by these authorized_keys options. */
 function addHost(name: string, options: string): void {
   const key = TestKey.make(dir, name);
   appendFileSync(join(dir, 'key.pub'), `${options} ${key.line}\n`);
@@ -54,7 +56,7 @@ beforeAll(async () => {
     SetEnv: `PATH=${dir}/server-bin:/usr/bin:/bin TSERF_RPC_ADDR=${socket}`,
   });
   sshPort = server.port;
-  // The greeting stands for a login script that prints something.
+  // The greeting simulates a login script that prints something.
   script('server-bin/tserf', `printf 'Welcome!'; exec ${tserfLine} "$@"`);
   script('bin/tserf', `exec ${tserfLine} "$@"`);
   // ssh ignores $HOME.
@@ -126,7 +128,7 @@ afterAll(async () => {
 const via = (host: string, command: string, ...args: string[]) =>
   run(`${dir}/bin/tserf`, [command, `-rpc-addr=ssh://${host}`, ...args], env);
 
-/** Runs in a process group of its own, like a command in a terminal. */
+/** Runs in its own process group, like a command in a terminal. */
 const startVia = (host: string, command: string, ...args: string[]) =>
   new Running('setsid', [`${dir}/bin/tserf`, command, `-rpc-addr=ssh://${host}`, ...args], env);
 
@@ -201,7 +203,7 @@ test('dashboard forwards the page until it is interrupted', async () => {
   expect(await dashboard.exited).toBe(0);
 });
 
-test('says why it cannot connect', async () => {
+test('explains why it cannot connect', async () => {
   addHost('bare', 'command="PATH=/nonexistent tserf relay"');
   addHost('nologin', 'command="echo This account is not available.; exit 1"');
   addHost('outsider', `command="tserf relay -rpc-addr=127.0.0.1:1"`);

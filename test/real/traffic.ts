@@ -1,7 +1,7 @@
 import { request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** One HTTP request on a connection of its own. Resolves to the body. */
+/** Sends one HTTP request on a new connection. Resolves to the body. */
 export function get(port: number, path = '/'): Promise<string> {
   return new Promise((resolve, reject) => {
     const sent = request({ host: '127.0.0.1', port, path, agent: false }, (response) => {
@@ -22,9 +22,9 @@ export function get(port: number, path = '/'): Promise<string> {
 export class Traffic {
   /** The failed requests since the last `reset`, with their reasons. */
   failures: string[] = [];
-  /** How many requests each back end has answered since the last `reset`. */
+  /** Number of requests that each backend has answered since the last `reset`. */
   served: Record<string, number> = {};
-  /** How many requests were in progress on a server that was killed. They are not among the failures. */
+  /** Number of requests that were in flight on a killed server. They don't count as failures. */
   excused = 0;
   readonly #waiting = new Map<{ isExcused: boolean }, Promise<unknown>>();
   #kills = 0;
@@ -35,7 +35,7 @@ export class Traffic {
     this.#finished = this.#run(() => get(port, path), everyMs);
   }
 
-  /** Kills a server. Requests that are in progress meanwhile may break off, which HAProxy reports with the status 502. */
+  /** Kills a server. In-flight requests may be aborted, which HAProxy reports as status 502. */
   async excuse(kill: () => Promise<void>): Promise<void> {
     this.#kills += 1;
     for (const request of this.#waiting.keys()) request.isExcused = true;

@@ -19,7 +19,7 @@ afterAll(async () => {
   await site.end();
 });
 
-test('when the service of a node dies, the load balancer, DNS and people know, also when it is back', async () => {
+test("the load balancer, DNS and operators are notified when a node's service dies and when it recovers", async () => {
   const messages: string[] = [];
   const chat = await serve(0, async (request, response) => {
     messages.push(((await json(request)) as { text: string }).text);
@@ -27,7 +27,7 @@ test('when the service of a node dies, the load balancer, DNS and people know, a
   });
   const webhook = { url: `http://127.0.0.1:${(chat.address() as AddressInfo).port}/` };
   const dns = await freePort();
-  // Without checks of its own, and without second attempts.
+  // Disable HAProxy's own health checks and retries.
   await haproxy.start((config) =>
     config.replace('option redispatch 1', 'retries 0').replace(/default-server check.*/, ''),
   );

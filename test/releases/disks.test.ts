@@ -7,13 +7,16 @@ import { type FileSystem, fileSystems, LoopDisk } from './loop-disk.ts';
 import { Target } from './target.ts';
 import { readTree, shell, writeTree } from './trees.ts';
 
-/* The tests look at the disk before they start the agent again, because its repairs would hide what a power cut has lost. */
+/*
+ * The tests inspect the disk before restarting the agent, because its repairs would hide data lost
+ * in a power failure.
+ */
 
-/** It has several chunks, and is the same in all releases. */
+/** A file that spans several chunks and is identical in all releases. */
 const video = randomBytes(2_500_000);
 
 describe.each(fileSystems)('on %s', (fileSystem) => {
-  test('releases, their stored copies and the state survive a power cut after each command', async () => {
+  test('releases, their stored copies and the state survive a power loss after each command', async () => {
     const { target, cutPower } = await startOnDisks(fileSystem, { before: 'cp index.html built' });
     const sources = { 1: writeRelease(target, '1'), 2: writeRelease(target, '2') };
     const installed = (version: 1 | 2) => {
@@ -49,7 +52,7 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
     expect(await target.verified('deploy')).toMatch(/web-1 +1$/m);
   });
 
-  test('a release without hooks survives a power cut, and is repaired if it is damaged meanwhile', async () => {
+  test('a release without hooks survives a power loss, and is repaired if it was corrupted', async () => {
     const { target, cutPower } = await startOnDisks(fileSystem);
     const source = writeRelease(target, '1');
     await target.change('deploy', 'shop', '1', source);
@@ -69,7 +72,7 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
     await eventually(isRepaired, { withinMs: 120_000, everyMs: 500 });
   });
 
-  test('pushed files, their removal and their earlier versions survive a power cut after each command', async () => {
+  test('pushed files, their removal and their earlier versions survive a power loss after each command', async () => {
     const { target, cutPower } = await startOnDisks(fileSystem);
     const etc = join(target.rootDir, 'etc');
     await shell(target.rootDir, 'mkdir etc; sync -f .');
@@ -98,7 +101,7 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
     expect(readTree(join(etc, 'web'))).toEqual(readTree(first));
   });
 
-  test('a full disk fails a deploy or a push with an error that says where, and changes nothing', async () => {
+  test('a full disk fails a deploy or push with an error that gives the location, and changes nothing', async () => {
     const { target, dataDisk, rootDisk } = await startOnDisks(fileSystem);
     const etc = writeTree(join(target.rootDir, 'etc'), { motd: 'original' });
     await target.change('deploy', 'shop', '1', writeRelease(target, '1'));
@@ -149,7 +152,10 @@ test('on xfs, unchanged files are reflinks, and writing to one release does not 
   expect(readTree(target.current)).toEqual(readTree(third));
 });
 
-/** The state gets a disk of its own. On a shared one, syncing it would also commit the journal for the releases and files. */
+/**
+ * The state gets its own disk. On a shared disk, syncing it would also commit the journal for the
+ * releases and files.
+ */
 async function startOnDisks(fileSystem: FileSystem, app: object = {}) {
   const target = new Target(app);
   const disks: LoopDisk[] = [];

@@ -8,7 +8,10 @@ export type FileSystem = (typeof fileSystems)[number];
 /** The smallest size that `mkfs.xfs` accepts. The image is sparse. */
 const sizeBytes = 300 * 2 ** 20;
 
-/** A real file system on a loop device. Its image has only what the kernel has written, and nothing of its page cache. */
+/**
+ * A real file system on a loop device. Its image contains only what the kernel has flushed, not the
+ * page cache.
+ */
 export class LoopDisk {
   readonly #dir: string;
   readonly #image: string;
@@ -17,7 +20,8 @@ export class LoopDisk {
   constructor(fileSystem: FileSystem, dir: string) {
     this.#dir = dir;
     this.#image = `${dir}.img`;
-    // A mount namespace that another test has created meanwhile keeps the original mounted, and its copy has the same UUID.
+    // A mount namespace created by another test may keep the original mounted, and the copy has the
+    // same UUID.
     this.#mountOptions = fileSystem === 'xfs' ? 'loop,nouuid' : 'loop';
     writeFileSync(this.#image, '');
     truncateSync(this.#image, sizeBytes);
@@ -28,7 +32,10 @@ export class LoopDisk {
     this.#mount();
   }
 
-  /** Stops all writes without flushing anything, so that the image cannot change while it is copied. It works on ext4, too. */
+  /**
+   * Stops all writes without flushing, so that the image can't change while it is copied. This also
+   * works on ext4.
+   */
   cutPower(): void {
     execFileSync('xfs_io', ['-x', '-c', 'shutdown', this.#dir]);
   }
@@ -42,7 +49,9 @@ export class LoopDisk {
     this.#mount();
   }
 
-  /** Takes all but about this much space. Returns a function that frees it. */
+  /**
+   * Fills the disk until about `remainingBytes` are left. Returns a function that frees the space.
+   */
   fill(remainingBytes: number): () => void {
     const ballast = join(this.#dir, 'ballast');
     const { bavail, bsize } = statfsSync(this.#dir);

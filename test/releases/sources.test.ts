@@ -6,11 +6,14 @@ import { pnpmPath } from '../../tools/components.mjs';
 import { Target } from './target.ts';
 import { readTree, shell, writeTree } from './trees.ts';
 
-/* Deploys what real tools produce. Each source goes to a new node, which cannot copy anything from an earlier release. */
+/*
+ * Deploys the output of real build tools. Each source goes to a new node, which can't reuse
+ * anything from an earlier release.
+ */
 
 test('a pnpm tree runs, as a directory and as archives', async () => {
   const dir = temporaryDir();
-  // Equal files become hard links to one file in pnpm's store.
+  // Identical files become hard links to one file in pnpm's store.
   const license = 'Use it as you like.\n';
   writeTree(dir, {
     'words/package/package.json': JSON.stringify({ name: '@shop/words', version: '1.0.0' }),
@@ -59,7 +62,7 @@ test('a Python venv runs without drift, as a directory and as an archive', async
 
     const pip = 'env -u PYTHONDONTWRITEBYTECODE venv/bin/python -m pip --version';
     expect(await shell(target.current, pip)).toContain(`from ${target.appDir}/`);
-    // The files have a new time, so Python has compiled them again.
+    // The files have new mtimes, so Python has recompiled them.
     expect(readTree(target.current)).not.toEqual(built);
     await target.verified('deploy');
     await target.kill();
@@ -77,7 +80,7 @@ test('a venv is refused unless its interpreter is in `links`', async () => {
   expect(stdout).toContain(readlinkSync(join(dir, 'venv/bin/python3')));
 });
 
-test('a Git checkout and the archives that GitHub makes of it give the same release', async () => {
+test("a Git checkout and GitHub's archives of it produce the same release", async () => {
   const dir = temporaryDir();
   const checkout = writeTree(join(dir, 'shop'), {
     '.github/workflows/ci.yml': 'on: push\n',

@@ -6,7 +6,10 @@ import { TestKey } from '../../packages/signing/test/keys.ts';
 import { Agent, call, lastWords, tserf } from '../harness/agents.ts';
 import type { Finished } from '../harness/processes.ts';
 
-/** A real agent without peers, so nobody else can give it what it has lost. It has the app `shop`, and accepts files below `/etc`. */
+/**
+ * A real agent without peers, so lost data can't be fetched from elsewhere. It has the `shop` app
+ * and accepts files under `/etc`.
+ */
 export class Target {
   readonly #dir = mkdtempSync(join(tmpdir(), 'tserf-releases-'));
   readonly #key = TestKey.make(this.#dir, 'ada');
@@ -17,7 +20,7 @@ export class Target {
   readonly current = join(this.appDir, 'current');
   #agent: Agent | undefined;
 
-  /** @param app Options of the app. */
+  /** @param app The app's options. */
   constructor(app: object) {
     const apps = { shop: { dir: this.appDir, ...app } };
     const files = [{ path: '/etc/**' }];
@@ -53,17 +56,20 @@ export class Target {
     return call(tserf, ...args, `-rpc-addr=${this.#agent?.rpc}`);
   }
 
-  /** Runs a signed command, whatever its result. */
+  /** Runs a signed command without checking the result. */
   attempt(...args: readonly string[]): Promise<Finished> {
     return this.ask(...args, `-identity=${this.#key.path}`);
   }
 
-  /** Runs a signed command, and expects that it succeeds. */
+  /** Runs a signed command and expects success. */
   async change(...args: readonly string[]): Promise<Finished> {
     return this.#expectSuccess(await this.attempt(...args));
   }
 
-  /** Expects that the node has the desired state of a plugin, without drift. Resolves to what `status` prints. */
+  /**
+   * Expects the node to be in a plugin's desired state, without drift. Resolves to the output of
+   * `status`.
+   */
   async verified(command: 'deploy' | 'push'): Promise<string> {
     return this.#expectSuccess(await this.ask(command, 'status', '-verify')).stdout;
   }

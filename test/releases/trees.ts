@@ -20,7 +20,7 @@ export function writeTree(dir: string, files: Readonly<Record<string, string | B
   return dir;
 }
 
-/** Describes everything below a directory by its relative path, without following links. */
+/** Describes everything under a directory, keyed by relative path, without following links. */
 export function readTree(dir: string): Record<string, string> {
   const tree: Record<string, string> = {};
   const visit = (parent: string) => {

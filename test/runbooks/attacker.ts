@@ -23,7 +23,10 @@ export class Attacker {
     this.key = TestKey.make(cluster.shared, 'mallory');
   }
 
-  /** Joins with the stolen gossip key, and waits for the next one on a port that a rule for 7946 would miss. */
+  /**
+   * Joins with the stolen gossip key and waits for the next key, on a port that a firewall rule for
+   * 7946 would miss.
+   */
   async startSpy(): Promise<void> {
     this.#oldKeyring = await this.#cluster.run('web-1', `cat ${keyring}`);
     await this.#cluster.run(
@@ -46,7 +49,10 @@ export class Attacker {
     );
   }
 
-  /** A script that makes a machine a cluster of its own, in which the attacker's key and these others are admins. */
+  /**
+   * A script that turns a machine into a separate cluster, with the attacker's key and `others` as
+   * admins.
+   */
   secede(...others: readonly TestKey[]): string {
     const lines = [this.key, ...others].map(({ line }) => `'anyone namespaces="*@tserf" ${line}'`);
     return `printf '%s\\n' ${lines.join(' ')} > /etc/tserf/operators
@@ -72,7 +78,10 @@ export class Attacker {
     );
   }
 
-  /** Steals the new gossip key as well, so that only signatures protect the nodes. Waits until these have refused the forged specs. */
+  /**
+   * Also steals the new gossip key, so that only signatures protect the nodes. Waits until they
+   * have rejected the forged specs.
+   */
   async offerForgeries(hosts: readonly Host[]): Promise<void> {
     const current = await this.#cluster.run('web-1', `cat ${keyring}`);
     await this.#cluster.run(this.#home, `echo '${current}' > ${keyring}; systemctl restart tserf`);

@@ -19,7 +19,10 @@ export type Host = keyof typeof addresses;
 
 const hosts = Object.entries(addresses).map(([name, address]) => `${address} ${name}`);
 
-/** Stands in for `systemctl restart tserf`, with the user, command and signal of the packaged unit. It returns when the agent answers. */
+/**
+ * Stands in for `systemctl restart tserf`, with the user, command and signal of the packaged unit.
+ * Returns once the agent responds.
+ */
 const systemctl = `#!/bin/sh
 test "$*" = 'restart tserf' || exit 1
 while pkill -TERM -u tserf; do sleep 0.2; done
@@ -63,7 +66,7 @@ install -d -m 750 -g tserf /etc/tserf
 install -d -m 700 -o tserf -g tserf /var/lib/tserf
 install -d -o tserf -g tserf /run/tserf /srv/shop /etc/shop`;
 
-/** Starts a script as after a login of root. */
+/** Script prefix that sets up the environment of a root login. */
 export const login =
   'export HOME=/home/root PATH=/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin; cd';
 

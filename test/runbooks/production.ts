@@ -48,7 +48,7 @@ export class Production extends Network {
       cp operators ${this.shared}`,
     );
     await Promise.all(servers.map((host) => this.#startSshd(host)));
-    // The first server has files that root has prepared, and its agent must be able to replace those too.
+    // The first server has files created by root, which its agent must also be able to replace.
     await this.run(
       'web-1',
       `cp ${this.shared}/operators /etc/tserf

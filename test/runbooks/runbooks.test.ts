@@ -1,4 +1,5 @@
-// Follows each runbook of docs/guides/security.md as printed while the attacker is a member, and then tries the old credentials.
+// Follows each runbook in docs/guides/security.md as printed while the attacker is a member, then
+// tries the old credentials.
 
 import { expect, onTestFinished, test } from 'vitest';
 import { Terminal } from '../harness/page-player.ts';
@@ -22,7 +23,7 @@ async function follow(cluster: Production, runbook: string): Promise<string> {
   onTestFinished(() => shell.kill());
   const terminal = new Terminal(shell);
   for (const commands of [login, ...commandsOf('runbooks'), ...commandsOf(runbook)]) {
-    // Commands must not read the lines that follow them.
+    // Keep commands from consuming the rest of the shell's input.
     const printed = await terminal.type(`{ ${commands.trim()}\n} </dev/null`, false, 240_000);
     expect(printed).not.toMatch(/^(FAILED|Error)/m);
   }
@@ -64,7 +65,7 @@ async function shutOutBob(cluster: Production, runbook: string): Promise<string>
   await until(() => cluster.run('web-2', 'pgrep -u bob sleep'));
   await attacker.startSpy();
   await cluster.join('thief', cluster.oldInvitation, attacker.secede(bob));
-  // This spec has a date at which Bob was an admin.
+  // This spec is dated to when Bob was still an admin.
   await attacker.forgeFile(bob);
   await cluster.expectAlive([...servers, 'spy']);
 
@@ -114,7 +115,7 @@ test('the disk of a compromised server is useless after its runbook', {
   tags: ['nightly'],
 }, async () => {
   const cluster = await startProduction();
-  // It is not even powered off.
+  // The compromised server is still running.
   const attacker = new Attacker(cluster, 'web-5');
   const recorded = attacker.record(cluster.ada, 'web-1');
   expect(await cluster.run('web-5', recorded)).toContain('restarted for ada@example.com');

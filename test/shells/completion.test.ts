@@ -97,7 +97,7 @@ describe.each(shells)('%s', (shell) => {
 async function offered(shell: Shell, line: string): Promise<string[]> {
   const ask = { bash: askBash, zsh: askZsh, fish: askFish }[shell];
   const words = await ask(line);
-  // Some shells repeat the flag or the folder, or add a "=".
+  // Some shells repeat the flag or the directory, or add a "=".
   const last = words.map((word) =>
     word
       .replace(/=$/, '')
@@ -116,7 +116,7 @@ async function askShell(shell: Shell, args: readonly string[]): Promise<string> 
   return answer.stdout;
 }
 
-/** Splits the line as bash does, and calls the completion function as bash does. */
+/** Splits the line and calls the completion function the way bash does. */
 async function askBash(line: string): Promise<string[]> {
   const words = [...line.matchAll(/[=:]|[^\s=:]+/g)].map(([word]) => word);
   if (line.endsWith(' ')) words.push('');

@@ -52,7 +52,10 @@ test('the guide works as printed, on two nodes', { timeout: 900_000 }, async () 
   }
 });
 
-/** The node has a task, and each one advertises its address on the overlay network, not the one with the default route. */
+/**
+ * Expects the node to have a task, and each task to advertise its overlay address rather than the
+ * one with the default route.
+ */
 async function expectOverlayAddresses(node: Machine): Promise<void> {
   const tasks = (await node.run('docker ps -q -f name=tserf_agent')).match(/\w+/g) ?? [];
   expect(tasks).not.toEqual([]);

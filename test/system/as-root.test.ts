@@ -13,7 +13,7 @@ const configDir = join(root, 'config');
 const planted = join(root, 'of-service/planted.mjs');
 const trace = join(root, 'has-run');
 
-/** Runs a command on what looks like a machine with the user `tserf`. */
+/** Runs a command on a simulated machine that has a `tserf` user. */
 function run(...args: string[]) {
   const env = { ...process.env, PATH: `${join(root, 'bin')}:${process.env['PATH']}` };
   const options = { env, encoding: 'utf8', timeout: 30_000 } as const;
@@ -48,7 +48,7 @@ describe.skipIf(process.getuid?.() !== 0)('root runs no code that the service ca
   test.each([
     ['config check', 'a plugin', { handlers: [{ use: planted }] }],
     ['config show', 'a provider', { retry_join: [`provider=${planted}`] }],
-  ])('%s refuses %s, and says why', (command, _, settings) => {
+  ])('%s refuses %s, and explains why', (command, _, settings) => {
     const { status, output } = run(...command.split(' '), configWith(settings));
 
     expect(output).toContain(`the user tserf can change ${join(root, 'of-service')}`);

@@ -6,7 +6,7 @@ import { endAll, Running } from '../harness/processes.ts';
 afterEach(endAll);
 
 test('members do not suspect a node whose main thread is blocked for 15 s', async () => {
-  // With this profile, members have 5 s to answer a probe, which is enough on a busy machine, too.
+  // This profile gives members 5s to answer a probe, which is enough even on a busy machine.
   const flags = ['-profile=wan'];
   const seed = await Agent.start(tserf, { node: 'seed', flags });
   const third = await Agent.start(tserf, {

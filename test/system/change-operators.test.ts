@@ -63,7 +63,7 @@ test('a change does not bring back a key that was removed by hand on another nod
   for (const node of ['a', 'b']) expect(read(node)).not.toContain('bob');
 });
 
-test('an admin can neither remove herself nor somebody unknown', async () => {
+test('an admin cannot remove herself or an unknown operator', async () => {
   const own = await operators(a, 'remove', 'ada');
   const unknown = await operators(a, 'remove', 'bob');
 

@@ -11,13 +11,16 @@ import { pages, root } from '../harness/pages.ts';
  * (`-tag role=web`). The parser accepts other forms, so only this test keeps the documentation, help and messages consistent.
  */
 
-/** The flags of every command and subcommand, by its words: `deploy status`. */
+/** The flags of every command and subcommand, keyed by name, such as `deploy status`. */
 const flagsByCommand = new Map(await flagTables(listCommands(), []));
 
-/** A command line starts a line, a quotation, a prompt or a pipeline, and ends with it. */
+/**
+ * Matches a command at the start of a line, a quotation, a prompt or a pipeline stage, up to where
+ * that ends.
+ */
 const commandLine = /(?:^ *|[`'"(]|[$|&;:] |sudo )tserf ((?:[^\n`|;&)\\]|\\\n)*)/gm;
 
-test('command lines in the documentation, examples and sources write flags one way', () => {
+test('command lines in the documentation, examples and sources use a consistent flag style', () => {
   const patterns = [
     '*.md',
     'packages/*/src/*',
@@ -45,7 +48,7 @@ test('command lines in the documentation, examples and sources write flags one w
   expect(problems).toEqual([]);
 });
 
-test('the documentation names no flag of tserf with two dashes', () => {
+test('the documentation never writes a tserf flag with two dashes', () => {
   const names = new Set([...flagsByCommand.values()].flatMap(Object.keys));
   // Docker has this flag too.
   names.delete('restart');
@@ -71,7 +74,7 @@ test.each([
   expect(corrections(line)).toEqual(expected);
 });
 
-/** The correct form of each flag that is written in another way. */
+/** The correct form of each flag that violates the style. */
 function corrections(line: string): string[] {
   const [own = ''] = line.split(' -- ');
   const words = own.split(/\s+/);
@@ -85,7 +88,7 @@ function corrections(line: string): string[] {
     if (flag === undefined) return [];
     if (flag.kind === 'bool' || value === undefined)
       return written.startsWith('--') ? [`-${name}`] : [];
-    // Trailing `=` is the padding of base64.
+    // A trailing `=` is base64 padding.
     const isPair = /=[^=]/.test(value) || flag.kind === 'pairs' || flag.kind === 'patterns';
     const correct = `-${name}${isPair ? ' ' : '='}${value}`;
     return written === correct ? [] : [correct];

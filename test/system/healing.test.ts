@@ -85,7 +85,8 @@ test('members find a new agent at the address of a seed that left', async () => 
   const portA = await freePort();
   const portSeed = await freePort();
   const seed = await start('seed', portSeed);
-  // With `start_join`, the agent would exit if its one attempt took more than the profile's second.
+  // With `start_join`, the agent would exit if its only attempt exceeded the profile's one-second
+  // timeout.
   const seeds = { retry_join: [`localhost:${portSeed}`], retry_interval: '1s' };
   const a = await start('a', portA, seeds);
   await all([a, seed], { a: 'alive', seed: 'alive' });

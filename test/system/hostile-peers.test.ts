@@ -81,7 +81,8 @@ test('65,000 events with the same Lamport time in a push/pull delay neither prob
   }
   await pushed;
 
-  // Response times depend on the load of the machine, so their limit is generous. CPU time hardly does.
+  // Response times depend on machine load, so their limit is generous. CPU time is much more
+  // stable.
   expect(Math.max(...waitsMs, ...(await probes))).toBeLessThan(10_000);
   expect((cpuSeconds(target) - usedBefore) / pushes).toBeLessThan(1);
   // The agent keeps a limited number of events for each Lamport time. It refuses and counts the rest.

@@ -27,13 +27,13 @@ async function start(node: string): Promise<Agent> {
     `-operator=${ada.path}.pub`,
     '-bind=127.0.0.1',
   );
-  // Each has got a key of its own, and the nodes meet by a join.
+  // Each node has its own key, and they connect through a join.
   const path = join(folder, node, 'agent.yaml');
   writeFileSync(path, readFileSync(path, 'utf8').replace(/^(keyring_file|retry_join).*/gm, ''));
   return Agent.start(tserf, { node, flags: [own, `-data-dir=${folder}/data`] });
 }
 
-test('after init, an admin pushes the operators, and is shown the nodes that keep their file', async () => {
+test('after init, an admin pushes the operators file, and sees which nodes keep their own', async () => {
   const [a, b] = await Promise.all([start('a'), start('b')]);
   await a.join(b);
   const file = join(folder, 'new');
@@ -61,7 +61,7 @@ test('after init, an admin pushes the operators, and is shown the nodes that kee
     );
 });
 
-test('a push of operators warns of a role that never matches, and of a removed key', async () => {
+test('pushing the operators file warns about a role that never matches, and about a removed key', async () => {
   const { node, rpc } = await start('c');
   const push = async (text: string) => {
     const file = join(folder, 'next');

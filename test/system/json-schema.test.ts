@@ -62,7 +62,7 @@ test.each([
   expect(errorIn(using(plugin, options))).toBe(`/handlers/0/with${location}`);
 });
 
-test('a file may have only some options of a plugin, because files are merged', () => {
+test("a file may set only some of a plugin's options, because files are merged", () => {
   expect(errorIn(using('dns', 'ttl: 5'))).toBeUndefined();
 });
 

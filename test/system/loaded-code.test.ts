@@ -37,7 +37,7 @@ test('an agent with plugins and HTTP loads one copy of zod and of each part of t
   expect(copies).toEqual({ zod: 1, engine: 1, core: 1, agent: 1, signing: 1 });
 });
 
-test('an agent loads the dashboard only for http_addr, and before a request only its recorder', async () => {
+test('an agent loads the dashboard only with http_addr, and only its recorder until the first request', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const file = join(dir, 'agent.json');
@@ -65,7 +65,8 @@ test("an agent without a configuration file doesn't load zod", async () => {
   expect(copies).toMatchObject({ zod: 0, engine: 1 });
 });
 
-// Without a compile cache, each megabyte delays the RPC port by a tenth of a second, and scripts call an agent at once.
+// Without a compile cache, each megabyte delays the RPC port by 100ms, and scripts connect to an
+// agent immediately.
 test.each([
   ['the agent opens its RPC port before Node.js has read the rest of its code', 'run.js'],
   ['a job thread reads little of the agent', 'job-thread.js'],

@@ -30,7 +30,10 @@ async function start(node: string, gossipPort?: number): Promise<Agent> {
   });
 }
 
-/** Repeats a key command that fails: with the profile `local`, members have less than two seconds to respond. */
+/**
+ * Retries a key command, because the `local` profile gives members less than two seconds to
+ * respond.
+ */
 const untilAllRespond = <T>(command: () => Promise<T>) => eventually(command, { withinMs: 60_000 });
 
 test('a node that missed a key rotation logs the cause and the remedy, which lets it rejoin', async () => {

@@ -67,7 +67,7 @@ const spawnExec = (...args: string[]) =>
     ...args,
   ]);
 
-test('operators shows who may do what, and where the nodes differ', async () => {
+test("operators shows each operator's permissions, and where the nodes differ", async () => {
   const [text, json] = await Promise.all([
     command('operators'),
     command('operators', '-format=json'),
@@ -83,7 +83,7 @@ test('operators shows who may do what, and where the nodes differ', async () => 
   });
 });
 
-test('the start, config check and operators warn of a role that never matches', async () => {
+test('agent startup, config check and operators warn about a role that never matches', async () => {
   const warning = 'line 1: the role "event.x" of ada never matches';
 
   expect(nodes[0]?.process.stdout).toContain(warning);
@@ -91,7 +91,7 @@ test('the start, config check and operators warn of a role that never matches', 
   expect((await command('operators')).stdout).toContain(`all except laptop: ${warning}`);
 });
 
-test('-identity takes the certificate beside a key, unless the key has the role itself', async () => {
+test('-identity uses the certificate next to a key, unless the key itself has the role', async () => {
   const carol = TestKey.make(folder, 'carol');
   for (const key of [carol, ada]) authority.certify(key, '-n carol');
   const signerOf = async ({ path }: TestKey) => {
@@ -112,7 +112,7 @@ test('arguments arrive unchanged, and the result is recorded', async () => {
   expect(lastRecord('a')).toMatch(/"signer":"ada".*"result":"succeeded"/);
 });
 
-test('each node that fails or refuses is named with its reason', async () => {
+test('each node that fails or refuses is listed with its reason', async () => {
   const { code, stderr } = await exec('test $SERF_SELF_NAME = a || exit 3');
 
   expect(code).toBe(1);
@@ -130,7 +130,7 @@ test('the role is needed with "signatures: log", too', async () => {
   expect(stderr).toContain('a, b: refused: bob does not have the role exec@tserf');
 });
 
-test('the shorter of the time limits counts', async () => {
+test('the shorter timeout applies', async () => {
   const { stderr } = await exec('-timeout=2s', '-to=name=a|db', 'sleep 100');
 
   expect(stderr).toContain('a: failed: timed out after 2s\ndb: failed: timed out after 1s');
@@ -156,7 +156,7 @@ test('a command waits for a slow reader, and no output is lost', async () => {
 test.each([
   ['SIGINT', 130, 'interrupted'],
   ['SIGKILL', 137, 'the command line is gone'],
-] as const)('%s for the command line ends the command everywhere', async (signal, code, reason) => {
+] as const)('sending %s to the CLI stops the command on all nodes', async (signal, code, reason) => {
   const running = spawnExec('-to=role=web', 'trap "" TERM; echo $$; sleep 100');
   const pids = [await running.printed(/a \| (\d+)/), await running.printed(/b \| (\d+)/)];
 
@@ -213,7 +213,7 @@ test('history -verify accepts the log of an agent, and finds a changed record', 
   });
 });
 
-test('a node that does not answer makes each of the commands fail', async () => {
+test('an unresponsive node makes every command fail', async () => {
   await nodes[1]?.kill();
 
   const results = await Promise.all([exec('-to=role=web', 'true'), command('operators')]);

@@ -57,13 +57,13 @@ test('every YAML block is a valid agent configuration', async () => {
   const files = [...of('yaml').map((block) => written(block, 'yaml')), ...exampleConfigs()];
   expect(files.length).toBeGreaterThan(6);
 
-  // One at a time: each file is a configuration of its own.
+  // Check them one at a time, because each file is a separate configuration.
   for (const file of files) {
     const [report] = await checkConfigFiles([file], { isElsewhere: true });
     // A page may show an entry without the rest of the configuration, or one for a plugin that the reader writes.
     const warnings = report?.warnings
       .filter((text) => !text.endsWith('must set it'))
-      // Every app with hooks or in a container gets a note about the agent's rights.
+      // Every app that has hooks or runs in a container gets a note about the agent's privileges.
       .filter((text) => !text.startsWith('note: '));
     const unchecked = report?.unchecked.filter((text) => text.includes("'@tserf/"));
     expect([report?.problems, warnings, unchecked], file).toEqual([[], [], []]);
@@ -119,7 +119,7 @@ function before({ language }: Block): string {
   return language === 'js no-run' ? declarations : '';
 }
 
-/** Writes the block to a file whose name has its page and line, for error messages. */
+/** Writes the block to a file named after its page and line, so that errors point to the source. */
 function written({ page, line, text }: Block, extension: string, above = ''): string {
   const file = join(folder, `${page.replaceAll('/', '-')}-${line}.${extension}`);
   writeFileSync(file, above + text);
@@ -132,7 +132,9 @@ interface CommandLine {
   readonly line: string;
 }
 
-/** The command lines of `tserf` and `serf` in shell blocks and inline code. Both programs have the same flags. */
+/**
+ * The `tserf` and `serf` command lines in shell blocks and inline code. Both accept the same flags.
+ */
 function commandLines(page: string): readonly CommandLine[] {
   const text = readFileSync(join(root, page), 'utf8').replaceAll('\\\n', ' ');
   const shell = [...text.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, block]) => block);

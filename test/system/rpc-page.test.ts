@@ -10,7 +10,7 @@ const root = fileURLToPath(new URL('../../', import.meta.url));
 const page = await readFile(join(root, 'docs/reference/rpc.md'), 'utf8');
 const programs = [...page.matchAll(/^```js\n([\s\S]*?)^```/gm)].map((match) => match[1] ?? '');
 
-/** The expected output of each program, in the order of the page. */
+/** The expected output of each example, in page order. */
 const printed = [
   /^web-1 127\.0\.0\.1:\d+ alive \{ role: 'web' \}\n1 alive with the role web\nweb-1 knows 1 members/,
   /version: '1\.10'[\s\S]*REFUSED "1 error occurred:.*connection refused\\n\\n"/,
@@ -51,7 +51,7 @@ async function execute(program: string, at: Agent) {
   return stdout;
 }
 
-describe('every program of docs/reference/rpc.md runs', () => {
+describe('every example in docs/reference/rpc.md runs', () => {
   test.each(printed.map((expected, index) => ({ number: index + 1, expected })))(
     'number $number',
     async ({ number, expected }) => {
@@ -61,7 +61,7 @@ describe('every program of docs/reference/rpc.md runs', () => {
     },
   );
 
-  test('the program about keys, on an encrypted cluster', async () => {
+  test('the keys example, on an encrypted cluster', async () => {
     const program = programs.find((text) => text.includes('KeyError')) ?? '';
 
     expect(await execute(program, encrypted)).toMatch(/^(\S{6}… on 1 of 1, in use on [01]\n){2}$/);

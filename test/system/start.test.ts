@@ -8,14 +8,14 @@ import { endAll, Running } from '../harness/processes.ts';
 
 afterEach(endAll);
 
-test('the program of `npm start` ends when npm is killed', async () => {
+test('the process behind `npm start` exits when npm is killed', async () => {
   const module = new URL('../../tools/end-with-npm.mjs', import.meta.url);
   const program = `import('${module}').then(({ endWithNpm }) => {
     endWithNpm();
     setTimeout(() => {}, 60_000);
     console.log('pid', process.pid);
   })`;
-  // Starts the program through shells, as npm does. `:` keeps a shell from replacing itself with its last command.
+  // Start the script through shells, as npm does. `:` keeps a shell from exec'ing its last command.
   const nested = 'sh -c \'"$0" -e "$1"; :\' "$0" "$1"; :';
   const npm = new Running('sh', ['-c', nested, process.execPath, program]);
   const [, pid] = await npm.printed(/pid (\d+)/);
@@ -26,7 +26,7 @@ test('the program of `npm start` ends when npm is killed', async () => {
   await eventually(() => expect(isRunning).toThrow('ESRCH'), { withinMs: 60_000 });
 });
 
-test('`npm start` and `npm test` install only what is missing or has another version', async () => {
+test('`npm start` and `npm test` install only packages that are missing or at the wrong version', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'tserf-'));
   const installed = async (packages: object) => {
     await writeFile(join(folder, 'node_modules/.package-lock.json'), JSON.stringify({ packages }));

@@ -21,7 +21,9 @@ afterEach(async () => {
   rmSync(dir, { recursive: true });
 });
 
-/** Starts an agent, which joins all that were started before. One that has run before keeps its address and its data. */
+/**
+ * Starts an agent and joins it to all earlier ones. A restarted agent keeps its address and data.
+ */
 async function start(node: string, config: object = {}, environment = {}): Promise<Agent> {
   const seeds = [...gossipPorts].flatMap(([name, port]) =>
     name === node ? [] : `127.0.0.1:${port}`,
@@ -50,13 +52,13 @@ async function shows(agent: Agent, text: RegExp, code: number): Promise<void> {
   );
 }
 
-/** Does what systemd does at a poweroff. */
+/** Stops an agent the way systemd does at shutdown. */
 async function shutDown(agent: Agent): Promise<void> {
   agent.process.signal('SIGINT');
   await agent.process.exited;
 }
 
-test('a node that shuts down is missed until it is removed, and one that leaves or is ephemeral is not', async () => {
+test('a node that shuts down counts as missing until it is removed, unless it left or is ephemeral', async () => {
   const http = `127.0.0.1:${await freePort()}`;
   const monitorConfig = { shutdown_grace: '1s', http_addr: http };
   const monitor = await start('monitor', monitorConfig);
@@ -112,7 +114,7 @@ test('after a boot, a service is drained and starting until it is healthy, and a
   expect(web.process.stdout).not.toContain('notes is down');
 });
 
-test('an app has its version and its running rollout, and pushed files are no services', async () => {
+test('an app shows its version and running rollout, and pushed files are not services', async () => {
   const mayFinish = join(dir, 'may-finish');
   const release = join(dir, 'release');
   mkdirSync(release);

@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest';
 import { structureProblems } from '../../tools/structure/problems.mjs';
 
-/** The problems of a repository with these files, beside the plugin `config-push` and an entry point of the agent. */
+/**
+ * The problems found in a repository with these files, plus the `config-push` plugin and an agent
+ * entry point.
+ */
 function problemsOf(given: Readonly<Record<string, string>>): string[] {
   const files: Record<string, string> = {
     'packages/handlers/src/config-push/index.ts': '',
@@ -12,7 +15,7 @@ function problemsOf(given: Readonly<Record<string, string>>): string[] {
   return structureProblems(Object.keys(files), (file) => files[file] ?? '');
 }
 
-test('directories that import each other are reported, at any depth and for type imports too', () => {
+test('import cycles between directories are reported at any depth, including type imports', () => {
   const oneWay = {
     'packages/core/src/engine/files/a.ts': "import '../thread/b.js'; import '../thread/d.js';",
     'packages/core/src/engine/files/c.ts': '',
@@ -31,7 +34,7 @@ test('directories that import each other are reported, at any depth and for type
   ]);
 });
 
-test('files that import each other are reported, for dynamic imports too', () => {
+test('import cycles between files are reported, including dynamic imports', () => {
   const problems = problemsOf({
     'packages/core/src/net/a.ts': "export * from './b.js';",
     'packages/core/src/net/b.ts': "await import('./a.js');",

@@ -1,4 +1,5 @@
-// Each "cannot" of docs/internals/threat-model.md needs a test. Change a claim only together with the tests that prove it.
+// Each "cannot" in docs/internals/threat-model.md needs a test. Change a claim only together with
+// the tests that prove it.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +8,7 @@ import { root } from '../harness/pages.ts';
 
 interface Proof {
   readonly file: string;
-  /** As in the source, with any placeholders. */
+  /** The title as written in the source, including placeholders. */
   readonly title: string;
 }
 
@@ -53,7 +54,7 @@ const runbooks = testsIn('test/runbooks/runbooks');
 const asRoot = testsIn('test/system/as-root');
 const exec = testsIn('test/system/operators');
 
-/** In the order of the page. */
+/** In page order. */
 const proofs: Readonly<Record<string, readonly Proof[]>> = {
   'read or change gossip, or join': [
     cluster(
@@ -274,7 +275,7 @@ test('each proof is a test that exists', () => {
   expect(missing).toEqual([]);
 });
 
-/** The first arguments of `test(…)` and `test.each(…)(…)`, which leaves out `test.skip` and `test.todo`. */
+/** The titles of `test(…)` and `test.each(…)(…)` calls, excluding `test.skip` and `test.todo`. */
 function titlesIn(file: string): string[] {
   return [...read(file).matchAll(/(?:\btest|\))\(\s*(['"])(.*?)\1,/g)].map(
     (match) => match[2] ?? '',

@@ -77,7 +77,7 @@ ec2: { tags: { zone: placement/availability-zone } }
   metadata.stop();
 }, 300_000);
 
-/** The metadata service of an instance, which demands a token. */
+/** Starts an instance metadata service that requires a token. */
 async function startMetadata(values: Readonly<Record<string, string>>) {
   const server = createServer((request, response) => {
     const value = values[request.url?.replace('/latest/meta-data/', '') ?? ''];
@@ -91,8 +91,8 @@ async function startMetadata(values: Readonly<Record<string, string>>) {
 }
 
 /**
- * Runs the script as a new machine does. It sees copies of `/etc`, and empty folders in place of `/usr/local`, `/run` and `/var/lib`, where
- * it may change what it likes.
+ * Runs the script as a new machine would. It gets a disposable copy of `/etc`, and empty
+ * directories in place of `/usr/local`, `/run` and `/var/lib`.
  */
 function boot(userData: string, environment: NodeJS.ProcessEnv): Running {
   const machine = join(folder, 'machine');
@@ -111,12 +111,12 @@ function boot(userData: string, environment: NodeJS.ProcessEnv): Running {
     mount --bind lib /var/lib
     mount --bind run /run
     exec bash user-data`;
-  // npm gives its settings to all programs that it starts, such as these tests.
+  // npm passes its settings to every process that it starts, including these tests.
   const ofNpm = Object.keys(process.env).filter((name) => name.toLowerCase().startsWith('npm_'));
   return new Running(
     'unshare',
     [
-      // With the first process, all others end.
+      // When PID 1 exits, all other processes are killed.
       '--mount',
       '--pid',
       '--fork',

@@ -20,7 +20,7 @@ import type { Finished } from '../harness/processes.ts';
 
 export const isWine = process.platform !== 'win32';
 
-/** Only stops a test that hangs. */
+/** This timeout only catches hung tests. */
 export const generous = { withinMs: 120_000 };
 
 /** A Windows process. Its output goes to files, because Node.js cannot write to a Unix pipe under Wine. */
@@ -75,9 +75,9 @@ export class WindowsMachine {
     ...process.env,
     WINEPREFIX: join(this.#temp, 'wine'),
     WINEDEBUG: '-all',
-    // Without .NET and a browser, whose installers Wine would download, and without menu entries on the desktop.
+    // Disable .NET and the browser, whose installers Wine would download, and desktop menu entries.
     WINEDLLOVERRIDES: 'mscoree,mshtml,winemenubuilder.exe=',
-    // Finds `node`, as after an installation.
+    // Put `node` on the PATH, as an installer would.
     WINEPATH: win32.join('Z:', dirname(windowsNodePath)),
   };
 
@@ -95,17 +95,17 @@ export class WindowsMachine {
     rmSync(this.#temp, { recursive: true, force: true, maxRetries: 10 });
   }
 
-  /** The path of a file of the project, for this process. */
+  /** The path of a project file as seen by this process. */
   hostPath(name: string): string {
     return join(this.#project, name);
   }
 
-  /** The path of a file of the project, for Windows processes. */
+  /** The path of a project file as seen by Windows processes. */
   path(name: string): string {
     return this.#windowsPath(this.hostPath(name));
   }
 
-  /** Writes a file of the project. An object becomes JSON. */
+  /** Writes a project file. Objects are serialized as JSON. */
   write(name: string, content: string | object): void {
     const path = this.hostPath(name);
     mkdirSync(dirname(path), { recursive: true });

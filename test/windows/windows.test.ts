@@ -1,4 +1,5 @@
-// The packed packages with Node.js for Windows: on Windows itself, or on Linux under Wine. docs/reference/platforms.md lists what Wine cannot show.
+// Tests the packed packages with Node.js for Windows, either natively or under Wine.
+// docs/reference/platforms.md lists what Wine can't verify.
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, readFileSync, statSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -30,7 +31,7 @@ interface Addresses {
 
 interface WindowsAgent extends Addresses {
   readonly process: WindowsProcess;
-  /** The flag for commands. */
+  /** The flag that points commands at this agent. */
   readonly at: string;
 }
 
@@ -189,11 +190,11 @@ describe.concurrent('on Windows', () => {
     const agent = await startAgent('owned', [dir]);
 
     expect(await windows.tserf('tags', agent.at, '-set', 'role=web')).toMatchObject({ code: 0 });
-    // What another user gets, who cannot read the token in this user's profile.
+    // Another user can't read the token in this user's profile.
     const stranger = await windows.node('--input-type=module', '-e', asStranger(agent)).finished();
     expect(stranger.stdout + stranger.stderr).toContain('Permission denied');
 
-    // Wine has no ssh-keygen, so the command line of this system signs.
+    // Wine has no ssh-keygen, so sign with the host's CLI.
     const { stdout: token } = await windows.tserf(
       'token',
       'temporary',
@@ -223,7 +224,7 @@ describe.concurrent('on Windows', () => {
     expect(builtIn).toMatchObject({ code: 0, stdout: expect.stringContaining('hello') });
     expect(unsafe.stderr).toContain('cmd.exe cannot pass an argument that contains a quote');
 
-    // The token that a crash leaves behind does not lock the user out of the next agent.
+    // A token left behind by a crash must not lock the user out of the next agent.
     await agent.process.kill();
     const next = await startAgent('open', [], agent);
     expect(await windows.tserf('leave', next.at)).toMatchObject({ code: 0 });
@@ -305,7 +306,7 @@ describe.concurrent('on Windows', () => {
     expect(elsewhere).toEqual({ code: 0, stdout: 'linux.json: ok\n', stderr: '' });
   });
 
-  // It needs a Linux agent beside Windows.
+  // This test needs a Linux agent alongside the Windows one.
   test.runIf(isWine)('a release is deployed and a file is pushed to a Linux node', async () => {
     const target = windows.hostPath('../linux');
     const apps = { shop: { dir: `${target}/shop` } };
@@ -336,7 +337,7 @@ describe.concurrent('on Windows', () => {
   });
 });
 
-/** A program that changes the agent's tags, as a user with another profile. */
+/** A script that changes the agent's tags as a user with a different profile. */
 function asStranger({ rpc }: Addresses): string {
   return `
     import os from 'node:os';
@@ -346,7 +347,7 @@ function asStranger({ rpc }: Addresses): string {
     await client.updateTags({ set: { role: 'db' } }).finally(() => client.close());`;
 }
 
-/** The taskkill of Wine 8 lacks the flag /t. */
+/** Wine 8's taskkill lacks the /t flag. */
 async function canKillTrees(): Promise<boolean> {
   if (!isWine) return true;
   const taskkill = `child_process.spawnSync('taskkill', ['/pid', '999999', '/t', '/f']).output.join('')`;

@@ -6,7 +6,10 @@ const top = 62;
 const chart = { left: 400, right: 700 };
 const colours = { text: '#d7dae0', dim: '#7f8696', better: '#98c379', worse: '#e5c07b' };
 
-/** The ratios on a logarithmic scale, as an SVG picture: a dot for the median, and a line for the range. */
+/**
+ * Renders the ratios as an SVG chart with a logarithmic scale, using a dot for the median and a
+ * line for the range.
+ */
 export function chartOf(figures: readonly Figure[], caption: string): string {
   const ratios = figures.map(ratioOf);
   const lowest = Math.min(0.1, ...ratios.map((ratio) => ratio.lowest));
@@ -20,7 +23,7 @@ export function chartOf(figures: readonly Figure[], caption: string): string {
     .filter((tick) => tick >= lowest && tick <= highest)
     .map(
       (tick) =>
-        `<line x1="${x(tick)}" x2="${x(tick)}" y1="${top - 8}" y2="${height - 12}" stroke="${colours.dim}" ${tick === 1 ? '' : 'stroke-dasharray="2 4"'}/>${text(x(tick), top - 16, tick === 1 ? 'as much' : `${tick} ×`, colours.dim, 'middle')}`,
+        `<line x1="${x(tick)}" x2="${x(tick)}" y1="${top - 8}" y2="${height - 12}" stroke="${colours.dim}" ${tick === 1 ? '' : 'stroke-dasharray="2 4"'}/>${text(x(tick), top - 16, tick === 1 ? 'equal' : `${tick} ×`, colours.dim, 'middle')}`,
     );
   const rows = figures.map((figure, index) => {
     const y = top + index * rowHeight + 14;

@@ -7,11 +7,11 @@ import { cpuSeconds } from './usage.ts';
 const size = 20;
 const idleSeconds = 20;
 
-/** A cluster of 20: how long it takes to form, and what it costs when nothing happens. */
+/** Measures how long a 20-node cluster takes to form, and its resource usage when idle. */
 export const cluster: Benchmark = async (contestants) => {
   const results = await inTurn(contestants, 3, measure);
   return [
-    figureOf(results, `start ${size} agents until all see all`, 'ms', (each) => each.formedMs),
+    figureOf(results, `start ${size} agents until converged`, 'ms', (each) => each.formedMs),
     figureOf(results, 'memory of an idle agent', 'MiB', (each) => each.residentMiB),
     figureOf(results, 'CPU of an idle agent', '%', (each) => each.idlePercent),
   ];
@@ -32,7 +32,7 @@ async function measure(line: CommandLine) {
   await Promise.all(agents.map(untilItSeesAll));
   const formedMs = performance.now() - fromMs;
 
-  // Until gossip about the joins and the first garbage collections have ended.
+  // Wait for join gossip and the initial garbage collections to settle.
   await sleep(60_000);
   const before = agents.map(cpuSeconds);
   await sleep(idleSeconds * 1_000);

@@ -7,16 +7,16 @@ import { kind } from '../../packages/handlers/src/deploy/protocol.ts';
 import { Agent, type CommandLine } from '../../test/harness/agents.ts';
 import { run } from '../../test/harness/processes.ts';
 
-/** The requests share two cores with the deploy. Asking every 20 ms would prolong it by seconds. */
+/** Polling shares two cores with the deploy, so a 20ms interval would slow it down by seconds. */
 const askEveryMs = 200;
 
 export interface Cost {
   readonly seconds: number;
-  /** All traffic on the loopback interface meanwhile, with its headers. */
+  /** Total loopback traffic during the run, including headers. */
   readonly megabytes: number;
 }
 
-/** Real agents with encryption, which all have the app `shop`. */
+/** Real agents with encryption enabled, all configured with the `shop` app. */
 export class DeployCluster implements AsyncDisposable {
   readonly agents: readonly Agent[];
   readonly #line: CommandLine;
@@ -36,7 +36,7 @@ export class DeployCluster implements AsyncDisposable {
         handlers: [{ use: '@tserf/handlers/deploy', with: { apps, unsigned: true } }],
       };
       writeFileSync(config, JSON.stringify(settings));
-      // As on real servers, each member has an address of its own, and does not log each request.
+      // As in production, each member has its own address and doesn't log every request.
       const flags = [`-config-file=${config}`, '-log-level=info'];
       agents.push(await Agent.start(line, { node, host: `127.0.0.${index}`, flags }));
     }
@@ -51,14 +51,17 @@ export class DeployCluster implements AsyncDisposable {
     this.agents = agents;
   }
 
-  /** Changes all nodes at once, as rsync does. */
+  /** Updates all nodes in parallel, to be comparable with rsync. */
   deploy(version: string, source: string): Promise<Cost> {
     const { command, before } = this.#line;
     const flags = ['-canary=0', '-batch=100%', '-allow-downtime', `-rpc-addr=${this.#first.rpc}`];
     return costOf(command, [...before, 'deploy', 'shop', version, source, ...flags]);
   }
 
-  /** Asks the plugin of the coordinator again and again until `end`, and resolves to the longest wait in milliseconds. */
+  /**
+   * Polls the coordinator's plugin until `end` settles, and resolves to the highest latency in
+   * milliseconds.
+   */
   async slowestAnswer(end: Promise<unknown>): Promise<number> {
     await using client = await Client.connect({ address: this.#first.rpc });
     let isOver = false;
@@ -85,7 +88,10 @@ export class DeployCluster implements AsyncDisposable {
   }
 }
 
-/** Runs a command that must succeed. The disk is synced first, so that it does not pay for the writes of the last one. */
+/**
+ * Measures a command that must succeed. Syncs the disk first, so that earlier writes don't count
+ * against it.
+ */
 export async function costOf(command: string, args: readonly string[]): Promise<Cost> {
   await run('sync', []);
   const fromBytes = loopbackBytes();

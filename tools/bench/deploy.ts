@@ -24,7 +24,7 @@ const runs = 5;
 const appFiles = 15_000;
 const largeFileMegabytes = 200;
 
-/** Packages with larger files are native tools, which an app would not ship. */
+/** Packages with larger files are native build tools, which an app wouldn't ship. */
 const fileLimitBytes = 3_000_000;
 
 interface Sources {
@@ -34,7 +34,10 @@ interface Sources {
 
 type Costs = Readonly<Record<'first' | 'second' | 'large', Cost>>;
 
-/** Deploys an app of 15,000 files to four nodes, then a change of one line, then one large file, side by side with rsync over SSH. */
+/**
+ * Compares tserf with rsync over SSH on four nodes. Deploys a 15,000-file app, then a one-line
+ * change, then a single large file.
+ */
 export const deploy: Benchmark = async ({ tserf }) => {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-bench-'));
   try {
@@ -58,19 +61,19 @@ export const deploy: Benchmark = async ({ tserf }) => {
     });
     return [
       againstRsync(`first release to ${nodes} nodes`, 'first', 'seconds'),
-      againstRsync('its traffic', 'first', 'megabytes'),
+      againstRsync('first release, traffic', 'first', 'megabytes'),
       againstRsync('second release, with one file changed', 'second', 'seconds'),
-      againstRsync('its traffic', 'second', 'megabytes'),
-      againstRsync(`one file of ${largeFileMegabytes} MB`, 'large', 'seconds'),
+      againstRsync('second release, traffic', 'second', 'megabytes'),
+      againstRsync(`one ${largeFileMegabytes} MB file`, 'large', 'seconds'),
       {
-        what: 'most memory of an agent meanwhile',
+        what: 'peak agent memory during deploys',
         unit: 'MiB',
         against: 'idle',
         base: own.map(({ idleMiB }) => idleMiB),
         tserf: own.map(({ mostMiB }) => mostMiB),
       },
       {
-        what: 'slowest answer of its plugin meanwhile',
+        what: 'peak plugin latency during deploys',
         unit: 'ms',
         against: 'idle',
         base: own.map(({ idleMs }) => idleMs),
@@ -92,7 +95,10 @@ async function withTserf(line: CommandLine, sources: Sources, dir: string) {
   return { ...(await deployed), idleMiB, mostMiB, idleMs, slowestMs };
 }
 
-/** All nodes at once. Unlike tserf, rsync links unchanged files instead of copying them, and does not wait for the disk. */
+/**
+ * Syncs all nodes in parallel. Unlike tserf, rsync hard-links unchanged files instead of copying
+ * them, and doesn't fsync.
+ */
 function withRsync(ssh: string, sources: Sources, dir: string): Promise<Costs> {
   for (let node = 1; node <= nodes; node += 1) mkdirSync(join(dir, `${node}`), { recursive: true });
   return deployAll(sources, (version, source) => {
@@ -108,14 +114,14 @@ async function deployAll(
   deployOne: (version: string, source: string) => Promise<Cost>,
 ): Promise<Costs> {
   const first = await deployOne('1', app);
-  // Servers are idle between releases, so tserf has to start its threads again.
+  // Real servers are idle between releases, so make tserf restart its worker threads.
   await sleep(12_000);
   appendFileSync(join(app, 'server.js'), '// One more line.\n');
   const second = await deployOne('2', app);
   return { first, second, large: await deployOne('3', large) };
 }
 
-/** Real packages: as many of this repository's dependencies as make 15,000 files. */
+/** Builds an app of up to 15,000 files from this repository's real dependencies. */
 function writeApp(dir: string): string {
   const modules = fileURLToPath(new URL('../../node_modules', import.meta.url));
   let count = 0;

@@ -30,7 +30,10 @@ export class EventCounter {
     for await (const _ of decodeMultiStream(this.#socket)) this.#objects += 1;
   }
 
-  /** Each event has a header and a body. The replies to the two requests came first. */
+  /**
+   * Each event consists of a header and a body. The first two objects are the replies to our
+   * requests.
+   */
   get count(): number {
     return Math.max(0, this.#objects - 2) / 2;
   }

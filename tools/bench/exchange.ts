@@ -14,7 +14,7 @@ import { type Benchmark, figureOf, inTurn } from './figures.ts';
 
 const members = 10_000;
 
-/** How long an agent answers no pings while it exchanges its member list with another one. */
+/** Measures how long an agent stops answering pings during a large push/pull. */
 export const exchange: Benchmark = async (contestants) => {
   const results = await inTurn(contestants, 5, measure);
   const what = `longest pause while ${members.toLocaleString('en')} members`;
@@ -35,14 +35,14 @@ async function measure(line: CommandLine) {
   return { addedMs, comparedMs };
 }
 
-/** Pings the agent each millisecond, and returns the longest time until an answer. */
+/** Pings the agent every millisecond and returns the longest wait for an ack. */
 async function longestPause(port: number, during: () => Promise<void>): Promise<number> {
   const socket = createSocket('udp4');
   socket.connect(port, '127.0.0.1');
   await once(socket, 'connect');
   let longestMs = 0;
   let sequence = 0;
-  /** Since when an answer has been awaited. */
+  /** When the oldest unanswered ping was sent. */
   let sinceMs: number | undefined;
   socket.on('message', () => {
     if (sinceMs !== undefined) longestMs = Math.max(longestMs, performance.now() - sinceMs);
@@ -68,7 +68,7 @@ async function exchangeStates(port: number, request: Uint8Array): Promise<void> 
   await once(socket, 'close');
 }
 
-/** The state of a node that knows so many members. */
+/** Encodes a push/pull message with `count` members. */
 function stateOf(count: number): Uint8Array {
   const names = Array.from({ length: count }, (_, index) => `member-${index}`);
   const userState = encodeSerfMessage({
@@ -83,7 +83,7 @@ function stateOf(count: number): Uint8Array {
   const nodes = names.map(
     (name, index): PushPullNode => ({
       name,
-      // Agents of the examples are at 127.1.0.x, and the measured agent contacts these members.
+      // The agent will contact these members, so avoid 127.1.0.x, which the examples use.
       address: Uint8Array.of(127, 100, index >> 8, index & 0xff),
       port: 7_946,
       // The tag role=web.

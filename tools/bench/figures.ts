@@ -1,22 +1,22 @@
 import type { CommandLine } from '../../test/harness/agents.ts';
 
-/** The two that are compared. */
+/** The two implementations under comparison. */
 interface Contestants {
   readonly serf: CommandLine;
   readonly tserf: CommandLine;
 }
 
-/** The same measurement of both, repeated in turn. */
+/** One metric, sampled alternately for the baseline and for tserf. */
 export interface Figure {
   readonly what: string;
   readonly unit: string;
-  /** What tserf is compared with, if that is not Serf. */
+  /** Label of the baseline. Default: Serf. */
   readonly against?: string;
   readonly base: readonly number[];
   readonly tserf: readonly number[];
 }
 
-/** How large the benchmarks of rollouts are. */
+/** Size parameters for the rollout benchmarks. */
 interface Sizes {
   readonly members: number;
   readonly deploys: number;
@@ -24,14 +24,16 @@ interface Sizes {
 
 export type Benchmark = (contestants: Contestants, sizes: Sizes) => Promise<readonly Figure[]>;
 
-/** The median, and the range of the repetitions. A wide range means that the machine was busy with something else. */
+/**
+ * The median and range over all runs. A wide range means that the machine was busy with other work.
+ */
 interface Summary {
   readonly median: number;
   readonly lowest: number;
   readonly highest: number;
 }
 
-/** tserf's figure divided by the other one. */
+/** tserf's result divided by the baseline. */
 export function ratioOf({ base, tserf }: Figure): Summary {
   const ratios = tserf.map((value, run) => value / (base[run] ?? Number.NaN));
   return { ...summaryOf(ratios), median: median(tserf) / median(base) };
@@ -52,7 +54,7 @@ export function median(values: readonly number[]): number {
   return sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] ?? Number.NaN) + upper) / 2;
 }
 
-/** Runs a measurement of both in turn, so that both have the same neighbours on a busy machine. */
+/** Alternates between Serf and tserf, so that background load affects both equally. */
 export async function inTurn<T>(
   { serf, tserf }: Contestants,
   runs: number,
@@ -66,7 +68,7 @@ export async function inTurn<T>(
   return results;
 }
 
-/** One figure of several that were measured together. */
+/** Extracts one metric from results that contain several. */
 export function figureOf<T>(
   results: { readonly serf: readonly T[]; readonly tserf: readonly T[] },
   what: string,

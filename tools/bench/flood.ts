@@ -7,7 +7,7 @@ import { type Benchmark, figureOf, inTurn } from './figures.ts';
 import type { Flood, Flooded } from './sender.ts';
 import { cpuSeconds, peakMiB } from './usage.ts';
 
-/** Many messages for one agent: the CPU time of each, and what the agent does when there are too many. */
+/** Floods one agent with messages to measure CPU time per message and behavior under overload. */
 export const flood: Benchmark = async (contestants) => {
   const run = (runs: number, load: Load) =>
     inTurn(contestants, runs, (line) => measure(line, load));
@@ -15,15 +15,18 @@ export const flood: Benchmark = async (contestants) => {
   const events = await run(5, { kind: 'event', perSecond: 10_000, seconds: 5 });
   const many = await run(3, { kind: 'event', perSecond: 60_000, seconds: 10 });
   return [
-    figureOf(pings, 'CPU for each ping, 10,000 a second', 'µs', (each) => each.cpuMicros),
-    figureOf(events, 'CPU for each event, 10,000 a second', 'µs', (each) => each.cpuMicros),
-    figureOf(many, '60,000 events a second: delivered', '%', (each) => each.donePercent),
-    figureOf(many, '60,000 events a second: most memory', 'MiB', (each) => each.peakMiB),
-    figureOf(many, '60,000 events a second: memory 15 s later', 'MiB', (each) => each.laterMiB),
+    figureOf(pings, 'CPU per ping at 10,000/s', 'µs', (each) => each.cpuMicros),
+    figureOf(events, 'CPU per event at 10,000/s', 'µs', (each) => each.cpuMicros),
+    figureOf(many, '60,000 events/s: delivered', '%', (each) => each.donePercent),
+    figureOf(many, '60,000 events/s: peak memory', 'MiB', (each) => each.peakMiB),
+    figureOf(many, '60,000 events/s: memory 15 s later', 'MiB', (each) => each.laterMiB),
   ];
 };
 
-/** At first, Node.js compiles the code that it runs often. An agent runs for days, so this counts for memory only. */
+/**
+ * Lets the JIT warm up. Agents run for days, so this period is excluded from CPU time, but not from
+ * memory.
+ */
 const warmUpSeconds = 5;
 
 type Load = Omit<Flood, 'port' | 'before'>;

@@ -1,4 +1,5 @@
-// Preloaded into an agent with `--expose-gc`. On SIGWINCH, each thread collects its garbage and prints what it still uses.
+// Preloaded into an agent with `--expose-gc`. On SIGWINCH, each thread runs a garbage collection
+// and prints its heap usage.
 const { writeSync } = require('node:fs');
 const { BroadcastChannel, isMainThread, threadId } = require('node:worker_threads');
 

@@ -1,8 +1,15 @@
 /**
- * Runs the real Serf and tserf in turn on the same work, and prints both figures and their ratio (tserf / Serf).
- * `npm run bench` runs all, and takes half an hour; `npm run bench -- start news` picks some. `--json` prints JSON, and
- * `--picture` draws `docs/images/performance.svg`. `SERF_NEWEST` names the Serf to compare with. It needs a build.
- * `--members` makes `rollout` smaller or larger, and `--deploys` does so for `memory`.
+ * Runs Serf and tserf alternately on the same workloads, and prints both results and their ratio
+ * (tserf / Serf). Requires a build.
+ *
+ * `npm run bench` runs all benchmarks, which takes half an hour. `npm run bench -- start
+ * propagation` runs the named ones.
+ *
+ * - `--json` prints JSON.
+ * - `--picture` writes `docs/images/performance.svg`.
+ * - `--members` sets the cluster size for `rollout`.
+ * - `--deploys` sets the number of deploys for `memory`.
+ * - `SERF_NEWEST` selects the Serf binary to compare against.
  */
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -47,14 +54,14 @@ const { values, positionals: wanted } = parseArgs({
 });
 const newest = serfBinaries.findLast(({ path }) => path !== undefined);
 if (!newest?.path) {
-  console.error(`No Serf to compare with: ${serfBinaries[1].remedy}`);
+  console.error(`No Serf binary to compare against: ${serfBinaries[1].remedy}`);
   process.exit(1);
 }
 const serf: CommandLine = { kind: 'serf', command: newest.path, before: [] };
 const unknown = wanted.find((name) => !Object.hasOwn(benchmarks, name));
 if (unknown !== undefined) {
   const names = Object.keys(benchmarks).join(', ');
-  console.error(`No benchmark is called '${unknown}'. There are: ${names}`);
+  console.error(`Unknown benchmark '${unknown}'. Available benchmarks: ${names}`);
   process.exit(1);
 }
 
@@ -75,7 +82,7 @@ try {
 }
 if (values.json) console.log(JSON.stringify({ conditions, figures }, null, 2));
 if (values.picture) {
-  const caption = `What tserf needs, compared with Serf (${conditions})`;
+  const caption = `tserf relative to Serf (${conditions})`;
   const withSerf = figures.filter(({ against }) => against === undefined);
   writeFileSync(join(root, 'docs', 'images', 'performance.svg'), chartOf(withSerf, caption));
 }

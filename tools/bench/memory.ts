@@ -10,12 +10,15 @@ const probe = fileURLToPath(new URL('heap-probe.cjs', import.meta.url));
 const environment = { NODE_OPTIONS: `--expose-gc --require="${probe}"` };
 
 interface Usage {
-  /** Of the main thread and the gossip engine after a garbage collection, with their buffers. */
+  /** Heap and buffers of the main thread and the gossip engine, after a garbage collection. */
   readonly heap: number;
   readonly resident: number;
 }
 
-/** The memory of a coordinator and a target over many signed deploys. Each point is compared with the one before, so the ratio must near 1. */
+/**
+ * Tracks the memory of a coordinator and a target over many signed deploys. Each sample is compared
+ * with the previous one, so the ratio should approach 1.
+ */
 export const memory: Benchmark = async ({ tserf }, { deploys }) => {
   const site = await DeploySite.create();
   try {
@@ -29,7 +32,7 @@ export const memory: Benchmark = async ({ tserf }, { deploys }) => {
       if (code !== 0) throw new Error(`deploy ${count} failed: ${stdout}${stderr}`);
       if (count > 1 && count % Math.ceil(deploys / points) !== 0) continue;
       const number = samples.length + 1;
-      // Replies are remembered until their deadline.
+      // Replies are cached until their deadline, so let them expire.
       await sleep(5_000);
       samples.push({
         count,
@@ -55,7 +58,10 @@ export const memory: Benchmark = async ({ tserf }, { deploys }) => {
   }
 };
 
-/** In MiB. The resident memory is read first, because users don't force a garbage collection. */
+/**
+ * Returns MiB. Resident memory is read before forcing a garbage collection, to match what users
+ * see.
+ */
 async function usageOf(agent: Agent, number: number): Promise<Usage> {
   const resident = agent.residentMiB();
   agent.process.signal('SIGWINCH');

@@ -7,16 +7,16 @@ const size = 16;
 const events = 40;
 const crashes = 4;
 
-/** How fast news reaches a cluster of 16. */
+/** Measures how quickly events and failures propagate through a 16-node cluster. */
 export const news: Benchmark = async (contestants) => {
   const results = await inTurn(contestants, 3, measure);
   return [
-    figureOf(results, `an event reaches the last of ${size} agents`, 'ms', (each) => each.eventMs),
-    figureOf(results, 'a crash is known to all', 's', (each) => each.crashMs / 1_000),
+    figureOf(results, `event propagation to ${size} agents`, 'ms', (each) => each.eventMs),
+    figureOf(results, 'crash detection by all agents', 's', (each) => each.crashMs / 1_000),
   ];
 };
 
-/** An agent, and the events that it delivers. */
+/** An agent and its event stream. */
 interface Listener {
   readonly agent: Agent;
   readonly client: Client;
@@ -29,7 +29,7 @@ async function measure(line: CommandLine) {
     const flags = [`-join=${agents[0]?.gossip}`, '-log-level=info'];
     agents.push(await Agent.start(line, { node: `bench-${index}`, flags }));
   }
-  await sleep(10_000); // until gossip about the joins has ended
+  await sleep(10_000); // Let join gossip settle.
   const listeners = await Promise.all(agents.map(listen));
 
   const eventsMs: number[] = [];

@@ -12,7 +12,10 @@ const idleMinutes = 2;
 
 type Result = Awaited<ReturnType<typeof measure>>;
 
-/** A signed deploy, `status` and `history` with one real coordinator and simulated targets, compared with a tenth of the targets. */
+/**
+ * Measures a signed deploy, `status` and `history` with one real coordinator and simulated targets.
+ * The baseline has a tenth as many targets.
+ */
 export const rollout: Benchmark = async (_, { members }) => {
   const fewer = Math.ceil(members / 10);
   const small = await measure(fewer);
@@ -34,7 +37,7 @@ export const rollout: Benchmark = async (_, { members }) => {
     ]),
     figure('transfers per history entry', '', ({ history }) => history.entries / history.lines),
     figure('traffic per history entry', 'B', ({ history }) => history.bytes / history.lines),
-    figure('most memory of the coordinator', 'MiB', (each) => each.mostMiB),
+    figure('peak coordinator memory', 'MiB', (each) => each.mostMiB),
     figure('idle, anti-entropy queries', '/min', ({ idle }) => idle.queries / idleMinutes),
     figure('idle, anti-entropy traffic', 'B/s', ({ idle }) => idle.bytes / idle.seconds),
     figure('idle, CPU with gossip', '%', ({ idle }) => (100 * idle.cpuSeconds) / idle.seconds),

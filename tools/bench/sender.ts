@@ -4,7 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parentPort, workerData } from 'node:worker_threads';
 import { encodeMessage, encodeSerfMessage, type PacketSeal, sealPacket } from '@tserf/core/pure';
 
-// A thread that sends messages to an agent, so that sending does not wait for what the benchmark receives.
+// Sends messages to an agent from a worker thread, so that the benchmark's receiving side can't
+// slow it down.
 
 export interface Flood {
   /** The agent's port on 127.0.0.1. */
@@ -12,7 +13,10 @@ export interface Flood {
   readonly kind: 'ping' | 'event';
   readonly perSecond: number;
   readonly seconds: number;
-  /** The number of messages that were sent before. Repeated events would be dropped. */
+  /**
+   * Number of messages sent in earlier runs. Numbering continues from here, because agents drop
+   * duplicate events.
+   */
   readonly before: number;
 }
 
@@ -22,7 +26,7 @@ export interface Flooded {
   readonly answered: number;
 }
 
-/** Gossip carries several events in a packet when there are many. */
+/** Under load, gossip packs several events into one packet. */
 const eventsPerPacket = 5;
 
 const seal: PacketSeal = {

@@ -7,22 +7,25 @@ const events = 40;
 const firstMs = 20_000;
 const everyMs = 1_000;
 
-/** How events spread in the simulator, compared with nodes that wait for the gossip intervals as Serf does. */
+/**
+ * Measures event propagation in the simulator. The baseline gossips only at fixed intervals, as
+ * Serf does.
+ */
 export const simulated: Benchmark = async () =>
   sizes.flatMap((nodes) =>
     losses.map((loss): Figure => {
       const lost = loss === 0 ? '' : `, ${100 * loss} % packet loss`;
       return {
-        what: `simulated: an event reaches the last of ${nodes}${lost}`,
+        what: `simulated: event propagation to ${nodes} nodes${lost}`,
         unit: 'ms',
-        against: 'at intervals',
+        against: 'fixed intervals',
         base: lastMs(nodes, loss, true),
         tserf: lastMs(nodes, loss, false),
       };
     }),
   );
 
-/** For each event, the time until its last node had it. */
+/** For each event, the time it took to reach the last node. */
 function lastMs(nodes: number, loss: number, disableBursts: boolean): number[] {
   const names = nodeNames(nodes);
   const sentMs = Array.from({ length: events }, (_, index) => firstMs + index * everyMs);

@@ -6,10 +6,10 @@ import { type Benchmark, figureOf, inTurn } from './figures.ts';
 
 const runs = 11;
 
-/** How long it takes to start an agent, and to run a command. */
+/** Measures agent startup time and CLI command latency. */
 export const start: Benchmark = async (contestants) => {
   const { tserf } = contestants;
-  await startToReady(tserf); // fills the caches of the system
+  await startToReady(tserf); // Warm the OS caches.
   const starts = await inTurn(contestants, runs, startToReady);
 
   const agent = await Agent.start(tserf, { node: 'bench' });
@@ -20,10 +20,10 @@ export const start: Benchmark = async (contestants) => {
   for (const _ of command.tserf) emptyProgram.push(await durationOf(process.execPath, ['-e', '0']));
   await agent.kill();
   return [
-    figureOf(starts, 'start an agent until its RPC answers', 'ms', (each) => each),
+    figureOf(starts, 'agent startup until RPC is ready', 'ms', (each) => each),
     figureOf(command, 'run "members"', 'ms', (each) => each),
     {
-      what: 'run "members", compared with an empty program',
+      what: 'run "members", compared with an empty script',
       unit: 'ms',
       against: 'node -e 0',
       base: emptyProgram,
@@ -51,7 +51,7 @@ async function startToReady(line: CommandLine): Promise<number> {
     `-rpc-addr=127.0.0.1:${rpcPort}`,
   ]);
   while (!(await answers(rpcPort))) {
-    if (!agent.alive) throw new Error(`${agent.command} ended:\n${agent.stdout}`);
+    if (!agent.alive) throw new Error(`${agent.command} exited:\n${agent.stdout}`);
     await new Promise((resolve) => setTimeout(resolve, 2));
   }
   const tookMs = performance.now() - fromMs;

@@ -2,13 +2,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { RandomSource } from '@tserf/simulator';
 import type { Node } from './node.ts';
 
-/** These nodes are never stopped, so that leaks have time to grow. The others join them. */
+/** These nodes are never restarted, so that leaks can accumulate. The others join through them. */
 export const seedCount = 3;
 
-/** Disturbs some nodes for a while. All of them run and reach each other when it resolves. */
+/** Temporarily disrupts some nodes. Resolves once all of them are running and reachable again. */
 type Fault = (nodes: readonly Node[], random: RandomSource) => Promise<void>;
 
-/** Long enough to be declared failed. */
+/** Long enough for a node to be declared failed. */
 const longestMs = 25_000;
 
 export const faults: Readonly<Record<string, Fault>> = {
@@ -43,7 +43,7 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
 };
 
-/** One node, or up to a quarter of them. */
+/** Picks at least one node and at most a quarter of them. */
 function someOf(nodes: readonly Node[], random: RandomSource): Node[] {
   return random.sample(nodes, random.integer(1, Math.max(1, nodes.length >> 2)));
 }

@@ -1,9 +1,9 @@
 /**
- * `npm run soak` runs a cluster of tserf and Serf agents for ten minutes, while agents are killed, frozen, restarted and
- * separated, keys change, and events are sent. After each fault all agents must agree, and in the end none may hold much
- * more than at its start. It needs a build.
+ * `npm run soak` runs a mixed cluster of tserf and Serf agents for ten minutes. It kills, freezes,
+ * restarts and partitions agents, rotates keys, and sends events. The cluster must converge after
+ * each fault, and no agent may leak resources. Requires a build.
  *
- * `-- --seconds=120 --agents=8 --seed=1` changes the duration, the size, and the choice of nodes.
+ * `-- --seconds=120 --agents=8 --seed=1` sets the duration, the cluster size and the random seed.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -19,10 +19,10 @@ import { endAll } from '../../test/harness/processes.ts';
 import { faults, seedCount } from './faults.ts';
 import { type Held, Node } from './node.ts';
 
-/** After a fault, members that are believed dead are contacted again every half minute. */
+/** Convergence can be slow, because failed members are retried only every 30 seconds. */
 const agreementMs = 180_000;
 
-/** How much more than at its start an agent may hold in the end. */
+/** Maximum growth in an agent's resource usage over the run. */
 const growthLimits: Held = { memoryMiB: 60, descriptors: 10, timers: 200 };
 
 const { values } = parseArgs({
@@ -42,7 +42,7 @@ try {
   await startAll(Number(values.agents));
   await soak(Number(values.seconds) * 1_000);
   await checkGrowth();
-  say('All agents agree, and none holds much more than at its start.');
+  say('The cluster converged, and no leaks were detected.');
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);
   const agents = nodes.map(({ agent }) => agent);
@@ -94,12 +94,12 @@ async function untilAllAgree(): Promise<void> {
           ...listed.filter((each) => !expected.includes(each)),
         ];
         if (different.length === 0) continue;
-        throw new Error(`the list of ${node.name} differs in:\n${different.join('\n')}`);
+        throw new Error(`the member list of ${node.name} differs:\n${different.join('\n')}`);
       }
     },
     { withinMs: agreementMs, everyMs: 500 },
   );
-  say(`  all agree after ${((performance.now() - startMs) / 1_000).toFixed(1)} s`);
+  say(`  converged after ${((performance.now() - startMs) / 1_000).toFixed(1)} s`);
   for (const node of nodes) node.heldAtFirst ??= await node.held();
 }
 
@@ -108,7 +108,10 @@ async function talk(client: Client): Promise<void> {
   for await (const _ of await client.query('who', 'x'.repeat(200)));
 }
 
-/** Replaces the key of the cluster. Gossip may miss a member, so each step is repeated until all have done it. */
+/**
+ * Rotates the cluster key. Gossip may miss a member, so each step is retried until all members
+ * confirm it.
+ */
 async function changeKeys(client: Client): Promise<void> {
   const next = newKey();
   const steps = [
@@ -126,7 +129,7 @@ async function checkGrowth(): Promise<void> {
     say(`  ${name} ${JSON.stringify(heldAtFirst)} ${JSON.stringify(held)}`);
     for (const what of Object.keys(growthLimits) as (keyof Held)[]) {
       const more = held[what] - (heldAtFirst?.[what] ?? 0);
-      if (more > growthLimits[what]) grown.push(`${name} holds ${more} more ${what}`);
+      if (more > growthLimits[what]) grown.push(`${name}: ${what} grew by ${more}`);
     }
   }
   if (grown.length > 0) throw new Error(grown.join('\n'));

@@ -5,7 +5,7 @@ import { Agent, type CommandLine } from '../../test/harness/agents.ts';
 import { Nat } from '../../test/harness/nat.ts';
 import { freePort } from '../../test/harness/ports.ts';
 
-/** What a process holds. Only tserf counts its timers. */
+/** Resource usage of a process. Only tserf reports its timer count. */
 export interface Held {
   readonly memoryMiB: number;
   readonly descriptors: number;
@@ -13,17 +13,20 @@ export interface Held {
 }
 
 interface Ports {
-  /** The agent listens here, and sends from here. */
+  /** The port that the agent binds. */
   readonly inner: number;
-  /** The relay listens here, for the other members. */
+  /** The relay's port, which other members connect to. */
   readonly outer: number;
   readonly rpc: number;
 }
 
-/** A node of the cluster: an agent that can be restarted, behind a relay that can cut it off from others. */
+/**
+ * A cluster node, consisting of a restartable agent behind a relay that can partition it from the
+ * others.
+ */
 export class Node {
   readonly name: string;
-  /** What the agent held when all members had agreed for the first time after its start. */
+  /** Resource usage when the cluster first converged after this agent started. */
   heldAtFirst: Held | undefined;
   readonly #line: CommandLine;
   readonly #keyring: string;
@@ -57,7 +60,7 @@ export class Node {
     return this.#agent;
   }
 
-  /** Starts the agent, which joins as soon as one of the `seeds` answers. */
+  /** Starts the agent, which joins as soon as one of the `seeds` responds. */
   async start(seeds: readonly Node[]): Promise<void> {
     this.heldAtFirst = undefined;
     const others = seeds.filter((seed) => seed !== this);
@@ -74,7 +77,7 @@ export class Node {
     });
   }
 
-  /** From now on, packets of these nodes do not arrive. Without nodes, all packets arrive again. */
+  /** Drops all packets from these nodes. An empty list heals the partition. */
   refuse(nodes: readonly Node[]): void {
     this.#relay.refused = new Set(nodes.map((node) => node.#ports.inner));
   }

@@ -1,7 +1,10 @@
-// Which package may import which. Biome checks that each imported package is also declared in package.json.
+// Defines which packages may import which. Biome checks that each imported package is also declared
+// in package.json.
 import { targetOf } from './source.mjs';
 
-/** The packages that each package may import, by their directories. A row names only rows above it. */
+/**
+ * Allowed dependencies, by directory name. A package may depend only on packages listed above it.
+ */
 const dependencies = {
   core: [],
   client: [],
@@ -29,7 +32,10 @@ const dependencies = {
   ],
 };
 
-/** These packages use only what any plugin can use: the entry points below, and types of `pluginTypes`. */
+/**
+ * These packages are restricted to the public plugin API, which is `pluginImports` plus type
+ * imports from `pluginTypes`.
+ */
 const pluginPackages = ['rollout', 'handlers'];
 const pluginImports = /^@tserf\/(agent\/(plugin|job)|signing|command(\/\w+)?|rollout(\/.+)?)$/;
 const pluginTypes = /^@tserf\/(core|client)$/;
@@ -70,7 +76,7 @@ function exampleProblem({ specifier }, path) {
   return isInternal ? 'is not a public entry point' : undefined;
 }
 
-/** The directory of one of our packages; `undefined` for any other specifier. */
+/** The directory name of a workspace package, or `undefined` for any other specifier. */
 function packageOf(specifier) {
   const [first, second] = specifier.split('/');
   if (first === 'tserf') return 'cli';
@@ -78,9 +84,9 @@ function packageOf(specifier) {
 }
 
 /**
- * Reports the modules at the root of a `src/` that are not entry points.
+ * Reports modules at the root of `src/` that aren't entry points.
  *
- * @param manifests The parsed package.json of each package, by the directory's name.
+ * @param manifests The parsed package.json of each package, keyed by directory name.
  */
 export function looseFileProblems({ file }, manifests) {
   const [, name, stem] = /^packages\/([^/]+)\/src\/([^/]+)\.tsx?$/.exec(file) ?? [];

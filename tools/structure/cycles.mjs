@@ -1,4 +1,5 @@
-// Imports point one way, between files and between directories. Biome's rule sees neither type imports nor directories.
+// Finds import cycles between files and between directories. Biome's rule ignores both type imports
+// and directories.
 import { dirname } from 'node:path';
 import { targetOf } from './source.mjs';
 
@@ -23,8 +24,8 @@ function importsBetween(sources) {
 }
 
 /**
- * Lifts an import to the directory that contains both files. There, each subdirectory is one node, and so is each file:
- * a directory may have a file that uses its subdirectories, and another one that they share.
+ * Lifts an import to the closest directory that contains both files. Each of its subdirectories and
+ * files is a separate node, so one file may use the subdirectories while another is shared by them.
  */
 function betweenSiblings(edge) {
   const from = edge.from.split('/');
@@ -34,7 +35,10 @@ function betweenSiblings(edge) {
   return depth === 0 ? [] : [{ ...edge, from: nodeOf(from), to: nodeOf(to) }];
 }
 
-/** Names the imports that go against the prevailing direction, which are the likeliest mistakes. */
+/**
+ * Reports the imports that go against the dominant direction, since they are most likely the
+ * culprits.
+ */
 function directoryCycle({ nodes, edges }) {
   if (!nodes.some((node) => node.endsWith('/'))) return [];
   const directions = new Map();
@@ -42,7 +46,7 @@ function directoryCycle({ nodes, edges }) {
     const key = `${edge.from} ${edge.to}`;
     directions.set(key, [...(directions.get(key) ?? []), edge]);
   }
-  // Keeps the most used directions, as long as they form no cycle.
+  // Greedily keep the most common directions that don't form a cycle.
   const kept = [];
   const wrong = [];
   for (const group of [...directions.values()].sort((a, b) => b.length - a.length)) {
@@ -54,7 +58,7 @@ function directoryCycle({ nodes, edges }) {
   return [`in ${parent}, these import each other: ${names}${wrong.join('')}`];
 }
 
-/** The strongly connected components with more than one node, by Tarjan's algorithm. */
+/** Finds the strongly connected components with more than one node, using Tarjan's algorithm. */
 function cyclesOf(edges) {
   const successors = new Map();
   for (const { from, to } of edges) successors.set(from, [...(successors.get(from) ?? []), to]);

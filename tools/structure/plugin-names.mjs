@@ -1,9 +1,9 @@
-// The code that hosts plugins knows none of them by name.
+// Checks that the code that hosts plugins doesn't refer to any of them by name.
 
 const hosts =
   /^packages\/((core|client|signing|agent|command|rollout)\/src|dashboard\/src\/server|cli\/src\/(main|discovery))\//;
 
-/** Words that only sound like a plugin: Node's own API, and the Domain Name System. */
+/** False positives from Node.js APIs and the Domain Name System. */
 const homonyms = [
   { plugin: 'exec', identifier: /^exec(File|FileSync|Path|Argv)?$/ },
   { plugin: 'uptime', identifier: /^uptime$/ },
@@ -13,8 +13,8 @@ const homonyms = [
 ];
 
 /**
- * Reports identifiers and strings that contain the name of a plugin. Comments and prose, which is any string with a
- * space, may give plugins as examples.
+ * Reports identifiers and strings that contain a plugin's name. Comments and prose (any string with
+ * a space) may mention plugins as examples.
  *
  * @param plugins Names such as `config-push`.
  */

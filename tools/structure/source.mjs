@@ -4,7 +4,8 @@ import { parseSync, Visitor } from 'oxc-parser';
 /**
  * Parses a module.
  *
- * @returns Its `imports` (static, dynamic and of types), and its `words`: identifiers and string literals, but no comments.
+ * @returns Its `imports` (static, dynamic and type-only) and its `words` (identifiers and string
+ *   literals, excluding comments).
  */
 export function parseSource(file, text) {
   const imports = [];
@@ -30,7 +31,10 @@ export function parseSource(file, text) {
   return { file, imports, words };
 }
 
-/** The path that a relative specifier names, with its extension as written. `undefined` for a package. */
+/**
+ * Resolves a relative specifier to a path, keeping its extension. Returns `undefined` for a
+ * package.
+ */
 export function targetOf(file, specifier) {
   return specifier.startsWith('.') ? join(dirname(file), specifier) : undefined;
 }

@@ -52,7 +52,7 @@ const patterns: readonly string[] = [
   'ü',
 ];
 
-/** Commands for a member of a cluster that do not change its state. */
+/** Read-only commands for a cluster member. */
 export const plainCases: readonly Case[] = [
   ...inForm('lines', ['members'], ['members', '-detailed']),
   ...inForm(

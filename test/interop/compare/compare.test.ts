@@ -117,7 +117,7 @@ describe.each(kinds)('commands that are interrupted or fail, with a %s agent', (
           const isSilent = args.includes('silent');
           const own = isSilent ? [...args.slice(0, -1), `silent-${line.kind}`] : args;
           const running = start(line, agent, ...withToken(own));
-          // With -format=json, the command prints nothing before the end of the query.
+          // With -format=json, the command prints nothing until the query finishes.
           if (isSilent) await agent.process.printed(new RegExp(`query: silent-${line.kind}`));
           else await running.printed(/Ack from|Starting/);
           return interrupt(running);

@@ -17,7 +17,7 @@ export async function expectSame(one: Case, agent?: Target): Promise<void> {
       [serf, tserf].map((line) => runCase(line, one, agent)),
     );
     const same = [theirs, ours].map((result) => normalForm(result as Finished, form));
-    // Late responses can miss the deadline of a query, and Serf's order is random: try again.
+    // Retry, because late responses can miss the query's deadline and Serf's order is random.
     if (isLive && attempt < 12 && JSON.stringify(same[0]) !== JSON.stringify(same[1])) continue;
     expect(same[1]).toEqual(same[0]);
     return;
@@ -25,8 +25,9 @@ export async function expectSame(one: Case, agent?: Target): Promise<void> {
 }
 
 /**
- * Runs an idempotent command with Serf, then with tserf, and expects the same result. Repeats both if they differ: members can answer
- * too late, and connections have one second with the profile `local`.
+ * Runs an idempotent command with Serf and then with tserf, and expects the same result. Retries
+ * both if they differ, because members can respond too late and the `local` profile has a
+ * one-second connection timeout.
  */
 export async function expectSameInTurn(
   args: readonly string[],

@@ -33,7 +33,7 @@ describe('tserf agents exit like Serf agents on', () => {
     if (config !== undefined) writeFileSync(file, config);
     const flags = [...quick, ...(config === undefined ? [] : [`-config-file=${file}`])];
     const pair = await startPair(serf, 'ending', { flags });
-    // An agent of tserf that is alone leaves at once: a second signal would come too late.
+    // A lone tserf agent leaves immediately, so a second signal would arrive too late.
     const peer = signals.length > 1 && (await Agent.start(serf, { node: 'peer', flags }));
     if (peer) for (const kind of kinds) await pair[kind].join(peer);
     const ends = await Promise.all(
