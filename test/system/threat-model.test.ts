@@ -64,7 +64,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   ],
   'repeat a signed command on a node, or a step of a rollout, even after a restart': [
     signedEvents(
-      'a recorded query is refused with another payload, and when it comes again after a crash',
+      'a recorded query is rejected with a different payload, and when replayed after a crash',
     ),
     attacks('the recorded messages of a deploy change nothing, also after a restart of the agent'),
   ],
@@ -75,7 +75,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     ),
     exec('the role is needed with "signatures: log", too'),
     signedEvents(
-      'an event needs the signature of somebody with the role, and each one is recorded',
+      'an event must be signed by someone with the role, and each one is recorded',
     ),
   ],
   'change a signed command, or use it for another cluster, node or resource': [
@@ -210,7 +210,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
 
   'send events, change tags, use `deploy`, `push` or `exec`, or get the gossip key': [
     access('is denied a request that needs %s (%#)'),
-    debian('the group tserf controls the agent, and other users only read'),
+    debian('the tserf group controls the agent, and other users have read-only access'),
   ],
   'read the log, payloads, the output of a failed rollout, or a secret': [
     access('is denied a request that needs %s (%#)'),
@@ -230,7 +230,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     ],
   'make a `tserf` command that root runs load a plugin that it can write': [
     asRoot('init loads no plugin and no provider'),
-    asRoot('%s refuses %s, and says why'),
+    asRoot('%s refuses %s, and explains why'),
   ],
 
   'exceed [its permissions](../guides/access.md#tokens), even through a temporary token': [
