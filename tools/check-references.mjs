@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 
-const protocolFolder = 'docs/internals/protocol';
+const protocolDir = 'docs/internals/protocol';
 
 /**
  * Returns a message for each broken reference in `text`, the content of `file`. Checks Markdown
@@ -14,7 +14,7 @@ export function deadReferences(file, text) {
   if (file.endsWith('.md')) {
     const prose = withoutCode(text);
     found.push(...links(file, prose));
-    if (dirname(file) === protocolFolder) found.push(...referencesOfPage(file, prose));
+    if (dirname(file) === protocolDir) found.push(...referencesOfPage(file, prose));
   }
   return found.map((reference) => `${file}: ${reference} does not exist`);
 }
@@ -54,19 +54,19 @@ function links(file, prose) {
     });
 }
 
-const pageExists = (page) => page !== '' && existsSync(`${protocolFolder}/${page}.md`);
+const pageExists = (page) => page !== '' && existsSync(`${protocolDir}/${page}.md`);
 
 /** The sections (`§7.2`) and numbered table rows (`M25`) of a page. */
-const itemsOf = remembered((page) => {
+const itemsOf = memoize((page) => {
   if (!pageExists(page)) return new Set();
-  const text = readFileSync(`${protocolFolder}/${page}.md`, 'utf8');
+  const text = readFileSync(`${protocolDir}/${page}.md`, 'utf8');
   const sections = [...text.matchAll(/^#+ (\d+(?:\.\d+)*)/gm)].map(([, section]) => `§${section}`);
   const rows = [...text.matchAll(/^\| ([MWS]\d+) \|/gm)].map(([, row]) => row);
   return new Set([...sections, ...rows]);
 });
 
 /** The anchors that GitHub generates for a Markdown file's headings. */
-const anchorsOf = remembered((file) => {
+const anchorsOf = memoize((file) => {
   const anchors = new Set();
   for (const [, heading] of withoutCodeBlocks(readFileSync(file, 'utf8')).matchAll(/^#+ (.*)$/gm)) {
     const anchor = heading
@@ -85,7 +85,7 @@ const anchorsOf = remembered((file) => {
 const withoutCodeBlocks = (text) => text.replace(/^( *)```[\s\S]*?^\1```/gm, '');
 const withoutCode = (text) => withoutCodeBlocks(text).replace(/`[^`]*`/g, '');
 
-function remembered(compute) {
+function memoize(compute) {
   const results = new Map();
   return (key) => {
     if (!results.has(key)) results.set(key, compute(key));

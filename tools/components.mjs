@@ -62,13 +62,13 @@ export function runtimesAreMissing() {
 
 /** tools/like-macos.sh uses namespaces to imitate macOS. */
 export function macImitationIsMissing() {
-  return labIsMissing() ?? missingPrograms({ bsdtar: 'libarchive-tools' });
+  return labIsMissing() ?? missingExecutables({ bsdtar: 'libarchive-tools' });
 }
 
 /** On other platforms, the Windows build of Node.js runs under Wine. */
 export function windowsIsMissing() {
   if (process.platform === 'win32') return undefined;
-  const missing = missingPrograms({ wine: 'wine wine64', 'ssh-keygen': 'openssh-client' });
+  const missing = missingExecutables({ wine: 'wine wine64', 'ssh-keygen': 'openssh-client' });
   if (missing !== undefined) return missing;
   return existsSync(windowsNodePath)
     ? undefined
@@ -76,12 +76,12 @@ export function windowsIsMissing() {
 }
 
 export function shellsAreMissing() {
-  return missingPrograms({ bash: 'bash', zsh: 'zsh', fish: 'fish' });
+  return missingExecutables({ bash: 'bash', zsh: 'zsh', fish: 'fish' });
 }
 
 /** The servers that the plugins integrate with. */
 export function serversAreMissing() {
-  return missingPrograms({
+  return missingExecutables({
     age: 'age',
     curl: 'curl',
     ss: 'iproute2',
@@ -99,7 +99,7 @@ export function serversAreMissing() {
 }
 
 export function dockerIsMissing() {
-  const missing = missingPrograms({
+  const missing = missingExecutables({
     docker: 'docker.io',
     'docker-registry': 'docker-registry',
     busybox: 'busybox-static',
@@ -108,7 +108,9 @@ export function dockerIsMissing() {
     tcpdump: 'tcpdump',
   });
   if (missing !== undefined) return missing;
-  return succeeds('docker', 'version') ? undefined : 'Docker Engine is not running: run .ci/docker-engine';
+  return succeeds('docker', 'version')
+    ? undefined
+    : 'Docker Engine is not running: run .ci/docker-engine';
 }
 
 /**
@@ -117,7 +119,7 @@ export function dockerIsMissing() {
  */
 export function swarmIsMissing() {
   return (
-    missingPrograms({ dockerd: 'docker.io', ip: 'iproute2' }) ??
+    missingExecutables({ dockerd: 'docker.io', ip: 'iproute2' }) ??
     dockerIsMissing() ??
     mountsAreMissing()
   );
@@ -125,13 +127,13 @@ export function swarmIsMissing() {
 
 /** The security runbooks need machines with their own users, SSH servers and firewalls. */
 export function firewallsAreMissing() {
-  const programs = {
+  const executables = {
     ip: 'iproute2',
     iptables: 'iptables',
     sshd: 'openssh-server',
     pkill: 'procps',
   };
-  return mountsAreMissing() ?? missingPrograms(programs);
+  return mountsAreMissing() ?? missingExecutables(executables);
 }
 
 export function composeIsMissing() {
@@ -156,7 +158,7 @@ export function browserIsMissing() {
 
 export function debianIsMissing() {
   return (
-    missingPrograms({ mmdebstrap: 'mmdebstrap' }) ??
+    missingExecutables({ mmdebstrap: 'mmdebstrap' }) ??
     (nfpmPath === undefined ? nfpmRemedy : dockerIsMissing())
   );
 }
@@ -172,14 +174,14 @@ export function awsIsMissing() {
 export function buildToolsAreMissing() {
   if (!existsSync(pnpmPath)) return 'npm install --prefix .cache/pnpm pnpm@10';
   if (!succeeds('python3', '-c', 'import ensurepip')) return 'apt-get install python3-venv';
-  return missingPrograms({ git: 'git', zip: 'zip' });
+  return missingExecutables({ git: 'git', zip: 'zip' });
 }
 
 /** Power loss and full disks are tested with real file systems on loop devices. */
 export function loopDisksAreMissing() {
   if (process.getuid?.() !== 0 || !succeeds('losetup', '--find'))
     return 'loop devices are unavailable: run the tests as root on Linux';
-  return missingPrograms({ 'mkfs.ext4': 'e2fsprogs', 'mkfs.xfs': 'xfsprogs' });
+  return missingExecutables({ 'mkfs.ext4': 'e2fsprogs', 'mkfs.xfs': 'xfsprogs' });
 }
 
 /** Mount namespaces give a process its own `/etc`. */
@@ -204,8 +206,10 @@ export function labIsMissing() {
 /**
  * @param {Readonly<Record<string, string>>} executables Maps each executable to its Debian package.
  */
-function missingPrograms(programs) {
-  const missing = Object.entries(programs).filter(([program]) => onPath(program) === undefined);
+function missingExecutables(executables) {
+  const missing = Object.entries(executables).filter(
+    ([executable]) => onPath(executable) === undefined,
+  );
   if (missing.length === 0) return undefined;
   return `apt-get install ${missing.map(([, name]) => name).join(' ')}`;
 }

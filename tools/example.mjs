@@ -5,17 +5,17 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { checkNeeds } from '../examples/needs.mjs';
 import { hasLoopbackNetwork } from '../examples/network.mjs';
-import { endWithNpm } from './end-with-npm.mjs';
+import { exitWithNpm } from './exit-with-npm.mjs';
 import { prepare, root } from './setup.mjs';
 
-const folder = join(root, 'examples');
-const names = readdirSync(folder).filter((name) => existsSync(join(folder, name, 'run.mjs')));
+const dir = join(root, 'examples');
+const names = readdirSync(dir).filter((name) => existsSync(join(dir, name, 'run.mjs')));
 const [name] = process.argv.slice(2);
 if (names.includes(name)) {
   checkNeeds(name, await hasLoopbackNetwork(1));
-  endWithNpm();
+  exitWithNpm();
   await prepare();
-  process.argv[1] = join(folder, name, 'run.mjs');
+  process.argv[1] = join(dir, name, 'run.mjs');
   await import(pathToFileURL(process.argv[1]).href);
 } else {
   console.log(`npm run example NAME\n\nExamples: ${names.join(', ')}`);

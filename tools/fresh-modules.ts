@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, vi } from 'vitest';
-import './patient-waits.ts';
+import './wait-for-timeout.ts';
 
 // Keep an agent without `data_dir` from remembering the members of another test file that used the
 // same node name.

@@ -21,8 +21,8 @@ const steps = {
   soak: () => npmRun(['soak']),
 };
 
-const chosen = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(steps);
-const unknown = chosen.find((name) => !Object.hasOwn(steps, name));
+const selected = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(steps);
+const unknown = selected.find((name) => !Object.hasOwn(steps, name));
 if (unknown !== undefined) {
   console.error(`Unknown step '${unknown}'. Available steps: ${Object.keys(steps).join(', ')}`);
   process.exit(2);
@@ -30,12 +30,12 @@ if (unknown !== undefined) {
 await prepare();
 
 const failed = [];
-for (const name of chosen) {
+for (const name of selected) {
   console.log(`\n━━ ${name} ━━`);
   if (!steps[name]()) failed.push(name);
 }
 console.log('');
-for (const name of chosen) console.log(`${failed.includes(name) ? 'FAILED' : 'passed'}  ${name}`);
+for (const name of selected) console.log(`${failed.includes(name) ? 'FAILED' : 'passed'}  ${name}`);
 process.exitCode = failed.length > 0 ? 1 : 0;
 
 function unitTestsOnNewestNode() {

@@ -13,11 +13,13 @@ const wanted = process.argv[2] ?? '';
 const files = ['x64', 'arm64'].flatMap((arch) =>
   ['deb', 'rpm', 'tar.gz'].map((format) => ({ arch, format, name: `${arch}.${format}` })),
 );
-const chosen = files.filter(({ name }) => name.startsWith(wanted));
-if (chosen.length === 0) {
-  fail(`Unknown package "${wanted}". Available packages: ${files.map(({ name }) => name).join(', ')}`);
+const selected = files.filter(({ name }) => name.startsWith(wanted));
+if (selected.length === 0) {
+  fail(
+    `Unknown package "${wanted}". Available packages: ${files.map(({ name }) => name).join(', ')}`,
+  );
 }
-const needsNfpm = chosen.some(({ format }) => format !== 'tar.gz');
+const needsNfpm = selected.some(({ format }) => format !== 'tar.gz');
 const nfpm = needsNfpm ? (nfpmPath ?? installNfpm()) : '';
 
 const { version } = JSON.parse(readFileSync(join(root, 'packages/cli/package.json'), 'utf8'));
@@ -49,7 +51,7 @@ rmSync(dist, { recursive: true, force: true });
 mkdirSync(dist);
 cpSync(join(root, 'packaging/install.sh'), join(dist, 'install.sh'));
 
-for (const { arch, format, name } of chosen) {
+for (const { arch, format, name } of selected) {
   const node = `node-linux-${arch}`;
   if (!existsSync(join(dir, node))) {
     mkdirSync(join(dir, node));

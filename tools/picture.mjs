@@ -99,9 +99,9 @@ function drawLine(row) {
 }
 
 function styleOf(at) {
-  const colour = at.isFgPalette() ? palette[at.getFgColor()] : undefined;
+  const color = at.isFgPalette() ? palette[at.getFgColor()] : undefined;
   return [
-    colour && ` fill="${colour}"`,
+    color && ` fill="${color}"`,
     at.isBold() && ' font-weight="bold"',
     at.isDim() && ' opacity="0.6"',
   ]

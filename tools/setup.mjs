@@ -43,11 +43,11 @@ export function install(dir) {
  * Whether `node_modules` matches the lockfile. npm records what it installed in a file of the same
  * format.
  */
-export function isInstalled(folder) {
-  const record = join(folder, 'node_modules', '.package-lock.json');
+export function isInstalled(dir) {
+  const record = join(dir, 'node_modules', '.package-lock.json');
   if (!existsSync(record)) return false;
   const installed = JSON.parse(readFileSync(record, 'utf8')).packages;
-  const wanted = JSON.parse(readFileSync(join(folder, 'package-lock.json'), 'utf8')).packages;
+  const wanted = JSON.parse(readFileSync(join(dir, 'package-lock.json'), 'utf8')).packages;
   return Object.entries(wanted)
     .filter(([path]) => path.startsWith('node_modules/'))
     .every(([path, { version, optional }]) =>

@@ -8,10 +8,10 @@ import { parseArgs } from 'node:util';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { prepare } from './setup.mjs';
 
-if (isMainThread) await playAll();
-else await play();
+if (isMainThread) await runAll();
+else await runWorker();
 
-async function playAll() {
+async function runAll() {
   const { values } = parseArgs({
     options: {
       seeds: { type: 'string' },
@@ -24,24 +24,24 @@ async function playAll() {
   const first = Number(values.from ?? Number.parseInt(commit, 16));
   const count = Number(values.seeds ?? 100);
   await prepare();
-  if (values.rollouts && values.story) return tellStory(first);
+  if (values.rollouts && values.story) return printTrace(first);
   console.log(`Running ${count} seeds, starting at ${first} …`);
 
   let next = first;
-  let played = 0;
+  let finished = 0;
   const failed = [];
-  const beganMs = performance.now();
+  const startMs = performance.now();
   const progress = setInterval(() => {
-    if (played === 0) return;
+    if (finished === 0) return;
     const minutes = Math.ceil(
-      (((performance.now() - beganMs) / played) * (count - played)) / 60_000,
+      (((performance.now() - startMs) / finished) * (count - finished)) / 60_000,
     );
-    console.log(`${played} of ${count} done, ${failed.length} failed, about ${minutes} min left`);
+    console.log(`${finished} of ${count} done, ${failed.length} failed, about ${minutes} min left`);
   }, 15_000);
   const workers = Array.from({ length: availableParallelism() }, async () => {
     const worker = new Worker(new URL(import.meta.url), { workerData: values });
     worker.on('message', ({ seed, failure }) => {
-      if (seed !== undefined) played += 1;
+      if (seed !== undefined) finished += 1;
       if (failure !== undefined) {
         failed.push(seed);
         console.log(`${failure}\n`);
@@ -57,7 +57,7 @@ async function playAll() {
   process.exitCode = failed.length > 0 ? 1 : 0;
 }
 
-async function play() {
+async function runWorker() {
   const failureOf = workerData.rollouts ? await rollouts() : await clusters();
   parentPort?.on('message', async (seed) => {
     if (seed === undefined) process.exit();
@@ -70,8 +70,8 @@ async function clusters() {
   const { describeFailure, randomScenario, simulate } = await import('@tserf/simulator');
   return (seed) => {
     const result = simulate(randomScenario(seed), seed);
-    const isGood = result.violations.length === 0 && result.agreedAfterMs !== undefined;
-    return isGood ? undefined : describeFailure(result);
+    const hasPassed = result.violations.length === 0 && result.agreedAfterMs !== undefined;
+    return hasPassed ? undefined : describeFailure(result);
   };
 }
 
@@ -90,7 +90,7 @@ async function rollouts() {
 }
 
 /** Prints a full trace of the rollout simulation for one seed. */
-async function tellStory(seed) {
+async function printTrace(seed) {
   const { violations } = await (await loadRolloutSimulation())(seed, console.log);
   process.exitCode = Object.keys(violations).length > 0 ? 1 : 0;
 }

@@ -1,10 +1,10 @@
 // `npm start` installs, builds, and runs a small cluster in this terminal.
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { endWithNpm } from './end-with-npm.mjs';
+import { exitWithNpm } from './exit-with-npm.mjs';
 import { prepare, root } from './setup.mjs';
 
-endWithNpm();
+exitWithNpm();
 await prepare();
 
 // The cluster runs in this process, so that signals reach it directly.

@@ -12,12 +12,12 @@ import { prepare, root, testTempDir } from './setup.mjs';
 import { isNightly, suites } from './suites.mjs';
 
 const args = process.argv.slice(2);
-const chosen = choose(args);
+const selected = choose(args);
 if (args.length === 0) process.env['TSERF_SKIP_SLOW'] = 'yes';
 await prepare();
 
 const notices = [];
-const runnable = chosen.filter(({ name, missing }) => {
+const runnable = selected.filter(({ name, missing }) => {
   const remedy = missing?.();
   if (remedy !== undefined) notices.push(`NOT RUN  ${name}: ${remedy}`);
   return remedy === undefined;

@@ -21,7 +21,7 @@ import { runCase, type Target } from './run-case.ts';
 type Answers = readonly Finished[];
 type Recording = Record<string, Answers>;
 
-const folder = fileURLToPath(new URL('./recorded/', import.meta.url));
+const dir = fileURLToPath(new URL('./recorded/', import.meta.url));
 const isLive = process.env['SERF_UNDER_TEST'] !== undefined;
 const isRecording = process.env['RECORD'] !== undefined;
 const attempts = 12;
@@ -36,9 +36,9 @@ export class SerfAnswers {
     this.#subject = subject;
     this.#recordings = isLive
       ? [this.#liveAnswers]
-      : readdirSync(folder)
+      : readdirSync(dir)
           .filter((file) => file.startsWith(`${subject}-`))
-          .map((file) => JSON.parse(readFileSync(join(folder, file), 'utf8')));
+          .map((file) => JSON.parse(readFileSync(join(dir, file), 'utf8')));
     if (isRecording) afterAll(() => this.#write());
   }
 
@@ -69,8 +69,8 @@ export class SerfAnswers {
     const binary = serfBinaries.find(({ path }) => path === serfUnderTest().command);
     const name = `${this.#subject}-${binary?.id}.json`;
     const sorted = Object.entries(this.#liveAnswers).sort(([a], [b]) => (a < b ? -1 : 1));
-    mkdirSync(folder, { recursive: true });
-    writeFileSync(join(folder, name), `${JSON.stringify(Object.fromEntries(sorted), null, 2)}\n`);
+    mkdirSync(dir, { recursive: true });
+    writeFileSync(join(dir, name), `${JSON.stringify(Object.fromEntries(sorted), null, 2)}\n`);
   }
 }
 

@@ -25,12 +25,12 @@ const mistakes = {
   keyring: '["5K9OtfP7efFrNKe5WCQvXvnaXJ5cWP0SvXiwe0kkjM4="]',
 };
 
-let folder: string;
+let dir: string;
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-answers-'));
-  for (const [name, text] of Object.entries(mistakes)) writeFileSync(join(folder, name), text);
+  dir = mkdtempSync(join(tmpdir(), 'tserf-answers-'));
+  for (const [name, text] of Object.entries(mistakes)) writeFileSync(join(dir, name), text);
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(dir, { recursive: true }));
 
 describe('without an agent', () => {
   test.each(bareCases.map(titled))('%s', async (title, one) => {
@@ -40,7 +40,7 @@ describe('without an agent', () => {
 
 describe('an agent that fails to start', () => {
   test.each(startCases.map(titled))('%s', async (title, one) => {
-    const args = one.args.map((argument) => argument.replace('FOLDER', folder));
-    await answers.expectSame(title, { ...one, args }, undefined, folder);
+    const args = one.args.map((argument) => argument.replace('FOLDER', dir));
+    await answers.expectSame(title, { ...one, args }, undefined, dir);
   });
 });

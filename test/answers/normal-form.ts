@@ -25,12 +25,12 @@ export function normalForm({ code, stdout, stderr }: Finished, form: Form): Fini
   const isExplained =
     code === 1 && /^(==> )?Usage: |^Options go after/m.test(`${stdout}\n${stderr}`);
   if (form === 'code' || isExplained) return { code, stdout: '', stderr: '' };
-  const normal = (output: string) => byForm(withoutProgramTexts(output), form);
+  const normal = (output: string) => byForm(withoutVariableText(output), form);
   return { code, stdout: normal(stdout), stderr: normal(stderr) };
 }
 
 /** Replaces help texts, version lines and random keys. */
-function withoutProgramTexts(output: string): string {
+function withoutVariableText(output: string): string {
   return output
     .replace(/(^|\n)(==> )?Usage: (serf|tserf)[\s\S]*$/, '$1$2(help)\n')
     .replace(/^\S+(?=\nAgent Protocol: )/, '(version)')

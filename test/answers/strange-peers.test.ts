@@ -1,6 +1,6 @@
 import { encode } from '@msgpack/msgpack';
 import { describe, test } from 'vitest';
-import { answer, type FaultyReply, goodReply, StrangePeer } from '../harness/strange-peer.ts';
+import { answer, FaultyPeer, type FaultyReply, validReply } from '../harness/faulty-peer.ts';
 import { SerfAnswers } from './answers.ts';
 
 /*
@@ -104,7 +104,7 @@ const isUntestable = (request: string, args: readonly string[], what: string) =>
   (args.includes('-format=json') && what === 'hangs up after a record');
 
 const cases = requests.flatMap(([request, args]) => {
-  const reply = goodReply(request);
+  const reply = validReply(request);
   const record = records[request];
   const faultyReplies = {
     ...anywhere,
@@ -120,7 +120,7 @@ const cases = requests.flatMap(([request, args]) => {
 test.concurrent.each(cases)(
   '%s: the peer %s in reply to %s',
   async (command, what, request, faultyReply, args) => {
-    const peer = await StrangePeer.start(request, faultyReply);
+    const peer = await FaultyPeer.start(request, faultyReply);
     // If the peer replies and closes the connection, Serf's output depends on timing.
     const one = { args, form: 'unreadable', isLive: true } as const;
     await answers.expectSame(`${command}: ${what} at ${request}`, one, { rpc: peer.address });
@@ -133,7 +133,7 @@ describe.each([
   ['speaks before it is asked', sends(() => text('220 mail.example.org ESMTP\r\n'))],
 ] as const)('a peer that %s when a client connects', (what, faultyReply) => {
   test.concurrent.each(requests)('%s: %s', async (_request, args) => {
-    const peer = await StrangePeer.start(undefined, faultyReply);
+    const peer = await FaultyPeer.start(undefined, faultyReply);
     const title = `${args.join(' ')}: ${what} when connected`;
     await answers.expectSame(title, { args, isLive: true }, { rpc: peer.address });
     peer.close();

@@ -101,7 +101,7 @@ test('with -keep, the instances are kept, and the message explains how to resume
 });
 
 test('a lost response does not cause a duplicate launch', async () => {
-  aws.faults = [{ action: 'RunInstances', times: 1, losesReply: true }];
+  aws.faults = [{ action: 'RunInstances', times: 1, dropsResponse: true }];
 
   expect((await cli('launch', '-cluster=lab', '-n=2')).code).toBe(0);
 
@@ -109,7 +109,7 @@ test('a lost response does not cause a duplicate launch', async () => {
 });
 
 test('instances whose launch was never confirmed are terminated', async () => {
-  aws.faults = [{ action: 'RunInstances', losesReply: true }];
+  aws.faults = [{ action: 'RunInstances', dropsResponse: true }];
 
   const failed = await cli('launch', '-cluster=lab', '-n=2', '-max-attempts=2');
 

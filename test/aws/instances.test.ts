@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { tserf } from '../harness/agents.ts';
 import type { FaultyAws } from '../harness/aws-faults.ts';
 import { EmulatedAws } from '../harness/emulated-aws.ts';
-import { endAll, type Finished, Running } from '../harness/processes.ts';
+import { type Finished, killAll, Running } from '../harness/processes.ts';
 import { startSshd } from '../harness/sshd.ts';
 
 let emulator: EmulatedAws;
@@ -17,7 +17,7 @@ beforeAll(async () => {
 });
 
 afterEach(async () => {
-  await endAll();
+  await killAll();
   await emulator.reset();
 });
 
@@ -281,9 +281,9 @@ test('without credentials or a region, the message explains how to provide them'
 });
 
 test('ssh opens a shell on a new instance, and returns its exit code', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-sshd-'));
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-sshd-'));
   try {
-    const { port, key } = await startSshd(folder);
+    const { port, key } = await startSshd(dir);
     // The emulator hands out real addresses that belong to other people.
     aws.faults = [
       {
@@ -304,7 +304,7 @@ test('ssh opens a shell on a new instance, and returns its exit code', async () 
     expect(await greeting.exited, greeting.stderr).toBe(7);
     expect(greeting.stdout).toMatch(/^hello from 127.0.0.1 /);
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(dir, { recursive: true, force: true });
   }
 });
 

@@ -2,19 +2,19 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
-import { Agent, lastWords, tserf } from '../harness/agents.ts';
+import { Agent, recentOutput, tserf } from '../harness/agents.ts';
 import { EmulatedAws } from '../harness/emulated-aws.ts';
 import { eventually } from '../harness/eventually.ts';
 import { LoopbackInstances } from '../harness/loopback-instances.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, run } from '../harness/processes.ts';
+import { killAll, run } from '../harness/processes.ts';
 
 const address = 'provider=aws tag_key=tserf:cluster tag_value=lab';
 
 let emulator: EmulatedAws;
 let instances: LoopbackInstances;
 let port: number;
-let folder: string;
+let dir: string;
 beforeAll(async () => {
   emulator = await EmulatedAws.start();
 });
@@ -22,17 +22,17 @@ afterAll(() => emulator?.stop());
 beforeEach(async () => {
   instances = await LoopbackInstances.prepare(emulator.moto);
   port = await freePort();
-  folder = mkdtempSync(join(tmpdir(), 'tserf-aws-join-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-aws-join-'));
 });
 afterEach(async () => {
-  await endAll();
+  await killAll();
   await emulator.reset();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(dir, { recursive: true, force: true });
 });
 
 /** Starts an instance's agent. If `joins` is false, it waits to be discovered. */
 function start(node: string, host: string, { joins = true } = {}): Promise<Agent> {
-  const file = join(folder, `${node}.yaml`);
+  const file = join(dir, `${node}.yaml`);
   const retryJoin = joins ? `retry_join: ["${address}"]\nretry_interval: 1s\n` : '';
   writeFileSync(file, `profile: local\nreconnect_interval: 1s\n${retryJoin}`);
   const flags = [`-config-file=${file}`];
@@ -50,7 +50,7 @@ async function allSee(agents: readonly Agent[], wanted: Record<string, string>):
   try {
     await eventually(check, { withinMs: 60_000 });
   } catch (error) {
-    throw new Error(`${error}\n${lastWords(agents)}`, { cause: error });
+    throw new Error(`${error}\n${recentOutput(agents)}`, { cause: error });
   }
 }
 

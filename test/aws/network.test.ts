@@ -7,7 +7,7 @@ import { EmulatedAws } from '../harness/emulated-aws.ts';
 import type { Moto } from '../harness/moto.ts';
 import { type Finished, run } from '../harness/processes.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'tserf-aws-network-'));
+const dir = mkdtempSync(join(tmpdir(), 'tserf-aws-network-'));
 let emulator: EmulatedAws;
 let moto: Moto;
 let aws: FaultyAws;
@@ -20,7 +20,7 @@ beforeAll(async () => {
 afterEach(() => emulator.reset());
 
 afterAll(async () => {
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(dir, { recursive: true, force: true });
   await emulator?.stop();
 });
 
@@ -241,8 +241,8 @@ test('limits shows the available data even if some requests fail', async () => {
 });
 
 test('a private key is written only to its file, and a failure leaves nothing behind', async () => {
-  const key = join(folder, 'lab.pem');
-  const other = join(folder, 'other.pem');
+  const key = join(dir, 'lab.pem');
+  const other = join(dir, 'other.pem');
   const made = await cli('key', 'create', 'lab', '-cluster=lab', `-out=${key}`);
   expect(made.code, made.stderr).toBe(0);
   expect(statSync(key).mode & 0o777).toBe(0o600);

@@ -7,14 +7,14 @@ import { awsEnvironment, motoSettings } from '../harness/moto.ts';
 import { play } from '../harness/page-player.ts';
 
 const url = 'http://127.0.0.1:5555';
-let folder: string;
+let dir: string;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-aws-page-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-aws-page-'));
   // The page's commands and scripts inherit these variables.
-  Object.assign(process.env, awsEnvironment(url, folder), motoSettings(folder));
+  Object.assign(process.env, awsEnvironment(url, dir), motoSettings(dir));
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
 /** Starts the emulator on the reader's simulated machine. */
 const startMoto = `
@@ -33,7 +33,7 @@ test('docs/guides/aws.md works as printed', async () => {
         curl --silent --fail --output moto.txt \\
           --header 'Authorization: AWS4-HMAC-SHA256 ${credential}, SignedHeaders=host, Signature=0' \\
           --data 'Action=CreateInstanceProfile&InstanceProfileName=tserf' ${url}`,
-      left: {
+      skip: {
         'aws iam': 'needs the command line of AWS',
         'ssh lab-002': 'nobody is behind the addresses; tested in test/aws/instances.test.ts',
         '7946  alive': 'its output',
@@ -41,11 +41,11 @@ test('docs/guides/aws.md works as printed', async () => {
         'npm pack': 'needs a clone; tested in test/user-data/user-data.test.ts',
       },
     },
-    mkdtempSync(join(folder, 'reader-')),
+    mkdtempSync(join(dir, 'reader-')),
   );
 });
 
 test('the example of packages/aws-tools/README.md runs', async () => {
   const page = 'packages/aws-tools/README.md';
-  await play({ page, given: startMoto }, mkdtempSync(join(folder, 'reader-')));
+  await play({ page, given: startMoto }, mkdtempSync(join(dir, 'reader-')));
 });

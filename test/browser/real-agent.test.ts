@@ -6,21 +6,21 @@ import { join } from 'node:path';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 import { click, expectText, withChromium } from './tabs.ts';
 
 const newTab = withChromium(
   '--host-resolver-rules=MAP evil.example 127.0.0.1',
   '--no-proxy-server',
 );
-afterEach(endAll);
+afterEach(killAll);
 
 /** Starts an agent that serves the dashboard. By default, local clients have full access. */
 async function startAgent(node: string, settings: object = {}, port?: number) {
   port ??= await freePort();
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-browser-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const file = join(folder, 'agent.json');
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-browser-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const file = join(dir, 'agent.json');
   writeFileSync(file, JSON.stringify({ http_addr: `127.0.0.1:${port}`, ...settings }));
   const agent = await Agent.start(tserf, { node, flags: [`-config-file=${file}`] });
   return { agent, port, url: `http://127.0.0.1:${port}/` };

@@ -132,20 +132,23 @@ test.each([
     'Roll out to 5 nodes',
     ['api/restart', { kind: 'deploy', resource: 'api', rollout: 'rollout-5.13' }],
   ],
-])('"%s" shows its command and asks for confirmation', async (button, command, confirmation, post) => {
-  const { page, agent } = await open('releases');
+])(
+  '"%s" shows its command and asks for confirmation',
+  async (button, command, confirmation, post) => {
+    const { page, agent } = await open('releases');
 
-  await click(page, button);
-  await expectText(page.locator('dialog code')).toContain(`tserf ${command}`);
-  await page.keyboard.press('Enter');
-  await expectText(page.locator('dialog')).toBe('');
-  expect(agent.posts).toEqual([]);
-  await click(page, button);
-  await click(page, confirmation);
+    await click(page, button);
+    await expectText(page.locator('dialog code')).toContain(`tserf ${command}`);
+    await page.keyboard.press('Enter');
+    await expectText(page.locator('dialog')).toBe('');
+    expect(agent.posts).toEqual([]);
+    await click(page, button);
+    await click(page, confirmation);
 
-  await expectText(page.locator('dialog')).toBe('');
-  expect(agent.posts).toEqual([post]);
-});
+    await expectText(page.locator('dialog')).toBe('');
+    expect(agent.posts).toEqual([post]);
+  },
+);
 
 test('a paused rollout can be promoted', async () => {
   const { page, agent } = await open('releases', pausedCluster());

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
 import { Guide } from '../harness/guide.ts';
 import { Machine } from '../harness/machine.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 let dir: string;
 let machine: Machine;
@@ -21,7 +21,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await machine?.stop();
-  await endAll();
+  await killAll();
   rmSync(dir, { recursive: true });
 });
 

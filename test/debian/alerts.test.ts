@@ -89,15 +89,18 @@ test('killing the balancer, which is the current sender, causes one alert and on
   expect(await nextMessage()).toBe('balancer is back');
 });
 
-test.each(['web-1', 'balancer'] as const)('a quick reboot of %s causes no alert', async (machine) => {
-  await site.run(
-    machine,
-    'systemd-run --on-active=1 --timer-property=AccuracySec=1s systemctl reboot',
-  );
-  await powerOn(site.container(machine));
-  await untilHealthy();
-  await sleep(alertMs);
-});
+test.each(['web-1', 'balancer'] as const)(
+  'a quick reboot of %s causes no alert',
+  async (machine) => {
+    await site.run(
+      machine,
+      'systemd-run --on-active=1 --timer-property=AccuracySec=1s systemctl reboot',
+    );
+    await powerOn(site.container(machine));
+    await untilHealthy();
+    await sleep(alertMs);
+  },
+);
 
 test('work during maintenance causes no alert', async () => {
   await site.run('balancer', 'tserf maintenance web-3 -for 1h -reason "kernel upgrade"');

@@ -12,7 +12,7 @@ import {
   untilBooted,
 } from '../harness/debian-servers.ts';
 import { inside, membersOf } from '../harness/docker.ts';
-import { makeDebianImage } from '../harness/docker-images.ts';
+import { buildDebianImage } from '../harness/docker-images.ts';
 import { eventually } from '../harness/eventually.ts';
 import { root } from '../harness/pages.ts';
 
@@ -40,7 +40,7 @@ describe.each(['bookworm', 'trixie'] as const)('on %s', (release) => {
 
   beforeAll(async () => {
     for (const server of servers)
-      startServer(server, [`--hostname=${server}`], makeDebianImage(release));
+      startServer(server, [`--hostname=${server}`], buildDebianImage(release));
     for (const server of servers) await untilBooted(server);
     inside(plain, install);
     // Without dpkg, the installer falls back to the tarball.

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { removeServers, startServer, untilBooted } from '../harness/debian-servers.ts';
 import { docker } from '../harness/docker.ts';
-import { makeGuideImage } from '../harness/docker-images.ts';
+import { buildGuideImage } from '../harness/docker-images.ts';
 import { blocksOf, root } from '../harness/pages.ts';
 import { Running } from '../harness/processes.ts';
 
@@ -67,7 +67,7 @@ export class Site {
         '--workdir=/root',
         '--env=DEBIAN_FRONTEND=noninteractive',
       ];
-      startServer(this.container(machine), options, makeGuideImage());
+      startServer(this.container(machine), options, buildGuideImage());
     }
     for (const machine of machines) {
       await untilBooted(this.container(machine));

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { tserf } from '../harness/agents.ts';
 import { cli, docker, start } from '../harness/docker.ts';
-import { makeNodeImage, makeSerfImage, nodeImage, serfImage } from '../harness/docker-images.ts';
+import { buildNodeImage, buildSerfImage, nodeImage, serfImage } from '../harness/docker-images.ts';
 import { eventually } from '../harness/eventually.ts';
-import { endAll, run } from '../harness/processes.ts';
+import { killAll, run } from '../harness/processes.ts';
 
 /** Unique, because other clusters may share this engine. */
 const name = `clusters-${process.pid}`;
@@ -17,26 +17,26 @@ const ownNetwork = `${name}-network`;
 /** Speeds up failure detection. */
 const fast = '-agent-arg=-profile=local';
 
-let folder: string;
+let dir: string;
 
 beforeAll(async () => {
-  makeNodeImage();
-  makeSerfImage();
+  buildNodeImage();
+  buildSerfImage();
   const built = await cli('image', 'build', `-base=${nodeImage}`);
   expect(built.code, built.stderr).toBe(0);
 }, 240_000);
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-clusters-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-clusters-'));
 });
 
 afterEach(async () => {
-  await endAll();
+  await killAll();
   // Don't wait for a graceful leave.
   await cli('cluster', 'down', name, '-yes', '-timeout=0s');
   const network = docker('network', 'ls', '-q', `--filter=name=${ownNetwork}`);
   if (network !== '') docker('network', 'rm', network);
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
   expect(docker('ps', '-aq', `--filter=label=tserf.cluster=${name}`)).toBe('');
 }, 120_000);
 
@@ -60,9 +60,9 @@ describe('up', () => {
     expect(planned).toBe(`network tserf-${name}\n${create}\nstart ${one}\njoin ${name}\n`);
     expect((await cli('cluster', 'status', name)).code).toBe(4);
 
-    await succeed('cluster', 'up', name, serfImage, '-n=1', `-dir=${folder}`);
+    await succeed('cluster', 'up', name, serfImage, '-n=1', `-dir=${dir}`);
     const before = docker('inspect', '-f', '{{.Id}}', one);
-    expect(readFileSync(join(folder, 'setup.db'), 'utf8')).toContain(before.slice(0, 12));
+    expect(readFileSync(join(dir, 'setup.db'), 'utf8')).toContain(before.slice(0, 12));
 
     const other = ['cluster', 'up', name, serfImage, '-n=1', '-memory=100'];
     expect((await cli(...other)).code).toBe(5);
@@ -163,12 +163,12 @@ test('heal brings back a node whose address another container has taken', async 
 
 describe('chaos', () => {
   test('a killed node is marked failed by all others, recovers, and setup.db lists its new interface', async () => {
-    await succeed('cluster', 'up', name, `-dir=${folder}`);
-    const file = join(folder, 'setup.db');
+    await succeed('cluster', 'up', name, `-dir=${dir}`);
+    const file = join(dir, 'setup.db');
     const before = readFileSync(file, 'utf8');
 
     const chaos = [...tserf.before, 'docker', 'cluster', 'chaos', name, 'kill', two];
-    const { code, stdout, stderr } = await run('env', ['-C', folder, tserf.command, ...chaos]);
+    const { code, stdout, stderr } = await run('env', ['-C', dir, tserf.command, ...chaos]);
 
     expect(code, stderr).toBe(0);
     for (const observer of [one, three]) {
@@ -237,12 +237,12 @@ describe('chaos', () => {
 
 describe('listen', () => {
   test('shows the decrypted traffic between two nodes, and saves it for other tools', async () => {
-    const key = join(folder, 'key');
+    const key = join(dir, 'key');
     writeFileSync(key, 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s=\n');
     const up = ['cluster', 'up', name, serfImage, `-encrypt-key-file=${key}`, '-format=json'];
     const { nodes } = JSON.parse(await succeed(...up));
     const addresses = nodes.slice(0, 2).map(({ address }: { address: string }) => address);
-    const file = join(folder, 'gossip.pcap');
+    const file = join(dir, 'gossip.pcap');
 
     const flags = ['-between', '-filter=udp', '-count=6', `-w=${file}`, '-format=json'];
     const packets = (await succeed('listen', one, two, ...flags)).trim().split('\n').map(readJson);

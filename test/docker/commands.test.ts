@@ -6,10 +6,10 @@ import { basename, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { tserf } from '../harness/agents.ts';
 import { cli, docker, inside, membersOf, start } from '../harness/docker.ts';
-import { makeNodeImage, makeSerfImage, nodeImage, serfImage } from '../harness/docker-images.ts';
+import { buildNodeImage, buildSerfImage, nodeImage, serfImage } from '../harness/docker-images.ts';
 import { eventually } from '../harness/eventually.ts';
 import { play, type Reading } from '../harness/page-player.ts';
-import { endAll, run } from '../harness/processes.ts';
+import { killAll, run } from '../harness/processes.ts';
 
 const generous = { withinMs: 120_000 };
 /** Unique, because other clusters may share this engine. */
@@ -19,15 +19,15 @@ const nodes = ['001', '002', '003'].map((number) => `${name}-${number}`);
 let before: unknown;
 
 beforeAll(async () => {
-  makeNodeImage();
-  makeSerfImage();
+  buildNodeImage();
+  buildSerfImage();
   const built = await cli('image', 'build', `-base=${nodeImage}`);
   expect(built.code, built.stderr).toBe(0);
   before = everything();
 }, 240_000);
 
 afterEach(async () => {
-  await endAll();
+  await killAll();
   // Don't wait for a graceful leave.
   await cli('cluster', 'down', name, '-yes', '-timeout=0s');
   expect(everything()).toEqual(before);
@@ -166,13 +166,13 @@ test('a failed run reports what it cleaned up in its machine-readable output', a
 });
 
 test('the map and setup.db match the kernel, and show a restarted container', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-setup-'));
-  const made = await cli('init', serfImage, '3', `-name=${name}`, `-dir=${folder}`);
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-setup-'));
+  const made = await cli('init', serfImage, '3', `-name=${name}`, `-dir=${dir}`);
   expect(made.code, made.stderr).toBe(0);
 
   const rows = JSON.parse((await cli('map', name, '-format=json')).stdout);
-  const file = readFileSync(join(folder, 'setup.db'), 'utf8');
-  const log = readFileSync(join(folder, 'setup.log'), 'utf8');
+  const file = readFileSync(join(dir, 'setup.db'), 'utf8');
+  const log = readFileSync(join(dir, 'setup.log'), 'utf8');
 
   expect(rows.map(({ node }: { node: string }) => node)).toEqual(nodes);
   const bridge = `br-${docker('network', 'inspect', '-f', '{{.Id}}', `tserf-${name}`).slice(0, 12)}`;
@@ -190,7 +190,7 @@ test('the map and setup.db match the kernel, and show a restarted container', as
   }
   expect(log).toMatch(/ ready +3\/3 alive on all, /);
 
-  const check = ['map', name, `-check=${join(folder, 'setup.db')}`];
+  const check = ['map', name, `-check=${join(dir, 'setup.db')}`];
   expect((await cli(...check)).code).toBe(0);
   docker('restart', `${name}-002`);
   const changed = await cli(...check);
@@ -200,7 +200,7 @@ test('the map and setup.db match the kernel, and show a restarted container', as
   docker('kill', `${name}-002`);
   const stopped = JSON.parse((await cli('map', name, '-format=json')).stdout)[1];
   expect(stopped).toMatchObject({ node: `${name}-002`, address: null, veth: null });
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 test("the map has a row for each of a container's networks, and shows whose network it shares", async () => {
@@ -334,7 +334,7 @@ const readings: readonly Reading[] = [
   {
     page: 'docs/guides/docker.md',
     mayFail: { 'docker kill lab-002': 'the status of an incomplete cluster is an exit code' },
-    left: Object.fromEntries(
+    skip: Object.fromEntries(
       [
         'map lab',
         'NETWORK    ADDRESS',
@@ -357,15 +357,15 @@ const readings: readonly Reading[] = [
 ];
 
 test.each(readings)('$page works as printed', async (reading) => {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-page-'));
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-page-'));
   try {
-    await play(reading, folder);
+    await play(reading, dir);
   } finally {
     // Removed by the page itself, unless the test fails.
     await run('docker', ['rm', '-f', '--volumes', 'guest']);
     await run('docker', ['network', 'rm', 'quiet']);
     for (const cluster of ['lab', 'greeters']) await cli('cluster', 'down', cluster, '-yes');
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(dir, { recursive: true, force: true });
   }
 });
 

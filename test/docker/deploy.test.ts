@@ -14,11 +14,11 @@ import { appContext } from '../../packages/handlers/test/deploy/app-context.js';
 import { testSpec } from '../../packages/handlers/test/shared/rollouts.js';
 import type { AcceptedSpec, StepContext } from '../../packages/rollout/src/resource/resource.js';
 import { docker, inside } from '../harness/docker.ts';
-import { makeShellImage, shellImage } from '../harness/docker-images.ts';
+import { buildShellImage, shellImage } from '../harness/docker-images.ts';
 import { eventually } from '../harness/eventually.ts';
 import { blocksOf } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, Running } from '../harness/processes.ts';
+import { killAll, Running } from '../harness/processes.ts';
 
 const app = `shop-${process.pid}`;
 const dir = mkdtempSync(join(tmpdir(), 'tserf-containers-'));
@@ -33,7 +33,7 @@ let image: string;
 let port: number;
 
 beforeAll(async () => {
-  makeShellImage();
+  buildShellImage();
   const registry = `127.0.0.1:${await freePort()}`;
   port = await freePort();
   image = `${registry}/${app}`;
@@ -67,7 +67,7 @@ afterEach(async () => {
 
 afterAll(async () => {
   docker('rm', '-f', app);
-  await endAll();
+  await killAll();
   docker('image', 'rm', '-f', shellImage, ...docker('image', 'ls', '-q', image).split('\n'));
   rmSync(dir, { recursive: true });
 });

@@ -5,39 +5,39 @@ import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { tserf } from '../harness/agents.ts';
 import { cli, docker } from '../harness/docker.ts';
 import {
-  makeNodeImage,
-  makeSerfImage,
-  makeShellImage,
+  buildNodeImage,
+  buildSerfImage,
+  buildShellImage,
   nodeImage,
   serfImage,
   shellImage,
 } from '../harness/docker-images.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, Running, run } from '../harness/processes.ts';
+import { killAll, Running, run } from '../harness/processes.ts';
 
 /** Name prefix for everything that these tests create. */
 const prefix = `images-${process.pid}`;
 
 /** Holds the test's files and Docker's configuration. */
-let folder: string;
+let dir: string;
 
 beforeAll(() => {
-  makeNodeImage();
-  makeShellImage();
-  makeSerfImage();
+  buildNodeImage();
+  buildShellImage();
+  buildSerfImage();
 }, 120_000);
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-images-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-images-'));
   return async () => {
-    await endAll();
+    await killAll();
     for (const name of made('ps', '-a', '--format={{.Names}}')) docker('rm', '-f', name);
     for (const name of made('network', 'ls', '--format={{.Name}}')) docker('network', 'rm', name);
     for (const name of made('image', 'ls', '--format={{.Repository}}:{{.Tag}}')) {
       docker('image', 'rm', '-f', name);
     }
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   };
 });
 
@@ -56,11 +56,11 @@ test("tserf's own image includes plugins", async () => {
 
   const args = ['-plugins', 'images-plugin', `-base=${nodeImage}`, `-t=${name}`];
   const build = [tserf.command, ...tserf.before, 'docker', 'image', 'build', ...args];
-  const built = await run('env', [`--chdir=${folder}`, ...build]);
+  const built = await run('env', [`--chdir=${dir}`, ...build]);
 
   expect(built.code, built.stderr).toBe(0);
   expect(built.stdout).toBe(`${name}\n`);
-  const config = `--volume=${join(folder, 'agent.yaml')}:/etc/agent.yaml:ro`;
+  const config = `--volume=${join(dir, 'agent.yaml')}:/etc/agent.yaml:ro`;
   const checked = docker('run', '--rm', config, name, 'config', 'check', '/etc/agent.yaml');
   expect(checked).toBe('/etc/agent.yaml: ok');
 });
@@ -70,9 +70,9 @@ test('a cluster can use an image from a private registry after docker login', as
   const image = `${registry}/${prefix}/serf:1`;
   const up = ['cluster', 'up', prefix, image, '-n=1'];
   docker('tag', serfImage, image);
-  const login = ['--config', folder, 'login', registry, '-u=ada', `-p=${password}`];
+  const login = ['--config', dir, 'login', registry, '-u=ada', `-p=${password}`];
   docker(...login);
-  docker('--config', folder, 'push', image);
+  docker('--config', dir, 'push', image);
   docker('image', 'rm', image);
 
   const make = (config: string) =>
@@ -83,7 +83,7 @@ test('a cluster can use an image from a private registry after docker login', as
     /^Error: no image "\S+" found locally, and docker cannot pull it: /m,
   );
   expect(strange.code).toBe(4);
-  const allowed = await make(folder);
+  const allowed = await make(dir);
   await cli('cluster', 'down', prefix, '-yes');
 
   expect(allowed.code, allowed.stderr).toBe(0);
@@ -178,12 +178,12 @@ async function startRegistry(): Promise<string> {
     users: 'ada:$2y$05$LYGKbSMlLKRCBklTGhqLuO1L4Sft4xwVWxbVddNKP7v.cRJQlpOCy\n',
     'registry.yml': `version: 0.1
 log: { level: error }
-storage: { filesystem: { rootdirectory: ${join(folder, 'registry')} } }
+storage: { filesystem: { rootdirectory: ${join(dir, 'registry')} } }
 http: { addr: '${address}' }
-auth: { htpasswd: { realm: test, path: ${join(folder, 'users')} } }
+auth: { htpasswd: { realm: test, path: ${join(dir, 'users')} } }
 `,
   });
-  new Running('docker-registry', ['serve', join(folder, 'registry.yml')]);
+  new Running('docker-registry', ['serve', join(dir, 'registry.yml')]);
   await eventually(async () => expect((await fetch(`http://${address}/v2/`)).status).toBe(401), {
     withinMs: 60_000,
   });
@@ -192,8 +192,8 @@ auth: { htpasswd: { realm: test, path: ${join(folder, 'users')} } }
 
 function write(files: Readonly<Record<string, string>>): void {
   for (const [path, text] of Object.entries(files)) {
-    mkdirSync(dirname(join(folder, path)), { recursive: true });
-    writeFileSync(join(folder, path), text);
+    mkdirSync(dirname(join(dir, path)), { recursive: true });
+    writeFileSync(join(dir, path), text);
   }
 }
 

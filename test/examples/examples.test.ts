@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { dockerIsMissing } from '../../tools/components.mjs';
 import { eventually } from '../harness/eventually.ts';
 import { blocksOf, root } from '../harness/pages.ts';
-import { endAll, Running } from '../harness/processes.ts';
+import { killAll, Running } from '../harness/processes.ts';
 
 const examples = readdirSync(join(root, 'examples'))
   .filter((name) => existsSync(join(root, 'examples', name, 'run.mjs')))
@@ -13,21 +13,21 @@ const examples = readdirSync(join(root, 'examples'))
   .filter((name) => name !== 'dashboard')
   .filter((name) => name !== 'containers' || dockerIsMissing() === undefined);
 
-let folder: string;
+let dir: string;
 beforeAll(() => {
   // Keep the name short, because socket paths are limited to about a hundred characters.
-  folder = mkdtempSync(join(tmpdir(), 'x-'));
+  dir = mkdtempSync(join(tmpdir(), 'x-'));
 });
 afterAll(async () => {
-  await endAll();
-  rmSync(folder, { recursive: true, force: true });
+  await killAll();
+  rmSync(dir, { recursive: true, force: true });
 });
 
 describe.concurrent('an example prints what its page shows, and leaves nothing behind', () => {
   test.each(examples)('%s', async (name) => {
     const [command, output] = blocksOf(`examples/${name}/README.md`);
     expect(command?.text).toBe(`npm run example ${name}\n`);
-    const disk = mkdtempSync(join(folder, 'x-'));
+    const disk = mkdtempSync(join(dir, 'x-'));
 
     const example = start(name, disk);
     const code = await example.exited;
@@ -40,7 +40,7 @@ describe.concurrent('an example prints what its page shows, and leaves nothing b
 });
 
 test('Ctrl-C stops everything that an example has started', async () => {
-  const disk = mkdtempSync(join(folder, 'x-'));
+  const disk = mkdtempSync(join(dir, 'x-'));
   const example = start('load-balancer', disk);
   await example.printed(/web-4 has joined/, 60_000);
   expect(processesIn(disk)).not.toEqual([]);

@@ -171,7 +171,7 @@ export class Agent {
 }
 
 /** The last lines of each agent's output, for failure messages. */
-export function lastWords(agents: readonly Agent[], lines = 25): string {
+export function recentOutput(agents: readonly Agent[], lines = 25): string {
   return agents
     .map(({ node, gossip, process }) => {
       const printed = `${process.stdout}${process.stderr}`.trimEnd().split('\n').slice(-lines);

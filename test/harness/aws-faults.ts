@@ -13,17 +13,17 @@ export interface Fault {
   /** Rewrites the emulator's response. */
   readonly edit?: (xml: string) => string;
   /** The emulator executes the request, but the connection drops before the response is sent. */
-  readonly losesReply?: boolean;
+  readonly dropsResponse?: boolean;
 }
 
 /** A request recorded by the proxy. */
-export interface SeenRequest {
+export interface RecordedRequest {
   /** Such as `ec2:RunInstances`. */
   readonly action: string;
   readonly parameters: URLSearchParams;
 }
 
-interface Answer {
+interface AwsResponse {
   readonly status: number;
   readonly body: string;
   readonly type?: string | null;
@@ -35,12 +35,12 @@ interface Answer {
  */
 export class FaultyAws {
   readonly url: string;
-  readonly requests: SeenRequest[] = [];
+  readonly requests: RecordedRequest[] = [];
   #faults: { fault: Fault; left: number }[] = [];
   readonly #target: string;
   readonly #server: ReturnType<typeof createServer>;
   /** Launches by client token. AWS deduplicates retried requests, but the emulator doesn't. */
-  readonly #launches = new Map<string, { readonly body: string; readonly answer: Answer }>();
+  readonly #launches = new Map<string, { readonly body: string; readonly answer: AwsResponse }>();
 
   static async start(target: string): Promise<FaultyAws> {
     const server = createServer();
@@ -53,7 +53,7 @@ export class FaultyAws {
     this.#server = server;
     this.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     server.on('request', (request, response) => {
-      this.#answer(request, response).catch(() => response.destroy());
+      this.#handle(request, response).catch(() => response.destroy());
     });
   }
 
@@ -70,7 +70,7 @@ export class FaultyAws {
     await new Promise((resolve) => this.#server.close(resolve));
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const body = await text(request);
     const parameters = new URLSearchParams(body);
     const name = parameters.get('Action') ?? `${request.headers['x-amz-target']}`.split('.').at(-1);
@@ -80,13 +80,13 @@ export class FaultyAws {
     const action = parameters.get('DryRun') === 'true' ? `${name}?DryRun` : name;
     const found = this.#faults.find(({ fault, left }) => fault.action === action && left > 0);
     if (found !== undefined) found.left -= 1;
-    const { error, edit, losesReply } = found?.fault ?? {};
+    const { error, edit, dropsResponse } = found?.fault ?? {};
     const {
       status,
       body: answer,
       type,
-    } = error === undefined ? await this.#forward(request, body, action) : errorAnswer(error);
-    if (losesReply === true) {
+    } = error === undefined ? await this.#forward(request, body, action) : errorResponse(error);
+    if (dropsResponse === true) {
       response.destroy();
       return;
     }
@@ -94,20 +94,18 @@ export class FaultyAws {
     response.end(edit === undefined ? answer : edit(answer));
   }
 
-  async #forward(request: IncomingMessage, body: string, action = ''): Promise<Answer> {
+  async #forward(request: IncomingMessage, body: string, action = ''): Promise<AwsResponse> {
     const token = new URLSearchParams(body).get('ClientToken');
     const earlier = action === 'RunInstances' && token ? this.#launches.get(token) : undefined;
     if (earlier !== undefined) {
       return earlier.body === body
         ? earlier.answer
-        : errorAnswer({ status: 400, code: 'IdempotentParameterMismatch' });
+        : errorResponse({ status: 400, code: 'IdempotentParameterMismatch' });
     }
     const headers = new Headers();
     for (const [name, value] of Object.entries(request.headers)) {
-      const isOfConnection = /^(host|connection|content-length|transfer-encoding|expect)$/.test(
-        name,
-      );
-      if (typeof value === 'string' && !isOfConnection) headers.set(name, value);
+      const isHopByHop = /^(host|connection|content-length|transfer-encoding|expect)$/.test(name);
+      if (typeof value === 'string' && !isHopByHop) headers.set(name, value);
     }
     const reply = await fetch(`${this.#target}${request.url}`, { method: 'POST', headers, body });
     const type = reply.headers.get('content-type');
@@ -118,7 +116,7 @@ export class FaultyAws {
 }
 
 /** Builds an error response in EC2's format. */
-function errorAnswer({ status, code, message = code }: NonNullable<Fault['error']>): Answer {
+function errorResponse({ status, code, message = code }: NonNullable<Fault['error']>): AwsResponse {
   const error = `<Error><Code>${code}</Code><Message>${message}</Message></Error>`;
   const body = `<Response><Errors>${error}</Errors><RequestID>1</RequestID></Response>`;
   return { status, body };

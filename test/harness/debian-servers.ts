@@ -2,7 +2,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { docker, inside } from './docker.ts';
-import { makeDebianImage } from './docker-images.ts';
+import { buildDebianImage } from './docker-images.ts';
 import { eventually } from './eventually.ts';
 import { blocksOf, root } from './pages.ts';
 import { run } from './processes.ts';
@@ -32,7 +32,7 @@ export async function buildRelease(packages: string): Promise<void> {
 export function startServer(
   name: string,
   options: readonly string[],
-  image = makeDebianImage('bookworm'),
+  image = buildDebianImage('bookworm'),
 ): void {
   servers.push(name);
   // systemd needs its own cgroup, which Docker provides only on some hosts.

@@ -27,16 +27,16 @@ export const shellImage = 'tserf-test/shell';
 export const serfImage = 'tserf-test/serf';
 
 /** `docker` is the command line used to reach the Docker Engine. */
-export function makeNodeImage(name = nodeImage, docker: readonly string[] = ['docker']): void {
-  const programs = { '/usr/local/bin/node': process.execPath, '/sbin/tini': '/usr/bin/tini' };
-  importImage(name, programs, [], docker);
+export function buildNodeImage(name = nodeImage, docker: readonly string[] = ['docker']): void {
+  const executables = { '/usr/local/bin/node': process.execPath, '/sbin/tini': '/usr/bin/tini' };
+  importImage(name, executables, [], docker);
 }
 
-export function makeShellImage(): void {
+export function buildShellImage(): void {
   importImage(shellImage, {});
 }
 
-export function makeSerfImage(): void {
+export function buildSerfImage(): void {
   importImage(serfImage, { '/bin/serf': '/usr/bin/serf' }, ['ENTRYPOINT ["serf"]']);
 }
 
@@ -44,7 +44,7 @@ export function makeSerfImage(): void {
 type DebianRelease = 'bookworm' | 'trixie';
 
 /** Builds a minimal Debian image with systemd and curl, and returns its name. */
-export function makeDebianImage(release: DebianRelease): string {
+export function buildDebianImage(release: DebianRelease): string {
   // The image is cached, so bump the tag whenever the package list changes.
   return bootstrapDebian(`tserf-test/debian-${release}:3`, release, [
     '--include=systemd-sysv,curl,openssl,haproxy,nginx-light,openssh-client',
@@ -55,7 +55,7 @@ export function makeDebianImage(release: DebianRelease): string {
  * Builds a Debian 12 image in which the packages used by the guides can be installed offline, and
  * returns its name.
  */
-export function makeGuideImage(): string {
+export function buildGuideImage(): string {
   const downloaded =
     'caddy haproxy nginx nodejs npm openssh-server php-fpm postgresql python3-venv';
   return bootstrapDebian('tserf-test/debian-guides:1', 'bookworm', [
@@ -79,7 +79,7 @@ function bootstrapDebian(
 
 function importImage(
   name: string,
-  programs: Readonly<Record<string, string>>,
+  executables: Readonly<Record<string, string>>,
   changes: readonly string[] = [],
   [docker = '', ...dockerArgs]: readonly string[] = ['docker'],
 ): void {
@@ -91,12 +91,12 @@ function importImage(
     for (const applet of lines('busybox', ['--list'])) {
       if (applet !== 'busybox') symlinkSync('busybox', join(root, 'bin', applet));
     }
-    for (const [place, program] of Object.entries({
+    for (const [path, executable] of Object.entries({
       '/bin/busybox': '/bin/busybox',
-      ...programs,
+      ...executables,
     })) {
-      copy(realpathSync(program), join(root, place));
-      for (const library of libraries(program)) copy(realpathSync(library), join(root, library));
+      copy(realpathSync(executable), join(root, path));
+      for (const library of libraries(executable)) copy(realpathSync(library), join(root, library));
     }
     mkdirSync(join(root, 'tmp'));
     chmodSync(join(root, 'tmp'), 0o1777);
@@ -117,8 +117,8 @@ function importImage(
 /**
  * The paths from which an executable loads its shared libraries. Empty if it is statically linked.
  */
-function libraries(program: string): readonly string[] {
-  const { stdout } = spawnSync('ldd', [program], { encoding: 'utf8' });
+function libraries(executable: string): readonly string[] {
+  const { stdout } = spawnSync('ldd', [executable], { encoding: 'utf8' });
   return stdout.split('\n').flatMap((line) => /(\/\S+) \(0x/.exec(line)?.[1] ?? []);
 }
 

@@ -14,30 +14,25 @@ export class DownloadSite {
   readonly #server: Server;
 
   /** Writes its files into `dir`. */
-  static async start(folder: string): Promise<DownloadSite> {
-    packNode(folder);
+  static async start(dir: string): Promise<DownloadSite> {
+    packNode(dir);
     const server = createServer();
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-    return new DownloadSite(folder, server);
+    return new DownloadSite(dir, server);
   }
 
-  private constructor(folder: string, server: Server) {
+  private constructor(dir: string, server: Server) {
     this.#server = server;
     const registry = execFileSync('npm', ['config', 'get', 'registry'], {
       encoding: 'utf8',
     }).trim();
     for (const name of readdirSync(join(root, 'packages'))) {
-      const args = [
-        'pack',
-        join(root, 'packages', name),
-        '--silent',
-        `--pack-destination=${folder}`,
-      ];
+      const args = ['pack', join(root, 'packages', name), '--silent', `--pack-destination=${dir}`];
       const file = execFileSync('npm', args, { encoding: 'utf8' }).trim();
       this.packageUrls.push(`${this.url}/files/${file}`);
     }
     server.on('request', ({ url = '' }, response) => {
-      if (url.startsWith('/files/')) response.end(readFileSync(join(folder, basename(url))));
+      if (url.startsWith('/files/')) response.end(readFileSync(join(dir, basename(url))));
       else if (/^\/@?tserf/.test(url)) response.writeHead(404).end();
       else response.writeHead(302, { location: new URL(url.slice(1), registry).href }).end();
     });
@@ -55,7 +50,7 @@ export class DownloadSite {
 }
 
 /** Packs the Node.js that runs the tests in the layout of an official release. */
-function packNode(folder: string): void {
+function packNode(dir: string): void {
   const release = `node-${process.version}-linux-${process.arch}`;
   const npm = dirname(dirname(realpathSync(join(dirname(process.execPath), 'npm'))));
   const script = `
@@ -66,5 +61,5 @@ function packNode(folder: string): void {
     tar -I 'gzip -1' -cf "$1.tar.gz" "$1"
     rm -r "$1"
     sha256sum "$1.tar.gz" > SHASUMS256.txt`;
-  execFileSync('sh', ['-euc', script, 'sh', release, process.execPath, npm], { cwd: folder });
+  execFileSync('sh', ['-euc', script, 'sh', release, process.execPath, npm], { cwd: dir });
 }

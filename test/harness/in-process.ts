@@ -11,8 +11,8 @@ export async function runInProcess(
   args: readonly string[],
   env: Io['env'] = {},
 ): Promise<Finished> {
-  const stdout = new Written();
-  const stderr = new Written();
+  const stdout = new OutputBuffer();
+  const stderr = new OutputBuffer();
   const code = await main(args, {
     stdout,
     stderr,
@@ -25,7 +25,7 @@ export async function runInProcess(
   return { code, stdout: stdout.text, stderr: stderr.text };
 }
 
-class Written {
+class OutputBuffer {
   readonly #parts: Uint8Array[] = [];
 
   write(text: string | Uint8Array): void {

@@ -40,37 +40,27 @@ exec cat >/dev/null
 /** Two simulated machines on which every port and path used in the documentation is available. */
 export class Lab {
   readonly #holder: Running;
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #there: string;
   readonly #started: Running[] = [];
 
   /** `dir` must be empty. The caller deletes it. */
-  static async start(folder: string): Promise<Lab> {
-    mkdirSync(join(folder, 'lab'));
+  static async start(dir: string): Promise<Lab> {
+    mkdirSync(join(dir, 'lab'));
     const script = `exec 3<&0; ${makeMachines}`;
     const holder = new Running(
       'unshare',
-      [
-        '--user',
-        '--map-root-user',
-        '--net',
-        '--mount',
-        'sh',
-        '-c',
-        script,
-        'sh',
-        join(folder, 'lab'),
-      ],
+      ['--user', '--map-root-user', '--net', '--mount', 'sh', '-c', script, 'sh', join(dir, 'lab')],
       {},
       'pipe',
     );
     const [, there = ''] = await holder.printed(/there is (\d+)/);
-    return new Lab(holder, folder, there);
+    return new Lab(holder, dir, there);
   }
 
-  private constructor(holder: Running, folder: string, there: string) {
+  private constructor(holder: Running, dir: string, there: string) {
     this.#holder = holder;
-    this.#folder = folder;
+    this.#dir = dir;
     this.#there = there;
   }
 
@@ -84,7 +74,7 @@ export class Lab {
     const enter = ['--user', '--mount', '--preserve-credentials', `--target=${this.#holder.pid}`];
     const running = new Running(
       'nsenter',
-      [...enter, `--net=/proc/${target}/ns/net`, `--wd=${this.#folder}`, 'setsid', ...command],
+      [...enter, `--net=/proc/${target}/ns/net`, `--wd=${this.#dir}`, 'setsid', ...command],
       environment,
       'pipe',
     );
@@ -93,7 +83,7 @@ export class Lab {
   }
 
   /** Stops both machines and every process on them. */
-  async end(): Promise<void> {
+  async tearDown(): Promise<void> {
     for (const { pid } of this.#started) killGroup(pid);
     this.#holder.child.stdin?.end();
     await this.#holder.kill();

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { HistoryEntry } from '@tserf/rollout/protocol';
-import { type Agent, lastWords, tserf } from './agents.ts';
+import { type Agent, recentOutput, tserf } from './agents.ts';
 import { DeploySite } from './deploy-site.ts';
 import { run } from './processes.ts';
 import { type Exchange, SimulatedMembers } from './simulated-members.ts';
@@ -66,7 +66,7 @@ export class LargeCluster {
     const { code, stdout, stderr } = await run(tserf.command, all);
     const seconds = (performance.now() - fromMs) / 1_000;
     if (code === 0) return { stdout, seconds, exchanges: [...this.members.exchanges] };
-    const printed = `${stdout.slice(-2_000)}${stderr}${lastWords([this.coordinator])}`;
+    const printed = `${stdout.slice(-2_000)}${stderr}${recentOutput([this.coordinator])}`;
     throw new Error(`tserf ${args.join(' ')} exited with ${code}:\n${printed}`);
   }
 

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { composePath, kubernetesDir } from '../../tools/components.mjs';
-import { makeNodeImage } from './docker-images.ts';
+import { buildNodeImage } from './docker-images.ts';
 import { root } from './pages.ts';
 import { Running, run } from './processes.ts';
 
@@ -73,7 +73,7 @@ export class Machine {
     await this.run(`
       dockerd --dns 127.0.0.1 ${flags.join(' ')} >/var/log/dockerd.log 2>&1 &
       until docker version >/dev/null 2>&1; do kill -0 $! || { cat /var/log/dockerd.log; exit 1; }; sleep 0.2; done`);
-    makeNodeImage('node:24-alpine', ['nsenter', ...this.#enter('docker')]);
+    buildNodeImage('node:24-alpine', ['nsenter', ...this.#enter('docker')]);
   }
 
   /**

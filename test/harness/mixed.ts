@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { Agent, type CommandLine, lastWords, serfUnderTest, tserf } from './agents.ts';
+import { Agent, type CommandLine, recentOutput, serfUnderTest, tserf } from './agents.ts';
 import { eventually } from './eventually.ts';
 
 /* Clusters of tserf and Serf agents. */
@@ -40,12 +40,12 @@ export async function startJoined(ofEach: number, flags: readonly string[]): Pro
  * Gossip can miss a member, which then catches up at the next push/pull. Each node starts one every
  * 30s.
  */
-const missedNewsMs = 75_000;
+const missedGossipMs = 75_000;
 
 export async function allSee(
   agents: readonly Agent[],
   expected: Readonly<Record<string, string>>,
-  withinMs = missedNewsMs,
+  withinMs = missedGossipMs,
 ): Promise<void> {
   try {
     await eventually(
@@ -55,7 +55,7 @@ export async function allSee(
       { withinMs, everyMs: 250 },
     );
   } catch (error) {
-    throw new Error(`${error instanceof Error ? error.message : error}\n${lastWords(agents)}`, {
+    throw new Error(`${error instanceof Error ? error.message : error}\n${recentOutput(agents)}`, {
       cause: error,
     });
   }

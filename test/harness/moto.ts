@@ -37,20 +37,20 @@ export async function startMoto(): Promise<Moto> {
   if (motoPath === undefined) throw new Error('moto_server is missing');
   const port = await freePort();
   const url = `http://127.0.0.1:${port}`;
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-moto-'));
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-moto-'));
   const child = spawn(motoPath, ['-H', '127.0.0.1', '-p', `${port}`], {
     stdio: 'ignore',
-    env: { ...process.env, ...motoSettings(folder) },
+    env: { ...process.env, ...motoSettings(dir) },
   });
   await eventually(async () => expectOk(await fetch(`${url}/moto-api/`)), { withinMs: 60_000 });
   return {
     url,
-    environment: awsEnvironment(url, folder),
+    environment: awsEnvironment(url, dir),
     call: (service, parameters) => call(url, service, parameters),
     reset: async () => expectOk(await fetch(`${url}/moto-api/reset`, { method: 'POST' })),
     async stop() {
-      await end(child);
-      rmSync(folder, { recursive: true, force: true });
+      await kill(child);
+      rmSync(dir, { recursive: true, force: true });
     },
   };
 }
@@ -59,8 +59,8 @@ export async function startMoto(): Promise<Moto> {
  * Environment variables that make the emulator load our images and reject unknown names. Writes
  * into `dir`.
  */
-export function motoSettings(folder: string): Readonly<Record<string, string>> {
-  const file = join(folder, 'images.json');
+export function motoSettings(dir: string): Readonly<Record<string, string>> {
+  const file = join(dir, 'images.json');
   writeFileSync(file, JSON.stringify(images));
   return {
     MOTO_AMIS_PATH: file,
@@ -124,7 +124,7 @@ function expectOk({ ok, status, url }: Response): void {
   if (!ok) throw new Error(`${url} returned ${status}`);
 }
 
-async function end(child: ChildProcess): Promise<void> {
+async function kill(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const exited = new Promise((resolve) => child.once('exit', resolve));
   child.kill('SIGKILL');

@@ -16,7 +16,7 @@ export interface Reading {
   /** Commands that prepare the reader's working directory. */
   readonly given?: string;
   /** Whether an agent runs on the second machine. */
-  readonly agentThere?: boolean;
+  readonly hasRemoteAgent?: boolean;
   /** Commands to run before a block, for steps that the page describes only in prose. */
   readonly before?: ByBlock<string>;
   /** Expected output of a script. The script is interrupted once it appears. */
@@ -29,19 +29,19 @@ export interface Reading {
   /** Blocks whose commands may fail, and why. */
   readonly mayFail?: ByBlock<string>;
   /** Blocks to skip, and why. */
-  readonly left?: ByBlock<string>;
+  readonly skip?: ByBlock<string>;
 }
 
 /**
  * Follows a page as a reader would. Runs its commands, gives each agent its own terminal, and
  * expects the output shown on the page. Numbers, such as IDs and times, may differ.
  */
-export async function play(reading: Reading, folder: string): Promise<void> {
-  const lab = await Lab.start(folder);
+export async function play(reading: Reading, dir: string): Promise<void> {
+  const lab = await Lab.start(dir);
   try {
-    await new Player(lab, folder, reading).play();
+    await new Player(lab, dir, reading).play();
   } finally {
-    await lab.end();
+    await lab.tearDown();
   }
 }
 
@@ -50,7 +50,7 @@ const runsInForeground = /^(tserf (agent|dev|monitor)|node \S+\/main\.js)\b(?!.*
 
 class Player {
   readonly #lab: Lab;
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #reading: Reading;
   readonly #blocks: readonly Block[];
   readonly #environment: NodeJS.ProcessEnv;
@@ -60,16 +60,15 @@ class Player {
   /** Output of the last command or script. */
   #output = '';
 
-  constructor(lab: Lab, folder: string, reading: Reading) {
-    mkdirSync(join(folder, 'home'));
-    for (const name of ['node_modules', 'examples'])
-      symlinkSync(join(root, name), join(folder, name));
+  constructor(lab: Lab, dir: string, reading: Reading) {
+    mkdirSync(join(dir, 'home'));
+    for (const name of ['node_modules', 'examples']) symlinkSync(join(root, name), join(dir, name));
     this.#lab = lab;
-    this.#folder = folder;
+    this.#dir = dir;
     this.#reading = reading;
     this.#blocks = blocksOf(reading.page);
     this.#environment = {
-      HOME: join(folder, 'home'),
+      HOME: join(dir, 'home'),
       PATH: [
         join(root, 'node_modules', '.bin'),
         dirname(process.execPath),
@@ -80,18 +79,18 @@ class Player {
   }
 
   async play(): Promise<void> {
-    const { given, agentThere, before = {}, left = {} } = this.#reading;
-    for (const words of Object.keys({ ...before, ...left, ...this.#reading.prints }))
+    const { given, hasRemoteAgent, before = {}, skip = {} } = this.#reading;
+    for (const words of Object.keys({ ...before, ...skip, ...this.#reading.prints }))
       expect(
         this.#blocks.filter(({ text }) => text.includes(words)),
         words,
       ).toHaveLength(1);
 
     if (given !== undefined) await this.#terminal.type(given);
-    if (agentThere === true) await this.#open('tserf agent -node=seed', there);
+    if (hasRemoteAgent === true) await this.#open('tserf agent -node=seed', there);
     for (const block of this.#blocks) {
-      if (about(block, left) !== undefined) continue;
-      const words = about(block, before);
+      if (settingFor(block, skip) !== undefined) continue;
+      const words = settingFor(block, before);
       if (words !== undefined) this.#output = await this.#terminal.type(words);
       try {
         await this.#read(block);
@@ -123,7 +122,7 @@ class Player {
   }
 
   async #run(block: Block): Promise<void> {
-    const mayFail = about(block, this.#reading.mayFail ?? {}) !== undefined;
+    const mayFail = settingFor(block, this.#reading.mayFail ?? {}) !== undefined;
     let typed = '';
     let before: string | undefined;
     let opened = 0;
@@ -167,10 +166,10 @@ class Player {
   }
 
   async #runProgram(block: Block): Promise<void> {
-    const file = join(this.#folder, `program-${block.line}.mjs`);
+    const file = join(this.#dir, `program-${block.line}.mjs`);
     writeFileSync(file, transformSync(block.text, { loader: 'ts', target: 'es2022' }).code);
     const running = this.#lab.start(here, ['node', file], this.#environment);
-    const expected = about(block, this.#reading.prints ?? {});
+    const expected = settingFor(block, this.#reading.prints ?? {});
     if (expected !== undefined) {
       await running.printed(expected, 60_000);
       running.signal('SIGINT');
@@ -230,7 +229,7 @@ export class Terminal {
   }
 }
 
-function about<T>({ text }: Block, notes: ByBlock<T>): T | undefined {
+function settingFor<T>({ text }: Block, notes: ByBlock<T>): T | undefined {
   return Object.entries(notes).find(([words]) => text.includes(words))?.[1];
 }
 

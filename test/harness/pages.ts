@@ -27,10 +27,10 @@ export const pages: readonly string[] = [
   // The other pages in this directory are generated from help texts, whose examples are checked at the source.
   'docs/reference/cli/README.md',
   'examples/README.md',
-  ...['packages', 'examples'].flatMap((folder) =>
-    readdirSync(join(root, folder), { withFileTypes: true })
+  ...['packages', 'examples'].flatMap((dir) =>
+    readdirSync(join(root, dir), { withFileTypes: true })
       .filter((each) => each.isDirectory())
-      .map(({ name }) => `${folder}/${name}/README.md`),
+      .map(({ name }) => `${dir}/${name}/README.md`),
   ),
 ];
 

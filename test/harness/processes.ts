@@ -128,6 +128,6 @@ export async function run(
 }
 
 /** Kills every process that tests have left running. Intended for `afterEach`. */
-export async function endAll(): Promise<void> {
+export async function killAll(): Promise<void> {
   await Promise.all([...running].map((process) => process.kill()));
 }

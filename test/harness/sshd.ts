@@ -7,12 +7,12 @@ import { Running, run } from './processes.ts';
  * Starts a real SSH server on loopback for the current user. `overrides` extends its configuration.
  */
 export async function startSshd(
-  folder: string,
-  more: Readonly<Record<string, string>> = {},
+  dir: string,
+  overrides: Readonly<Record<string, string>> = {},
 ): Promise<{ port: number; key: string }> {
   const port = await freePort();
-  const host = join(folder, 'host');
-  const key = join(folder, 'key');
+  const host = join(dir, 'host');
+  const key = join(dir, 'key');
   for (const file of [host, key])
     await run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', file]);
   // When started as root, sshd needs this directory for privilege separation.
@@ -24,11 +24,11 @@ export async function startSshd(
     PidFile: 'none',
     StrictModes: 'no',
     UsePAM: 'no',
-    ...more,
+    ...overrides,
   };
   const text = Object.entries(settings).map((line) => `${line.join(' ')}\n`);
-  writeFileSync(join(folder, 'config'), text.join(''));
-  const server = new Running('/usr/sbin/sshd', ['-D', '-e', '-f', join(folder, 'config')]);
+  writeFileSync(join(dir, 'config'), text.join(''));
+  const server = new Running('/usr/sbin/sshd', ['-D', '-e', '-f', join(dir, 'config')]);
   await server.printed(/Server listening/);
   return { port, key };
 }

@@ -34,7 +34,7 @@ export class WireClient {
   }
 
   /** Connects and completes the handshake, with sequence number 0. */
-  static async greeted(address: string): Promise<WireClient> {
+  static async connectWithHandshake(address: string): Promise<WireClient> {
     const client = await WireClient.connect(address);
     client.request('handshake', 0, { Version: 1 });
     await client.take(1);

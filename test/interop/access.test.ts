@@ -1,10 +1,10 @@
 import { afterEach, expect, test } from 'vitest';
 import { Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
 
-afterEach(endAll);
+afterEach(killAll);
 
 test("Serf's CLI reads without a token, shows denials, and uses a token", async () => {
   const agent = await Agent.start(tserf, { node: 'a', flags: ['-rpc-anonymous=read'] });

@@ -1,8 +1,8 @@
 import { afterEach, describe } from 'vitest';
 import { serfUnderTest } from '../harness/agents.ts';
 import { everyCommand } from '../harness/every-command.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
-afterEach(endAll);
+afterEach(killAll);
 
 describe('with Serf agents', () => everyCommand(serfUnderTest()));

@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { afterEach, expect, test } from 'vitest';
-import { Agent, lastWords, serfUnderTest, tserf } from '../harness/agents.ts';
+import { Agent, recentOutput, serfUnderTest, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
 
-afterEach(endAll);
+afterEach(killAll);
 
 test('tserf and Serf discover each other by mDNS, but not agents of another cluster', async () => {
   // Unique, since other agents on this machine can receive the mDNS queries.
@@ -30,7 +30,7 @@ test('tserf and Serf discover each other by mDNS, but not agents of another clus
       { withinMs: 60_000, everyMs: 250 },
     );
   } catch (error) {
-    throw new Error(lastWords(agents), { cause: error });
+    throw new Error(recentOutput(agents), { cause: error });
   }
   expect(await outsider.statuses()).toEqual({ outsider: 'alive' });
 });

@@ -6,8 +6,8 @@ import { KeyError, type KeyReport, type QueryOptions, type QueryUpdate } from '@
 import { Cluster } from '@tserf/core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
+import { EventRecorder, hex } from '../harness/event-recorder.ts';
 import { eventually } from '../harness/eventually.ts';
-import { hex, Listening } from '../harness/listening.ts';
 import {
   allSee,
   lastOf,
@@ -17,7 +17,7 @@ import {
   statuses,
   theirs,
 } from '../harness/mixed.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
 const keys = [
@@ -26,13 +26,13 @@ const keys = [
   '5K9OtfP7efFrNKe5WCQvXvnaXJ5cWP0SvXiwe0kkjM4=',
 ] as const;
 
-const open: Listening[] = [];
+const open: EventRecorder[] = [];
 afterEach(async () => {
   await Promise.all(open.splice(0).map(({ client }) => client.close()));
 });
 
-async function listenToAll(agents: readonly Agent[]): Promise<Listening[]> {
-  const all = await Promise.all(agents.map((agent) => Listening.to(agent)));
+async function listenToAll(agents: readonly Agent[]): Promise<EventRecorder[]> {
+  const all = await Promise.all(agents.map((agent) => EventRecorder.attach(agent)));
   open.push(...all);
   return all;
 }
@@ -66,7 +66,7 @@ test.each(plainAndEncrypted)(
     // Scripts receive the payload with a trailing newline.
     expect(responses.map(({ from, text }) => [from, text.trim()])).toEqual([['theirs', '50001']]);
     expect(early).toBe(true);
-    await endAll();
+    await killAll();
   },
 );
 
@@ -75,7 +75,7 @@ describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags }) => {
   beforeAll(async () => {
     agents = await startJoined(3, flags);
   }, 120_000);
-  afterAll(endAll);
+  afterAll(killAll);
 
   test('every event reaches every agent exactly once, with its payload unchanged', async () => {
     const all = await listenToAll(agents);
@@ -153,7 +153,7 @@ describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags }) => {
     const large = Array.from({ length: 20_000 }, (_, index) => `${10_000 + (index % 90_000)}`).join(
       '',
     );
-    (mine as Listening).answer = () => large;
+    (mine as EventRecorder).answer = () => large;
 
     for (const asker of [theirs(agents)[0], ours(agents)[0]]) {
       const flags = [`-rpc-addr=${asker.rpc}`, '-format=json', '-no-ack', '-timeout=3s'];
@@ -180,11 +180,11 @@ async function summary(query: AsyncIterable<QueryUpdate>) {
   return { acks: acks.sort(), answers: answers.sort() };
 }
 
-afterAll(endAll);
+afterAll(killAll);
 
 test('key changes from tserf and from Serf reach all agents and their keyring files', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-interop-keys-'));
-  const file = (node: string) => join(folder, node);
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-interop-keys-'));
+  const file = (node: string) => join(dir, node);
   const agents: Agent[] = [];
   for (const index of [1, 2, 3]) {
     for (const line of [tserf, serf]) {
@@ -202,7 +202,7 @@ test('key changes from tserf and from Serf reach all agents and their keyring fi
     [lastOf(agents, serf), keys[0], keys[1]],
     [lastOf(agents, tserf), keys[1], keys[2]],
   ] as const) {
-    const { client } = all.find(({ agent }) => agent === initiator) as Listening;
+    const { client } = all.find(({ agent }) => agent === initiator) as EventRecorder;
     /**
      * Retries a key command until all members respond. It is a query, and gossip can miss a member.
      */
@@ -244,5 +244,5 @@ test('key changes from tserf and from Serf reach all agents and their keyring fi
     );
   }
   await allSee(agents, statuses(agents, 'alive'));
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });

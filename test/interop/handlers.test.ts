@@ -13,7 +13,7 @@ import { Client } from '@tserf/client';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Agent, type CommandLine, call, serfUnderTest, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { endAll, type Finished } from '../harness/processes.ts';
+import { type Finished, killAll } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
 
@@ -31,13 +31,13 @@ const tags = {
   comma: 'a,b=c',
 };
 
-let folder: string;
+let dir: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-handlers-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-handlers-'));
 });
 afterEach(async () => {
-  await endAll();
-  rmSync(folder, { recursive: true });
+  await killAll();
+  rmSync(dir, { recursive: true });
 });
 
 /**
@@ -45,7 +45,7 @@ afterEach(async () => {
  * use Serf's commands, so that two such clusters differ only in the tested agent.
  */
 class TestCluster {
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #line: CommandLine;
   #tested: Agent | undefined;
   readonly #peers = new Map<string, Agent>();
@@ -53,14 +53,14 @@ class TestCluster {
 
   constructor(line: CommandLine) {
     this.#line = line;
-    this.#folder = join(folder, line.kind);
-    mkdirSync(this.#folder);
+    this.#dir = join(dir, line.kind);
+    mkdirSync(this.#dir);
   }
 
   async start(handlers: readonly string[], config?: object): Promise<void> {
     const flags = ['-profile=local', ...handlers.map((text) => `-event-handler=${text}`)];
     if (config !== undefined) {
-      const file = join(this.#folder, 'config.json');
+      const file = join(this.#dir, 'config.json');
       writeFileSync(file, JSON.stringify(config));
       flags.push(`-config-file=${file}`);
     }
@@ -79,10 +79,10 @@ class TestCluster {
 
   /** A handler that records its input and environment, except for the RPC address, which only tserf sets. */
   recorder(): string {
-    const script = join(this.#folder, 'record.sh');
+    const script = join(this.#dir, 'record.sh');
     const lines = [
       '#!/bin/sh',
-      `file=$(mktemp ${this.#folder}/run.XXXXXX)`,
+      `file=$(mktemp ${this.#dir}/run.XXXXXX)`,
       "{ env -0 | grep -z '^SERF_' | grep -zv '^SERF_RPC_' | sort -z; printf 'input=%s' \"$0 $#:\"; cat; } >$file",
       'mv $file $file.done',
       'echo out-line; echo err-line >&2; echo out-line',
@@ -94,7 +94,7 @@ class TestCluster {
 
   /** A handler that records member events in order. */
   sequence(): string {
-    return `sed "s/^/$SERF_EVENT /" >>${join(this.#folder, 'sequence')}`;
+    return `sed "s/^/$SERF_EVENT /" >>${join(this.#dir, 'sequence')}`;
   }
 
   /**
@@ -102,7 +102,7 @@ class TestCluster {
    * events of other members (protocol/serf §18).
    */
   eventsOf(node: string): string[] {
-    const events = readFileSync(join(this.#folder, 'sequence'), 'utf8')
+    const events = readFileSync(join(this.#dir, 'sequence'), 'utf8')
       .split('\n')
       .filter((line) => line.split(/[ \t]/)[1] === node)
       .map((line) => {
@@ -152,9 +152,9 @@ class TestCluster {
    * since agents can group member events differently.
    */
   handlerRuns(): string[] {
-    const runs = readdirSync(this.#folder)
+    const runs = readdirSync(this.#dir)
       .filter((name) => name.endsWith('.done'))
-      .flatMap((name) => splitByMember(readFileSync(join(this.#folder, name), 'latin1')));
+      .flatMap((name) => splitByMember(readFileSync(join(this.#dir, name), 'latin1')));
     return [...new Set(runs)].sort();
   }
 

@@ -5,17 +5,17 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { Agent, serfUnderTest, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 // Agents reap members every 15 s, and tserf searches for reaped ones every 30 s. Neither is configurable.
 vi.setConfig({ testTimeout: 300_000 });
 const limits = { withinMs: 200_000, everyMs: 500 };
 
-afterEach(endAll);
+afterEach(killAll);
 
 test('tserf finds a restarted Serf agent that it has already reaped', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'healing-'));
-  const config = join(folder, 'agent.json');
+  const dir = await mkdtemp(join(tmpdir(), 'healing-'));
+  const config = join(dir, 'agent.json');
   await writeFile(config, '{"reconnect_timeout":"2s","reconnect_interval":"1s","profile":"local"}');
   const gossipPort = await freePort();
   const start = () => Agent.start(serfUnderTest(), { node: 'theirs', gossipPort });
@@ -34,5 +34,5 @@ test('tserf finds a restarted Serf agent that it has already reaped', async () =
     }
   }, limits);
   expect(ours.process.stdout).toMatch(/serf: found theirs again at 127\.0\.0\.1:\d+/);
-  await rm(folder, { recursive: true, force: true });
+  await rm(dir, { recursive: true, force: true });
 });

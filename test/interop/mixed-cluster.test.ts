@@ -14,11 +14,11 @@ import {
   tagsOf,
   theirs,
 } from '../harness/mixed.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
 
-afterEach(endAll);
+afterEach(killAll);
 
 /**
  * If two Serf agents do a push/pull just before the leave intent of a third arrives, one of them can drop the intent as

@@ -2,11 +2,11 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { type Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { ours, plainAndEncrypted, startJoined, tagsOf, theirs } from '../harness/mixed.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
 
-afterEach(endAll);
+afterEach(killAll);
 
 test('handlers -all lists the handlers of tserf agents, and identifies Serf agents', async () => {
   const agents = await startJoined(1, ['-event-handler=user:deploy=true']);

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { Agent, lastWords, serfUnderTest, tserf } from '../harness/agents.ts';
+import { Agent, recentOutput, serfUnderTest, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import {
   allSee,
@@ -9,7 +9,7 @@ import {
   statuses,
   theirs,
 } from '../harness/mixed.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
 
@@ -24,7 +24,7 @@ describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags }) => {
   beforeAll(async () => {
     agents = await startJoined(2, flags);
   }, 120_000);
-  afterAll(endAll);
+  afterAll(killAll);
 
   test.each([
     { rival: 'a tserf agent with the name of a Serf agent', line: tserf, name: 'serf-1' },
@@ -42,7 +42,7 @@ describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags }) => {
     ]);
 
     // Serf exits with 0, so a supervisor would not notice.
-    expect(code, lastWords([rival])).toBe(line === serf ? 0 : 1);
+    expect(code, recentOutput([rival])).toBe(line === serf ? 0 : 1);
     expect(rival.process.stdout).toContain('minority in name conflict resolution');
     expect(rival.process.stdout).toContain('agent: Serf shutdown detected, quitting');
     await allSee(agents, statuses(agents, 'alive'));
@@ -64,7 +64,7 @@ describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags }) => {
     const others = agents.filter((agent) => agent !== lost);
     await eventually(
       async () => {
-        expect(again.process.alive, lastWords([again])).toBe(true);
+        expect(again.process.alive, recentOutput([again])).toBe(true);
         for (const agent of others) {
           expect(await seen(agent, lost.node), agent.node).toBe(`${again.gossip} alive`);
         }

@@ -6,17 +6,17 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { allSee, statuses } from '../harness/mixed.ts';
-import { endAll, run } from '../harness/processes.ts';
+import { killAll, run } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
 
-let folder: string;
+let dir: string;
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'odd-input-'));
+  dir = await mkdtemp(join(tmpdir(), 'odd-input-'));
 });
 afterEach(async () => {
-  await endAll();
-  await rm(folder, { recursive: true, force: true });
+  await killAll();
+  await rm(dir, { recursive: true, force: true });
 });
 
 async function joined(flagsOf: (node: string) => readonly string[]): Promise<Agent[]> {
@@ -37,7 +37,7 @@ test.each([
 ])(
   'every agent handles an event from $program with an invalid UTF-8 name once, even if it is replayed',
   async ({ sender }) => {
-    const handled = (node: string) => join(folder, `${node}.handled`);
+    const handled = (node: string) => join(dir, `${node}.handled`);
     const agents = await joined((node) => [
       `-event-handler=user=printf '%s %s\\n' "$SERF_USER_EVENT" "$SERF_USER_LTIME" >> ${handled(node)}`,
     ]);

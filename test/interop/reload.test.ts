@@ -6,27 +6,27 @@ import {
   Agent,
   type CommandLine,
   call,
-  lastWords,
+  recentOutput,
   serfUnderTest,
   tserf,
 } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
 
-let folder: string;
+let dir: string;
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'reload-'));
+  dir = await mkdtemp(join(tmpdir(), 'reload-'));
 });
 afterEach(async () => {
-  await endAll();
-  await rm(folder, { recursive: true, force: true });
+  await killAll();
+  await rm(dir, { recursive: true, force: true });
 });
 
 /** Reloads valid and invalid configuration files, and returns what the agent prints for each. */
 async function reloads(line: CommandLine) {
-  const file = join(folder, `${line.kind}.json`);
+  const file = join(dir, `${line.kind}.json`);
   await writeFile(file, '{"tags":{"role":"web","zone":"1"}}');
   const agent = await Agent.start(line, { node: line.kind, flags: [`-config-file=${file}`] });
   const tags = async () => (await agent.members())[0]?.tags;
@@ -36,7 +36,7 @@ async function reloads(line: CommandLine) {
     await writeFile(file, text);
     agent.process.signal('SIGHUP');
     await eventually(
-      () => expect(messages().length, lastWords([agent])).toBeGreaterThan(before + 1),
+      () => expect(messages().length, recentOutput([agent])).toBeGreaterThan(before + 1),
       { withinMs: 60_000 },
     );
     // Any additional messages follow immediately.

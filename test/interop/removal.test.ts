@@ -12,14 +12,14 @@ import {
   tagsOf,
   theirs,
 } from '../harness/mixed.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
 
 describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags: form }) => {
   const flags = ['-profile=local', ...form];
   // The tests mostly wait, so they run concurrently.
-  afterAll(endAll);
+  afterAll(killAll);
 
   test.concurrent.each([
     { program: 'tserf', by: tserf, victims: serf },

@@ -4,17 +4,17 @@ import { join } from 'node:path';
 import type { Stats } from '@tserf/client';
 import { afterEach, describe, test } from 'vitest';
 import { serfUnderTest } from '../harness/agents.ts';
-import { endAll } from '../harness/processes.ts';
-import { client, expectSameAnswers, type Session, type Setting } from '../harness/same-answers.ts';
+import { killAll } from '../harness/processes.ts';
+import { client, expectSameReplies, type Session, type Setting } from '../harness/same-replies.ts';
 import { WireClient } from '../harness/wire-client.ts';
 
 /* Each test sends the same requests to a tserf and a Serf agent, and expects the same replies. */
 
 const serf = serfUnderTest();
-const same = (setting: Setting, session: Session) => expectSameAnswers(serf, setting, session);
+const same = (setting: Setting, session: Session) => expectSameReplies(serf, setting, session);
 const bytes = (text: string) => Buffer.from(text);
 
-afterEach(endAll);
+afterEach(killAll);
 
 describe('connections', () => {
   test('valid, repeated, unsupported and missing handshakes', () =>
@@ -37,8 +37,8 @@ describe('connections', () => {
     }));
 
   test('missing, wrong and correct tokens', async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'tserf-auth-'));
-    const file = join(folder, 'agent.json');
+    const dir = await mkdtemp(join(tmpdir(), 'tserf-auth-'));
+    const file = join(dir, 'agent.json');
     await writeFile(file, JSON.stringify({ rpc_auth: 's3cret' }));
     await same({ flags: [`-config-file=${file}`] }, async (agent) => {
       const first = await client(agent);
@@ -54,7 +54,7 @@ describe('connections', () => {
         await other.ask('list-keys', 2, undefined, 1),
       ];
     });
-    await rm(folder, { recursive: true });
+    await rm(dir, { recursive: true });
   });
 
   test('a reply has the sequence number of its request', () =>

@@ -2,14 +2,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from '@tserf/client';
 import { afterEach, describe, expect, test } from 'vitest';
 import { Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
-import { endAll } from '../harness/processes.ts';
-import { client, expectSameAnswers, type Session, type Setting } from '../harness/same-answers.ts';
+import { killAll } from '../harness/processes.ts';
+import { client, expectSameReplies, type Session, type Setting } from '../harness/same-replies.ts';
 import type { Received, WireClient } from '../harness/wire-client.ts';
 
 /* Most tests send the same requests to a tserf and a Serf agent, and expect the same replies and records. */
 
 const serf = serfUnderTest();
-const same = (setting: Setting, session: Session) => expectSameAnswers(serf, setting, session);
+const same = (setting: Setting, session: Session) => expectSameReplies(serf, setting, session);
 const bytes = (text: string) => Buffer.from(text);
 
 /** Nodes respond in any order. */
@@ -52,7 +52,7 @@ async function answer(agent: Agent, name: string, text: string): Promise<void> {
   await sleep(streamDelayMs);
 }
 
-afterEach(endAll);
+afterEach(killAll);
 
 describe('streams', () => {
   test('are rejected if the filter is invalid or the sequence number is in use', () =>

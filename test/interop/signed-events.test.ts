@@ -5,20 +5,20 @@ import { payloadHash, wrapPayload } from '@tserf/signing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestKey } from '../../packages/signing/test/keys.ts';
 import { Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'tserf-signed-'));
-const ada = TestKey.make(folder, 'ada');
-const rsa = TestKey.make(folder, 'rsa', '-t rsa -b 3072');
-const authority = TestKey.make(folder, 'authority');
-const bob = authority.certify(TestKey.make(folder, 'bob'), '-n bob@example.com -V +8h');
-const config = join(folder, 'agent.json');
+const dir = mkdtempSync(join(tmpdir(), 'tserf-signed-'));
+const ada = TestKey.make(dir, 'ada');
+const rsa = TestKey.make(dir, 'rsa', '-t rsa -b 3072');
+const authority = TestKey.make(dir, 'authority');
+const bob = authority.certify(TestKey.make(dir, 'bob'), '-n bob@example.com -V +8h');
+const config = join(dir, 'agent.json');
 const startWeb = () => Agent.start(tserf, { node: 'web', flags: [`-config-file=${config}`] });
 let web: Agent;
 let old: Agent;
 
 beforeAll(async () => {
-  const operators = join(folder, 'operators');
+  const operators = join(dir, 'operators');
   const lines = [
     `ada namespaces="query.hello@tserf,event.hello@tserf" ${ada.line}`,
     `rsa namespaces="*@tserf" ${rsa.line}`,
@@ -27,15 +27,15 @@ beforeAll(async () => {
   writeFileSync(operators, lines.join('\n'));
   const script = 'echo "$TSERF_SIGNER says $(cat)"';
   const handlers = [{ name: 'greet', script, on: ['user', 'query'], signed: true }];
-  const settings = { operators, trust_domain: 'test', data_dir: folder, handlers };
+  const settings = { operators, trust_domain: 'test', data_dir: dir, handlers };
   writeFileSync(config, JSON.stringify(settings));
   [web, old] = await Promise.all([startWeb(), Agent.start(serfUnderTest(), { node: 'old' })]);
   await old.join(web);
 });
 
 afterAll(async () => {
-  await endAll();
-  rmSync(folder, { recursive: true });
+  await killAll();
+  rmSync(dir, { recursive: true });
 });
 
 async function ask(through: Agent, ...args: readonly string[]): Promise<string> {
@@ -70,7 +70,7 @@ test('an event must be signed by someone with the role, and each one is recorded
     stdout: expect.stringContaining('ada does not have the role event.reboot@tserf'),
   });
 
-  const lines = readFileSync(join(folder, 'web', 'audit.jsonl'), 'utf8')
+  const lines = readFileSync(join(dir, 'web', 'audit.jsonl'), 'utf8')
     .trim()
     .split('\n');
   const events = lines.map((line) => JSON.parse(line)).filter(({ action }) => action === 'event');
@@ -86,8 +86,8 @@ test('a recorded query is rejected with a different payload, and when replayed a
   const sha256 = payloadHash(Buffer.from('hi'));
   const order = ada.sign({ action: 'query', resource: 'hello', sha256 });
   const replay = (payload: string) => {
-    writeFileSync(join(folder, 'recorded'), wrapPayload(order, Buffer.from(payload)));
-    return ask(web, `-payload-file=${join(folder, 'recorded')}`, 'hello');
+    writeFileSync(join(dir, 'recorded'), wrapPayload(order, Buffer.from(payload)));
+    return ask(web, `-payload-file=${join(dir, 'recorded')}`, 'hello');
   };
 
   expect(await replay('ho')).toContain('refused: the payload does not match the signature');

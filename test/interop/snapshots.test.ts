@@ -4,19 +4,19 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Agent, type CommandLine, call, serfUnderTest, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
 
-let folder: string;
+let dir: string;
 let snapshot: string;
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'snapshots-'));
-  snapshot = join(folder, 'serf.snapshot');
+  dir = await mkdtemp(join(tmpdir(), 'snapshots-'));
+  snapshot = join(dir, 'serf.snapshot');
 });
 afterEach(async () => {
-  await endAll();
-  await rm(folder, { recursive: true, force: true });
+  await killAll();
+  await rm(dir, { recursive: true, force: true });
 });
 
 const restarts: readonly {

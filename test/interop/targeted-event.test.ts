@@ -4,17 +4,17 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Agent, call, serfUnderTest, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
 
-let folder: string;
+let dir: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-event-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-event-'));
 });
 afterEach(async () => {
-  await endAll();
-  rmSync(folder, { recursive: true });
+  await killAll();
+  rmSync(dir, { recursive: true });
 });
 
 test('a targeted event reaches only tserf members, while a query also reaches Serf members', async () => {
@@ -53,8 +53,8 @@ test('a targeted event reaches only tserf members, while a query also reaches Se
 
 /** A handler that records everything except member events. */
 function eventsTo(node: string): readonly string[] {
-  const script = `echo $SERF_EVENT $SERF_USER_EVENT$SERF_QUERY_NAME $(cat) >>${join(folder, node)}`;
+  const script = `echo $SERF_EVENT $SERF_USER_EVENT$SERF_QUERY_NAME $(cat) >>${join(dir, node)}`;
   return [`-event-handler=user,query=${script}`];
 }
 
-const handledBy = (node: string) => readFileSync(join(folder, node), 'utf8');
+const handledBy = (node: string) => readFileSync(join(dir, node), 'utf8');

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
 import { Guide } from '../harness/guide.ts';
 import { Machine } from '../harness/machine.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 // The tests share one cluster and build on each other.
 vi.setConfig({ testTimeout: 900_000 });
@@ -26,7 +26,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await machine?.stop();
-  await endAll();
+  await killAll();
   rmSync(dir, { recursive: true });
 });
 

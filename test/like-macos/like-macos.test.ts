@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { root } from '../../tools/setup.mjs';
-import { endAll, run } from '../harness/processes.ts';
+import { killAll, run } from '../harness/processes.ts';
 
 /*
  * Runs a new developer's first commands in the simulated macOS environment of tools/like-macos.sh.
  */
 
-afterAll(endAll);
+afterAll(killAll);
 
 const likeMacos = (...command: string[]) =>
   run(join(root, 'tools/like-macos.sh'), command, { NO_COLOR: '1' });

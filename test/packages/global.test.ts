@@ -20,7 +20,7 @@ import { countCopies, listingModules, loadedModules } from '../harness/loaded-mo
 import { npm, pack, withDependencies } from '../harness/pack.ts';
 import { blocksOf } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, Running, run } from '../harness/processes.ts';
+import { killAll, Running, run } from '../harness/processes.ts';
 
 const workshop = realpathSync(mkdtempSync(join(tmpdir(), 'tserf-global-')));
 const prefix = join(workshop, 'prefix');
@@ -119,7 +119,7 @@ beforeAll(async () => {
   await copyInstalledPackages([join(root, 'packages/cli')], systemPackage);
 });
 afterAll(() => rmSync(workshop, { recursive: true, force: true }));
-afterEach(endAll);
+afterEach(killAll);
 
 test('a plugin package installs no agent of its own', async () => {
   const home = writeFiles(join(workshop, 'home'), { 'package.json': '{}' });
@@ -183,13 +183,16 @@ describe.each(nodes)('with %s', (node) => {
   test.each([
     ['npm', global],
     ['a system package', packaged],
-  ])('a standalone plugin file and its job import the packages installed by %s', async (_, line) => {
-    const agent = await startAgent(line, configure({ use: './plugin.mjs' }, loneFiles));
+  ])(
+    'a standalone plugin file and its job import the packages installed by %s',
+    async (_, line) => {
+      const agent = await startAgent(line, configure({ use: './plugin.mjs' }, loneFiles));
 
-    const copies = countCopies(await loadedModules(agent.process));
+      const copies = countCopies(await loadedModules(agent.process));
 
-    expect(copies).toEqual({ zod: 1, engine: 1, core: 1, agent: 1, signing: 1 });
-  });
+      expect(copies).toEqual({ zod: 1, engine: 1, core: 1, agent: 1, signing: 1 });
+    },
+  );
 
   test('a standalone plugin file runs in a thread', async () => {
     await startAgent(global, configure({ use: './plugin.mjs', thread: true }, loneFiles));
@@ -243,12 +246,15 @@ describe.each(nodes)('with %s', (node) => {
   test.each([
     ['plugin', () => ['config', 'check', configure({ use: 'future' })]],
     ['command', () => ['future']],
-  ])('a %s that requires a different version is rejected, and the error shows both versions', async (_, args) => {
-    const { code, stdout, stderr } = await tserf(...args());
+  ])(
+    'a %s that requires a different version is rejected, and the error shows both versions',
+    async (_, args) => {
+      const { code, stdout, stderr } = await tserf(...args());
 
-    expect(stdout + stderr).toMatch(
-      /it needs @tserf\/agent \^99\.0\.0, but this tserf has \d+\.\d+/,
-    );
-    expect(code).toBe(1);
-  });
+      expect(stdout + stderr).toMatch(
+        /it needs @tserf\/agent \^99\.0\.0, but this tserf has \d+\.\d+/,
+      );
+      expect(code).toBe(1);
+    },
+  );
 });

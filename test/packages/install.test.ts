@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { Agent, tserf } from '../harness/agents.ts';
 import { pack, published, withDependencies } from '../harness/pack.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, type Finished, run } from '../harness/processes.ts';
+import { type Finished, killAll, run } from '../harness/processes.ts';
 
 /** Packs every published package and installs it into an empty directory. */
 
@@ -35,7 +35,7 @@ beforeAll(async () => {
 });
 
 afterAll(() => rmSync(workshop, { recursive: true, force: true }));
-afterEach(endAll);
+afterEach(killAll);
 
 describe.each(published)('$name', ({ dir, name }) => {
   test('passes publint and attw', async () => {
@@ -74,25 +74,28 @@ describe.each(published)('$name', ({ dir, name }) => {
 test.each([
   ['aws', ['ls'], 'tag_key=cluster tag_value=web'],
   ['docker', ['cluster', 'ls'], 'label=app=web'],
-])('tserf ships without the tools for %s, and explains how to install them', async (name, args, keys) => {
-  const home = await install('tserf');
-  const tools = `@tserf/${name}-tools`;
+])(
+  'tserf ships without the tools for %s, and explains how to install them',
+  async (name, args, keys) => {
+    const home = await install('tserf');
+    const tools = `@tserf/${name}-tools`;
 
-  const program = join(home, 'node_modules', '.bin', 'tserf');
-  const { code, stderr } = await run(program, [name, ...args]);
+    const program = join(home, 'node_modules', '.bin', 'tserf');
+    const { code, stderr } = await run(program, [name, ...args]);
 
-  expect(stderr).toBe(
-    `Error: "tserf ${name}" needs the package ${tools}\nWhat to do: install it beside tserf: see docs/guides/install.md\n`,
-  );
-  expect(code).toBe(1);
+    expect(stderr).toBe(
+      `Error: "tserf ${name}" needs the package ${tools}\nWhat to do: install it beside tserf: see docs/guides/install.md\n`,
+    );
+    expect(code).toBe(1);
 
-  const address = `provider=${name} ${keys}`;
-  const agent = await run(program, ['agent', '-rpc-addr=127.0.0.1:0', `-retry-join=${address}`]);
-  expect(agent.stdout).toContain(
-    `'retry_join[0]': provider=${name} needs the package ${tools} (install it beside tserf: see docs/guides/install.md)`,
-  );
-  expect(agent.code).toBe(1);
-});
+    const address = `provider=${name} ${keys}`;
+    const agent = await run(program, ['agent', '-rpc-addr=127.0.0.1:0', `-retry-join=${address}`]);
+    expect(agent.stdout).toContain(
+      `'retry_join[0]': provider=${name} needs the package ${tools} (install it beside tserf: see docs/guides/install.md)`,
+    );
+    expect(agent.code).toBe(1);
+  },
+);
 
 test.each([
   ['@tserf/core', 'Cluster'],

@@ -18,7 +18,7 @@ import { Agent, type CommandLine } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { npm, pack, withDependencies } from '../harness/pack.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, run } from '../harness/processes.ts';
+import { killAll, run } from '../harness/processes.ts';
 
 const plugin = 'tserf-example-feature-flags';
 const workshop = realpathSync(mkdtempSync(join(tmpdir(), 'tserf-third-party-')));
@@ -90,7 +90,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAll();
+  await killAll();
   rmSync(workshop, { recursive: true, force: true });
 });
 

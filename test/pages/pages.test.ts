@@ -22,19 +22,19 @@ const largerCluster = 'output from a larger cluster';
 const readings: readonly Reading[] = [
   {
     page: 'README.md',
-    left: {
+    skip: {
       'npm start': 'installs and builds this repository, which the test setup has done',
     },
     prints: { "from '@tserf/core'": /^deploy v1\.2$/m },
   },
   {
     page: 'docs/guides/getting-started.md',
-    left: { 'npm start': 'installs and builds this repository, which the test setup has done' },
+    skip: { 'npm start': 'installs and builds this repository, which the test setup has done' },
   },
   { page: 'docs/guides/events-and-queries.md' },
   {
     page: 'docs/guides/joining.md',
-    left: { "tserf aws peers 'provider=aws": 'needs AWS; tested in test/aws/join.test.ts' },
+    skip: { "tserf aws peers 'provider=aws": 'needs AWS; tested in test/aws/join.test.ts' },
   },
   {
     page: 'docs/reference/http.md',
@@ -45,7 +45,7 @@ const readings: readonly Reading[] = [
   { page: 'docs/guides/leader.md' },
   {
     page: 'docs/guides/operators.md',
-    left: {
+    skip: {
       'cert-authority,': 'an operators file without real keys',
       'ada@example.com: *@tserf': 'output of a command that the page only describes',
       'none: revoked': largerCluster,
@@ -54,7 +54,7 @@ const readings: readonly Reading[] = [
   },
   {
     page: 'docs/guides/access.md',
-    left: {
+    skip: {
       'sudo usermod': 'needs the service; tested in test/debian/debian.test.ts',
       'SERF_RPC_AUTH=': 'needs Serf; tested in test/interop/access.test.ts',
     },
@@ -63,8 +63,8 @@ const readings: readonly Reading[] = [
   {
     page: 'docs/guides/uptime.md',
     mayFail: { 'notify test': 'there is no internet' },
-    left: {
-      'NODE   SERVICE': 'the form of the numbers depends on the moment',
+    skip: {
+      'NODE   SERVICE': 'the number format depends on timing',
       'notes is degraded': 'it shows a larger cluster',
     },
   },
@@ -73,7 +73,7 @@ const readings: readonly Reading[] = [
     page: 'docs/plugins/config-push.md',
     given: privateVarTmp,
     mayFail: { '"color": blue': 'the page pushes an invalid file' },
-    left: {
+    skip: {
       'New recipients': 'needs signed commands; tested in test/real/secrets.test.ts',
       '{% assign': 'a template, not a command',
     },
@@ -82,7 +82,7 @@ const readings: readonly Reading[] = [
   { page: 'docs/guides/testing-plugins.md' },
   {
     page: 'docs/guides/publishing-plugins.md',
-    left: { peerDependenciesMeta: 'shows a file, not the output of a command' },
+    skip: { peerDependenciesMeta: 'shows a file, not the output of a command' },
   },
   { page: 'packages/handlers/README.md' },
   {
@@ -97,7 +97,7 @@ const readings: readonly Reading[] = [
         ${untilUp}; tserf event deploy; sleep 5; cat b.log`,
       'slow, execution': 'cat b.log',
     },
-    left: { 'web-1\t10.0.0.5': 'input of a script; tested in test/interop/handlers.test.ts' },
+    skip: { 'web-1\t10.0.0.5': 'input of a script; tested in test/interop/handlers.test.ts' },
   },
   {
     page: 'docs/guides/encryption.md',
@@ -105,7 +105,7 @@ const readings: readonly Reading[] = [
   },
   {
     page: 'docs/reference/configuration.md',
-    agentThere: true,
+    hasRemoteAgent: true,
     given: `
       printf '{\n  "node_name": "web-1"\n}\n' | tee base.json > /etc/serf/base.json
       echo 'tags: { version: 1.10 }' > web.yaml`,
@@ -124,11 +124,11 @@ const readings: readonly Reading[] = [
   },
   {
     page: 'docs/guides/migrating.md',
-    agentThere: true,
+    hasRemoteAgent: true,
     given: `echo '{"node_name": "web-1", "snapshot_path": "/var/lib/serf/snapshot"}' > /etc/serf/agent.json`,
   },
   { page: 'packages/cli/README.md' },
-  { page: 'docs/reference/cli/README.md', left: { 'tserf completion': otherShells } },
+  { page: 'docs/reference/cli/README.md', skip: { 'tserf completion': otherShells } },
   {
     page: 'packages/agent/README.md',
     before: {
@@ -147,16 +147,16 @@ const readings: readonly Reading[] = [
   },
   {
     page: 'packages/core/README.md',
-    left: { 'bytes ⇄ messages': 'a list of folders' },
+    skip: { 'bytes ⇄ messages': 'a list of directories' },
   },
   {
     page: 'packages/simulator/README.md',
-    left: { 'npm run replay': 'runs for half a minute in the root of the repository' },
+    skip: { 'npm run replay': 'runs for half a minute in the root of the repository' },
   },
   { page: 'examples/handlers/README.md', given: 'cp examples/handlers/* .' },
   {
     page: 'examples/embed/README.md',
-    left: {
+    skip: {
       'api-2 has': 'output of an interactive session; tested in test/quick/embedding.test.ts',
     },
   },
@@ -168,7 +168,7 @@ const nightlyReadings: readonly Reading[] = [
     page: 'docs/plugins/deploy.md',
     given: privateVarTmp,
     mayFail: { 'tserf deploy shop 1.1': 'the page deploys a broken release' },
-    left: {
+    skip: {
       'Dry run of shop': largerCluster,
       'server.mjs was changed': largerCluster,
       'restart pending': largerCluster,
@@ -179,7 +179,7 @@ const nightlyReadings: readonly Reading[] = [
 ];
 
 /** Pages that this suite does not run, each with the reason or the test that runs it. */
-const readElsewhere = {
+const testedElsewhere = {
   'docs/internals/architecture.md': 'has a diagram only',
   'docs/internals/decisions.md': 'has no blocks',
   'docs/reference/differences.md': 'has no blocks',
@@ -237,14 +237,14 @@ const readElsewhere = {
   'examples/service-discovery/README.md': 'test/examples/examples.test.ts',
 };
 
-const folders: string[] = [];
+const dirs: string[] = [];
 afterAll(() => {
-  for (const folder of folders) rmSync(folder, { recursive: true, force: true });
+  for (const dir of dirs) rmSync(dir, { recursive: true, force: true });
 });
 
 test('every page is either run or listed as an exception', () => {
   const played = [...readings, ...nightlyReadings].map(({ page }) => page);
-  const read = [...played, ...Object.keys(readElsewhere)];
+  const read = [...played, ...Object.keys(testedElsewhere)];
   expect(read.sort()).toEqual([...pages].sort());
 });
 
@@ -254,8 +254,8 @@ describe.concurrent('as printed', () => {
 });
 
 async function playInNewDirectory(reading: Reading): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-page-'));
-  folders.push(folder);
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-page-'));
+  dirs.push(dir);
 
-  await play(reading, folder);
+  await play(reading, dir);
 }

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { tserf } from '../harness/agents.ts';
-import { endAll, Running, run } from '../harness/processes.ts';
+import { killAll, Running, run } from '../harness/processes.ts';
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
@@ -14,7 +14,7 @@ beforeAll(() => {
   symlinkSync(join(root, 'node_modules'), join(home, 'node_modules'));
 });
 afterAll(() => rmSync(home, { recursive: true, force: true }));
-afterEach(endAll);
+afterEach(killAll);
 
 /** The programs in docs/guides/embedding.md, each with the heading above it. */
 const programs = [

@@ -14,38 +14,38 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, Running } from '../harness/processes.ts';
+import { killAll, Running } from '../harness/processes.ts';
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
-let folder: string;
+let dir: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-handlers-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-handlers-'));
 });
 afterEach(async () => {
-  await endAll();
-  rmSync(folder, { recursive: true });
+  await killAll();
+  rmSync(dir, { recursive: true });
 });
 
 const read = (name: string): string => {
-  const file = join(folder, name);
+  const file = join(dir, name);
   return existsSync(file) ? readFileSync(file, 'utf8') : '';
 };
 
 test('the example handlers update a list of web servers, deploy, and answer queries', async () => {
-  cpSync(join(root, 'examples/handlers'), folder, { recursive: true });
+  cpSync(join(root, 'examples/handlers'), dir, { recursive: true });
   const gossip = `127.0.0.1:${await freePort()}`;
   const rpc = `127.0.0.1:${await freePort()}`;
   const flags = [`-bind=${gossip}`, `-rpc-addr=${rpc}`];
   const agent = [tserf.command, ...tserf.before, 'agent', '-config-file=agent.yaml', ...flags];
   const balancer = new Running(
     '/bin/sh',
-    ['-c', 'cd "$1"; shift; exec "$@"', 'sh', folder, ...agent],
+    ['-c', 'cd "$1"; shift; exec "$@"', 'sh', dir, ...agent],
     { PATH: `${join(root, 'node_modules/.bin')}:${process.env['PATH']}` },
   );
   await balancer.printed(/Log data will now stream in/);
   // A stale entry, as if a server had failed while the agent was down.
-  writeFileSync(join(folder, 'backends.txt'), 'web-0 127.0.0.9\n');
+  writeFileSync(join(dir, 'backends.txt'), 'web-0 127.0.0.9\n');
 
   const web = await Agent.start(tserf, {
     node: 'web-1',
@@ -76,9 +76,9 @@ test('the example handlers update a list of web servers, deploy, and answer quer
 });
 
 test('an agent with hanging scripts answers queries, leaves, and kills the scripts of `handlers:`', async () => {
-  const config = join(folder, 'agent.yaml');
+  const config = join(dir, 'agent.yaml');
   const hanging = (file: string) =>
-    `trap "" TERM; sleep 1000 & echo $$ $! >${join(folder, file)}; wait; sleep 1000`;
+    `trap "" TERM; sleep 1000 & echo $$ $! >${join(dir, file)}; wait; sleep 1000`;
   const settings = {
     event_handlers: [`member-join=${hanging('theirs')}`, 'query:load=echo fine'],
     handlers: [{ name: 'hang', script: hanging('ours'), on: '*' }],

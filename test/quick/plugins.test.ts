@@ -6,31 +6,31 @@ import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
-let folder: string;
+let dir: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-plugins-'));
-  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-plugins-'));
+  symlinkSync(join(root, 'node_modules'), join(dir, 'node_modules'));
 });
 afterEach(async () => {
-  await endAll();
-  rmSync(folder, { recursive: true });
+  await killAll();
+  rmSync(dir, { recursive: true });
 });
 
 test('an agent exits soon after leaving, even if a file read hangs', async () => {
-  const pipe = join(folder, 'pipe');
+  const pipe = join(dir, 'pipe');
   execFileSync('mkfifo', [pipe]);
   writeFileSync(
-    join(folder, 'stuck.mjs'),
+    join(dir, 'stuck.mjs'),
     `import { open } from 'node:fs';
      open('${pipe}', () => {}); // Waits until another program writes.
      export default { name: 'stuck', onUser() {} };`,
   );
-  writeFileSync(join(folder, 'agent.yaml'), 'handlers: [{ use: ./stuck.mjs }]\n');
-  const flags = [`-config-file=${join(folder, 'agent.yaml')}`];
+  writeFileSync(join(dir, 'agent.yaml'), 'handlers: [{ use: ./stuck.mjs }]\n');
+  const flags = [`-config-file=${join(dir, 'agent.yaml')}`];
   const agent = await Agent.start(tserf, { node: 'web-1', flags });
 
   agent.process.signal('SIGINT');
@@ -42,7 +42,7 @@ test('an agent exits soon after leaving, even if a file read hangs', async () =>
 
 test('a misbehaving plugin stops neither the agent nor the other plugins', async () => {
   writeFileSync(
-    join(folder, 'hostile.mjs'),
+    join(dir, 'hostile.mjs'),
     `import { defineHandler } from '@tserf/agent/plugin';
      setInterval(() => {}, 1_000); // never cleared
      export default defineHandler({
@@ -57,7 +57,7 @@ test('a misbehaving plugin stops neither the agent nor the other plugins', async
      });`,
   );
   writeFileSync(
-    join(folder, 'agent.yaml'),
+    join(dir, 'agent.yaml'),
     `handlers:
   - use: ./hostile.mjs
   - use: "@tserf/handlers/uptime"
@@ -65,7 +65,7 @@ test('a misbehaving plugin stops neither the agent nor the other plugins', async
   );
   const agent = await Agent.start(tserf, {
     node: 'web-1',
-    flags: [`-config-file=${join(folder, 'agent.yaml')}`],
+    flags: [`-config-file=${join(dir, 'agent.yaml')}`],
   });
 
   for (const name of ['exit', 'throw', 'later', 'reject', 'hang'])
@@ -93,7 +93,7 @@ test('a misbehaving plugin stops neither the agent nor the other plugins', async
 });
 
 test('a threaded plugin harms neither the agent nor other plugins, and handlers reports what happened', async () => {
-  const release = join(folder, 'release');
+  const release = join(dir, 'release');
   const plugins = {
     blocked: `const { existsSync } = process.getBuiltinModule('fs'); while (!existsSync('${release}'));`,
     endless: 'for (;;) log.info(event.name);',
@@ -105,13 +105,13 @@ test('a threaded plugin harms neither the agent nor other plugins, and handlers 
   const entries = Object.entries(plugins).map(([name, body]) => {
     const file = `${name}.mjs`;
     writeFileSync(
-      join(folder, file),
+      join(dir, file),
       `export default { name: '${name}', onUser(event, { log }) { ${body} } };`,
     );
     const timeout = name === 'endless' || name === 'silent' ? ', timeout: 1s' : '';
     return `  - { use: ./${file}, thread: true${timeout} }\n`;
   });
-  const file = join(folder, 'agent.yaml');
+  const file = join(dir, 'agent.yaml');
   writeFileSync(file, `handlers:\n${entries.join('')}  - use: "@tserf/handlers/uptime"\n`);
   const agent = await Agent.start(tserf, { node: 'web-1', flags: [`-config-file=${file}`] });
   const neighbour = await Agent.start(tserf, { node: 'web-2' });
@@ -165,8 +165,8 @@ test('a threaded plugin harms neither the agent nor other plugins, and handlers 
 
 test('config check exits even if a plugin leaves a timer running', async () => {
   const plugin = 'setInterval(() => {}, 1_000); export default { name: "timer", onUser() {} };';
-  writeFileSync(join(folder, 'timer.mjs'), plugin);
-  const file = join(folder, 'agent.yaml');
+  writeFileSync(join(dir, 'timer.mjs'), plugin);
+  const file = join(dir, 'agent.yaml');
   writeFileSync(file, 'handlers: [{ use: ./timer.mjs }]');
 
   const { stdout } = await call(tserf, 'config', 'check', file);

@@ -1,9 +1,9 @@
 import { afterEach, expect, test } from 'vitest';
 import { Agent, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { endAll, run } from '../harness/processes.ts';
+import { killAll, run } from '../harness/processes.ts';
 
-afterEach(endAll);
+afterEach(killAll);
 
 test('two agents list each other; an interrupted agent is listed as left, a killed one as failed', async () => {
   const foo = await Agent.start(tserf, { node: 'foo' });

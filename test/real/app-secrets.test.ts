@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { lastWords } from '../harness/agents.ts';
+import { recentOutput } from '../harness/agents.ts';
 import { balancer, Fleet } from './fleet.ts';
 
 let fleet: Fleet;
@@ -11,7 +11,7 @@ beforeEach(async () => {
   await Promise.all(['web-1', 'web-2'].map(startWeb));
   await fleet.meet(balancer, 'web-1', 'web-2');
 });
-afterEach(() => fleet.end());
+afterEach(() => fleet.tearDown());
 
 const accept = '-new-recipients=accept';
 
@@ -87,7 +87,7 @@ test('secrets precede the first release, change with one restart, and appear in 
   expect(list.result).toMatchObject([{ name: 'TOKEN', by: 'ada@example.com', missing_on: [] }]);
 
   seen.push(broken, list, await fleet.run(balancer, 'history'));
-  seen.push(lastWords(fleet.agents, Number.POSITIVE_INFINITY));
+  seen.push(recentOutput(fleet.agents, Number.POSITIVE_INFINITY));
   expect(JSON.stringify(seen)).not.toMatch(/swordfish|marlin/);
   expect(filesWith('swordfish', balancer)).toEqual([]);
   const modes = filesWith('swordfish', 'web-1').map((file) => statSync(file).mode);

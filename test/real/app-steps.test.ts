@@ -6,10 +6,10 @@ import { eventually } from '../harness/eventually.ts';
 import { generous, Site } from './site.ts';
 
 const site = new Site();
-afterAll(() => site.end());
+afterAll(() => site.tearDown());
 
-const migrations = join(site.folder, 'migrations');
-const gate = join(site.folder, 'gate');
+const migrations = join(site.dir, 'migrations');
+const gate = join(site.dir, 'gate');
 
 /** The migration of the `slow` release exceeds its timeout. */
 const commands = {
@@ -43,7 +43,7 @@ test('a version migrates once, a restart keeps it, and a new node starts it afte
     const { result } = await site.run('web-1', 'deploy', 'status', 'shop');
     expect(result[0].nodes[2]).toMatchObject({ version: null, problem: 'waiting for /greeting' });
   }, generous);
-  expect(existsSync(join(site.folder, 'web-3', 'pid'))).toBe(false);
+  expect(existsSync(join(site.dir, 'web-3', 'pid'))).toBe(false);
   writeFileSync(gate, '');
 
   await site.serves('1 pushed', 'web-1', 'web-2', 'web-3');

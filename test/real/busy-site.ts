@@ -98,13 +98,13 @@ export class BusySite extends Site {
   async hold(name: string, phase: Phase, version: string): Promise<Resume> {
     switch (phase) {
       case 'fetching': {
-        const store = join(this.folder, name, 'data', name, 'deploy', 'content');
+        const store = join(this.dir, name, 'data', name, 'deploy', 'content');
         const known = readdirSync(store);
         // The root and the pages of the manifest come first.
         return untilListed(store, (packs) => packs.filter((id) => !known.includes(id)).length > 2);
       }
       case 'installing':
-        return untilListed(join(this.folder, name, 'shop', 'releases'), (dirs) =>
+        return untilListed(join(this.dir, name, 'shop', 'releases'), (dirs) =>
           dirs.some((dir) => dir.startsWith('.tserf-new-') || dir === version),
         );
       case 'draining':
@@ -204,7 +204,7 @@ export class BusySite extends Site {
     expect(this.traffic.failures, this.report()).toEqual([]);
   }
 
-  /** Unlike `end`, this leaves other sites' processes running. */
+  /** Unlike `tearDown`, this leaves other sites' processes running. */
   async close(): Promise<void> {
     await this.#traffic?.stop();
     this.#gate.close().closeAllConnections();

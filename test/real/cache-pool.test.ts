@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Cluster } from '@tserf/core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Agent, lastWords, tserf } from '../harness/agents.ts';
+import { Agent, recentOutput, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, Running, run } from '../harness/processes.ts';
+import { killAll, Running, run } from '../harness/processes.ts';
 
 const keys = Array.from({ length: 100 }, (_, index) => `key-${index}`);
 
@@ -17,27 +17,27 @@ interface Cache {
   readonly member: Cluster;
 }
 
-let folder: string;
+let dir: string;
 let agent: Agent;
 let proxyPort: number;
 const caches: Cache[] = [];
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-cache-pool-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-cache-pool-'));
   proxyPort = await freePort();
-  writeFileSync(join(folder, 'restart.sh'), restartScript(await freePort()));
-  writeFileSync(join(folder, 'agent.yaml'), agentConfig());
+  writeFileSync(join(dir, 'restart.sh'), restartScript(await freePort()));
+  writeFileSync(join(dir, 'agent.yaml'), agentConfig());
   agent = await Agent.start(tserf, {
     node: 'app',
-    flags: ['-profile=local', `-config-file=${join(folder, 'agent.yaml')}`],
+    flags: ['-profile=local', `-config-file=${join(dir, 'agent.yaml')}`],
   });
 });
 
 afterAll(async () => {
   await Promise.all(caches.map(({ member }) => member.shutdown()));
-  await endAll();
-  await run('sh', ['-c', `kill "$(cat ${folder}/pid)"`]);
-  rmSync(folder, { recursive: true, force: true });
+  await killAll();
+  await run('sh', ['-c', `kill "$(cat ${dir}/pid)"`]);
+  rmSync(dir, { recursive: true, force: true });
 });
 
 test('keys stay on their servers when another server joins or leaves', async () => {
@@ -77,7 +77,7 @@ async function proxyUses(servers: string): Promise<void> {
   await eventually(
     async () => {
       const lines = agent.process.stdout.split('\n').filter((line) => line.includes('twemproxy: '));
-      expect(lines.at(-1), lastWords([agent])).toContain(servers);
+      expect(lines.at(-1), recentOutput([agent])).toContain(servers);
       expect(await redis(proxyPort, 'set', 'probe', '1')).toBe('OK');
     },
     { withinMs: 60_000 },
@@ -103,11 +103,11 @@ async function redis(port: number, ...command: readonly string[]): Promise<strin
 /** The port is free only once the old process has exited. */
 function restartScript(statsPort: number): string {
   return `
-if test -e ${folder}/pid; then
-  kill "$(cat ${folder}/pid)"
-  timeout 30 sh -c 'while kill -0 "$(cat ${folder}/pid)"; do sleep 0.05; done'
+if test -e ${dir}/pid; then
+  kill "$(cat ${dir}/pid)"
+  timeout 30 sh -c 'while kill -0 "$(cat ${dir}/pid)"; do sleep 0.05; done'
 fi
-exec nutcracker -d -c "$1" -p ${folder}/pid -o ${folder}/log -a 127.0.0.1 -s ${statsPort}
+exec nutcracker -d -c "$1" -p ${dir}/pid -o ${dir}/log -a 127.0.0.1 -s ${statsPort}
 `;
 }
 
@@ -121,7 +121,7 @@ handlers:
       port: redis
       redis: true
       listen: 127.0.0.1:${proxyPort}
-      file: ${folder}/nutcracker.yml
-      reload: sh ${folder}/restart.sh {}
+      file: ${dir}/nutcracker.yml
+      reload: sh ${dir}/restart.sh {}
 `;
 }

@@ -24,16 +24,16 @@ import { generous, Site } from './site.ts';
  */
 
 const site = new Site();
-const folder = mkdtempSync(join(tmpdir(), 'tserf-disk-'));
-const server = join(folder, 'server');
-const mounted = join(site.folder, 'web-1', 'shop');
+const dir = mkdtempSync(join(tmpdir(), 'tserf-disk-'));
+const server = join(dir, 'server');
+const mounted = join(site.dir, 'web-1', 'shop');
 let disk: Running;
 
 afterAll(async () => {
   disk.signal('SIGKILL');
   spawnSync('umount', ['--lazy', mounted]);
-  await site.end();
-  rmSync(folder, { recursive: true });
+  await site.tearDown();
+  rmSync(dir, { recursive: true });
 });
 
 test.runIf(existsSync('/dev/fuse'))(
@@ -68,7 +68,7 @@ test.runIf(existsSync('/dev/fuse'))(
       generous,
     );
     await site.push('web-1', '/local.conf', 'works');
-    expect(readFileSync(join(site.folder, 'web-1', 'local.conf'), 'utf8')).toBe('works');
+    expect(readFileSync(join(site.dir, 'web-1', 'local.conf'), 'utf8')).toBe('works');
     const up = ['other', 'shop'].map((service) => ({ service, state: 'up' }));
     await eventually(async () => expect((await run('uptime')).result).toMatchObject(up), generous);
 

@@ -42,7 +42,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await site.end();
+  await site.tearDown();
   chat.close();
 });
 

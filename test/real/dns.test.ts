@@ -9,7 +9,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from 'vi
 import { Agent, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, Running, run } from '../harness/processes.ts';
+import { killAll, Running, run } from '../harness/processes.ts';
 
 const secret = 'c2VjcmV0IG9mIHRoZSB0ZXN0cw==';
 const longMs = 60_000;
@@ -19,30 +19,30 @@ const longMs = 60_000;
  */
 class Bind {
   readonly port: number;
-  readonly #folder: string;
+  readonly #dir: string;
   #process: Running | undefined;
 
-  constructor(folder: string, port: number) {
-    this.#folder = folder;
+  constructor(dir: string, port: number) {
+    this.#dir = dir;
     this.port = port;
     const zones = ['cluster.test', '127.in-addr.arpa', 'locked.test'].map((zone) => {
       const records = '@ SOA localhost. root.localhost. 1 60 60 3600 60\n@ NS localhost.';
-      writeFileSync(join(folder, zone), `$TTL 60\n${records}\n`);
+      writeFileSync(join(dir, zone), `$TTL 60\n${records}\n`);
       const allowed = zone === 'locked.test' ? 'none' : 'key ddns';
       return `zone "${zone}" { type primary; file "${zone}"; allow-update { ${allowed}; }; };`;
     });
     const options = [
-      `directory "${folder}"; pid-file none; session-keyfile none;`,
+      `directory "${dir}"; pid-file none; session-keyfile none;`,
       `listen-on port ${port} { 127.0.0.1; }; listen-on-v6 { none; };`,
       'recursion no; dnssec-validation no; notify no;',
     ];
     const key = `key "ddns" { algorithm hmac-sha256; secret "${secret}"; };`;
     const text = [`options { ${options.join('\n')} };`, 'controls { };', key, ...zones].join('\n');
-    writeFileSync(join(folder, 'named.conf'), text);
+    writeFileSync(join(dir, 'named.conf'), text);
   }
 
   async start(): Promise<void> {
-    this.#process = new Running('named', ['-g', '-n', '1', '-c', join(this.#folder, 'named.conf')]);
+    this.#process = new Running('named', ['-g', '-n', '1', '-c', join(this.#dir, 'named.conf')]);
     await this.#process.printed(/ running\n/);
   }
 
@@ -58,7 +58,7 @@ class Bind {
 
   /** Changes the zone as another client would. */
   async update(...commands: readonly string[]): Promise<void> {
-    const file = join(this.#folder, 'nsupdate');
+    const file = join(this.#dir, 'nsupdate');
     writeFileSync(file, [`server 127.0.0.1 ${this.port}`, ...commands, 'send', ''].join('\n'));
     const { code, stderr } = await run('nsupdate', ['-y', `hmac-sha256:ddns:${secret}`, file]);
     if (code !== 0) throw new Error(stderr);
@@ -79,19 +79,19 @@ async function dig(port: number, name: string, type = 'A', ...flags: string[]): 
   return stdout.split('\n').filter(Boolean).sort();
 }
 
-let folder: string;
+let dir: string;
 let bind: Bind;
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-dns-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-dns-'));
 });
 beforeEach(async () => {
-  const own = mkdtempSync(join(folder, 'bind-'));
+  const own = mkdtempSync(join(dir, 'bind-'));
   bind = new Bind(own, await freePort());
   await bind.start();
 });
-afterEach(endAll);
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(killAll);
+afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
 function optionsFor(change: object = {}) {
   const key = { name: 'ddns', secret };
@@ -108,7 +108,7 @@ test('cluster members appear and disappear in both BIND and the built-in server'
     { use: '@tserf/handlers/dns', with: { zone: 'cluster.test', port, ttl: 1 } },
     { use: '@tserf/handlers/dns', name: 'bind', with: optionsFor() },
   ];
-  const file = join(folder, 'agent.json');
+  const file = join(dir, 'agent.json');
   writeFileSync(file, JSON.stringify({ profile: 'local', handlers }));
   const start = (node: string, ...flags: string[]) =>
     Agent.start(tserf, { node, tags: { role: 'web', port: '8080' }, flags });
@@ -304,9 +304,9 @@ test('HAProxy finds all 20 servers with long names through SRV records', async (
     const tags = { role: 'web', port: '8080' };
     await handler.join(testMember({ name, address: `127.31.20.${number}`, tags }));
   }
-  const socket = join(folder, 'haproxy.sock');
+  const socket = join(dir, 'haproxy.sock');
   writeFileSync(
-    join(folder, 'haproxy.cfg'),
+    join(dir, 'haproxy.cfg'),
     `global
        stats socket ${socket}
      resolvers tserf
@@ -318,7 +318,7 @@ test('HAProxy finds all 20 servers with long names through SRV records', async (
        bind 127.0.0.1:${await freePort()}
        default_backend web\n`,
   );
-  new Running('haproxy', ['-db', '-f', join(folder, 'haproxy.cfg')]);
+  new Running('haproxy', ['-db', '-f', join(dir, 'haproxy.cfg')]);
 
   await eventually(
     async () => {

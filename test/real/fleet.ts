@@ -45,7 +45,7 @@ export class Fleet extends Site {
   }
 
   path(name: string, ...parts: readonly string[]): string {
-    return join(this.folder, name, ...parts);
+    return join(this.dir, name, ...parts);
   }
 
   /** Omit `script` to remove the hook. */
@@ -145,9 +145,9 @@ export class Fleet extends Site {
     await this.until(() => get(port));
     const traffic = new Traffic(port, { path: '/slow', everyMs: 50 });
     try {
-      await this.answersMore(traffic, 10);
+      await this.waitForResponses(traffic, 10);
       await scenario(traffic);
-      await this.answersMore(traffic, 20);
+      await this.waitForResponses(traffic, 20);
     } finally {
       await traffic.stop();
     }
@@ -156,7 +156,7 @@ export class Fleet extends Site {
   }
 
   /** Waits until `count` more requests have been answered. */
-  async answersMore(traffic: Traffic, count: number): Promise<void> {
+  async waitForResponses(traffic: Traffic, count: number): Promise<void> {
     const target = servedBy(traffic) + count;
     await this.until(() => expect(servedBy(traffic)).toBeGreaterThanOrEqual(target));
   }

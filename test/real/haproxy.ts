@@ -14,16 +14,16 @@ export class Haproxy {
   readonly plugin: object;
   /** The shop's public port, which stays the same across restarts. */
   port = 0;
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #socket: string;
   #process: Running | undefined;
 
   /** @param pool Additional handler options. */
-  constructor(folder: string, pool: object = { service: 'shop' }) {
-    this.#folder = folder;
-    this.#socket = join(folder, 'haproxy.sock');
-    this.config = join(folder, 'haproxy.cfg');
-    const haproxy = { socket: this.#socket, backend: 'web', state: join(folder, 'web.state') };
+  constructor(dir: string, pool: object = { service: 'shop' }) {
+    this.#dir = dir;
+    this.#socket = join(dir, 'haproxy.sock');
+    this.config = join(dir, 'haproxy.cfg');
+    const haproxy = { socket: this.#socket, backend: 'web', state: join(dir, 'web.state') };
     this.plugin = {
       use: '@tserf/handlers/load-balancer',
       with: { select: { role: 'web' }, port: 'http', haproxy, ...pool },
@@ -40,7 +40,7 @@ export class Haproxy {
     const config = readFileSync(join(root, 'examples/load-balancer/haproxy.cfg'), 'utf8')
       .replace('10.0.0.5:8000', `127.0.0.1:${this.port}`)
       .replace('/run/haproxy/admin.sock', this.#socket)
-      .replace('/var/lib/tserf', this.#folder)
+      .replace('/var/lib/tserf', this.#dir)
       .replace('inter 1s', 'inter 250ms');
     writeFileSync(this.config, change(config));
     this.#process = new Running('haproxy', ['-W', '-db', '-f', this.config]);

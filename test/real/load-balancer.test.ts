@@ -10,35 +10,35 @@ import { TestHandler, testMember } from '@tserf/agent/testing';
 import loadBalancer from '@tserf/handlers/load-balancer';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
-import { Agent, lastWords, tserf } from '../harness/agents.ts';
+import { Agent, recentOutput, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { blocksOf, root } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, Running } from '../harness/processes.ts';
+import { killAll, Running } from '../harness/processes.ts';
 import { get, Traffic } from './traffic.ts';
 
 const fixture = new URL('./fixtures/back-end.mjs', import.meta.url).pathname;
 const generous = { withinMs: 60_000 };
 
-let folder: string;
+let baseDir: string;
 let balancer: Agent;
 let haproxy: Running;
 let nginx: Running;
 const ports = { haproxy: 0, nginx: 0 };
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-balancer-'));
+  baseDir = mkdtempSync(join(tmpdir(), 'tserf-balancer-'));
   ports.haproxy = await freePort();
   ports.nginx = await freePort();
-  writeFileSync(join(folder, 'haproxy.cfg'), haproxyConfig());
-  writeFileSync(join(folder, 'nginx.conf'), nginxConfig());
-  writeFileSync(join(folder, 'upstream.conf'), 'upstream web { server 127.0.0.1:1 down; }\n');
-  writeFileSync(join(folder, 'agent.yaml'), agentConfig());
+  writeFileSync(join(baseDir, 'haproxy.cfg'), haproxyConfig());
+  writeFileSync(join(baseDir, 'nginx.conf'), nginxConfig());
+  writeFileSync(join(baseDir, 'upstream.conf'), 'upstream web { server 127.0.0.1:1 down; }\n');
+  writeFileSync(join(baseDir, 'agent.yaml'), agentConfig());
   haproxy = startHaproxy();
-  nginx = new Running('nginx', ['-p', folder, '-c', 'nginx.conf']);
+  nginx = new Running('nginx', ['-p', baseDir, '-c', 'nginx.conf']);
   balancer = await Agent.start(tserf, {
     node: 'balancer',
-    flags: ['-profile=local', `-config-file=${join(folder, 'agent.yaml')}`],
+    flags: ['-profile=local', `-config-file=${join(baseDir, 'agent.yaml')}`],
   });
 });
 
@@ -46,8 +46,8 @@ afterAll(async () => {
   // nginx's workers exit with their master only on SIGTERM.
   nginx?.signal('SIGTERM');
   await nginx?.exited;
-  await endAll();
-  rmSync(folder, { recursive: true, force: true });
+  await killAll();
+  rmSync(baseDir, { recursive: true, force: true });
 });
 
 test('no request fails when backends join and leave, or after one has crashed', async () => {
@@ -97,7 +97,7 @@ test('a reload of HAProxy loses no request, no server, and no state that an oper
   await ask(`set server web/${drained} state drain`);
   // The agent detects the change and writes HAProxy's state file.
   await eventually(() => {
-    const saved = readFileSync(join(folder, 'web.state'), 'utf8');
+    const saved = readFileSync(join(baseDir, 'web.state'), 'utf8');
     expect(saved).toMatch(new RegExp(`${drained} 127\\.0\\.0\\.1 2 12 `));
   }, generous);
   const traffic = new Traffic(ports.haproxy);
@@ -115,7 +115,7 @@ test('a reload of HAProxy loses no request, no server, and no state that an oper
 test("HAProxy's servers and their states are restored after a restart without a state file", async () => {
   await haproxy.kill();
   await balancer.process.printed(/Problem with plugin 'load-balancer': haproxy: cannot reach/);
-  rmSync(join(folder, 'web.state'));
+  rmSync(join(baseDir, 'web.state'));
 
   haproxy = startHaproxy();
 
@@ -141,7 +141,7 @@ test('HAProxy health-checks its servers, and skips one that is down although its
 
 test('with the configuration of the first-deploy guide, a reload of HAProxy loses no request', async () => {
   const port = await freePort();
-  const dir = mkdtempSync(join(folder, 'guide-'));
+  const dir = mkdtempSync(join(baseDir, 'guide-'));
   const fileOfGuide = (name: string) => {
     const pattern = new RegExp(`/${name} <<'END'\n(.*?)^END$`, 'ms');
     const [content = ''] = blocksOf('docs/guides/first-deploy.md').flatMap(
@@ -180,7 +180,7 @@ test('with the configuration of the first-deploy guide, a reload of HAProxy lose
 
 test('nginx is not reloaded for every weight change, but immediately for a drain', async () => {
   const port = await freePort();
-  const dir = mkdtempSync(join(folder, 'weights-'));
+  const dir = mkdtempSync(join(baseDir, 'weights-'));
   const upstream = () => readFileSync(join(dir, 'upstream.conf'), 'utf8');
   const config = nginxConfig().replace(`:${ports.nginx}`, `:${port}`);
   writeFileSync(join(dir, 'nginx.conf'), config.replace('stderr', 'stderr notice'));
@@ -225,7 +225,7 @@ async function balancersUse(servers: string): Promise<void> {
       const lines = balancer.process.stdout
         .split('\n')
         .filter((line) => line.includes(` ${name}: `));
-      expect(lines.at(-1), lastWords([balancer])).toContain(servers);
+      expect(lines.at(-1), recentOutput([balancer])).toContain(servers);
     }
   }, generous);
 }
@@ -238,7 +238,7 @@ async function startBackEnd(name: string): Promise<Running> {
 }
 
 function startHaproxy(...flags: readonly string[]): Running {
-  return new Running('haproxy', ['-db', '-f', join(folder, 'haproxy.cfg'), ...flags]);
+  return new Running('haproxy', ['-db', '-f', join(baseDir, 'haproxy.cfg'), ...flags]);
 }
 
 /** Sends a command to HAProxy, as an operator would. */
@@ -249,7 +249,7 @@ async function ask(command: string): Promise<string> {
 }
 
 function socket(): string {
-  return join(folder, 'haproxy.sock');
+  return join(baseDir, 'haproxy.sock');
 }
 
 /** The example's configuration, with this test's ports and paths. */
@@ -257,7 +257,7 @@ function haproxyConfig(): string {
   return readFileSync(join(root, 'examples/load-balancer/haproxy.cfg'), 'utf8')
     .replace('10.0.0.5:8000', `127.0.0.1:${ports.haproxy}`)
     .replace('/run/haproxy/admin.sock', socket())
-    .replace('/var/lib/tserf', folder);
+    .replace('/var/lib/tserf', baseDir);
 }
 
 function nginxConfig(): string {
@@ -284,11 +284,11 @@ handlers:
     with:
       select: { role: web }
       port: http
-      haproxy: { socket: ${socket()}, backend: web, state: ${folder}/web.state }
+      haproxy: { socket: ${socket()}, backend: web, state: ${baseDir}/web.state }
       nginx:
         upstream: web
-        file: ${folder}/upstream.conf
-        check: nginx -p ${folder} -c nginx.conf -t
-        reload: nginx -p ${folder} -c nginx.conf -s reload
+        file: ${baseDir}/upstream.conf
+        check: nginx -p ${baseDir} -c nginx.conf -t
+        reload: nginx -p ${baseDir} -c nginx.conf -s reload
 `;
 }

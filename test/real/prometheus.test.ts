@@ -8,15 +8,15 @@ import { Agent, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { root } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, Running, run } from '../harness/processes.ts';
+import { killAll, Running, run } from '../harness/processes.ts';
 import { generous } from './site.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'tserf-prometheus-'));
+const dir = mkdtempSync(join(tmpdir(), 'tserf-prometheus-'));
 const example = join(root, 'examples', 'observability');
 
 afterAll(async () => {
-  await endAll();
-  rmSync(folder, { recursive: true });
+  await killAll();
+  rmSync(dir, { recursive: true });
 });
 
 /** Prometheus's response to `alerts` and `query`. */
@@ -44,7 +44,7 @@ async function startAgent(node: string, join?: string) {
 }
 
 function writeConfig(name: string, content: object): string {
-  const path = `${folder}/${name}`;
+  const path = `${dir}/${name}`;
   writeFileSync(path, JSON.stringify(content));
   return path;
 }
@@ -61,7 +61,7 @@ test("Prometheus scrapes the agents, the example's alerts fire, and its dashboar
   const address = `127.0.0.1:${await freePort()}`;
   new Running('prometheus', [
     `--config.file=${writeConfig('prometheus.yml', config)}`,
-    `--storage.tsdb.path=${folder}/data`,
+    `--storage.tsdb.path=${dir}/data`,
     `--web.listen-address=${address}`,
   ]);
   const ask = async (path: string) => {
@@ -95,7 +95,7 @@ test('metrics follow Prometheus conventions', async () => {
   const response = await fetch(`http://${http}/metrics`, {
     headers: { authorization: 'Bearer TOKEN' },
   });
-  const file = join(folder, 'metrics');
+  const file = join(dir, 'metrics');
   writeFileSync(file, await response.text());
 
   expect(await run('sh', ['-c', `promtool check metrics < ${file}`])).toMatchObject({

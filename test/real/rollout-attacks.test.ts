@@ -53,7 +53,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await evil?.shutdown();
   closeNats();
-  await fleet.end();
+  await fleet.tearDown();
 });
 
 /**

@@ -59,7 +59,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   for (const name of webs) kill(name, 'blog.pid');
-  await fleet.end();
+  await fleet.tearDown();
 });
 
 test('a server whose app has stopped is updated first, and the healthy one only after it recovers', () =>
@@ -86,7 +86,7 @@ test('with one server drained manually, a deploy changes neither the other serve
     await fleet.setTags('web-2', '-set=drain=true');
 
     const done = await fleet.release('1.2');
-    await fleet.answersMore(traffic, 20);
+    await fleet.waitForResponses(traffic, 20);
 
     expect(done, fleet.report(done)).toMatchObject({
       code: 1,

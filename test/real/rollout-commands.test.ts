@@ -7,7 +7,7 @@ import { balancer, Fleet } from './fleet.ts';
 
 const fleet = new Fleet();
 const webs = ['web-1', 'web-2'];
-const asStranger = `-identity=${TestKey.make(fleet.folder, 'stranger').path}`;
+const asStranger = `-identity=${TestKey.make(fleet.dir, 'stranger').path}`;
 
 /**
  * Two pairs of files with the same base name. Each is healthy while its directory contains a file
@@ -35,7 +35,7 @@ beforeAll(async () => {
   await fleet.deploy(balancer, '1.0', '-to=role=web', '-canary=0', '-batch=2');
 });
 
-afterAll(() => fleet.end());
+afterAll(() => fleet.tearDown());
 
 /** Resolves when the canary has the release and the rollout is paused. */
 async function pausedAt(version: string) {

@@ -29,7 +29,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   closeNats();
-  await fleet.end();
+  await fleet.tearDown();
 });
 
 test('a machine that is recreated with its name and address gets no request before it has the release', () =>
@@ -51,7 +51,7 @@ test('a machine that is recreated with its name and address gets no request befo
     onTestFinished(() => void empty.close());
     await once(empty.listen(port, '127.0.0.1'), 'listening');
     await web2.reached();
-    await fleet.answersMore(traffic, 30);
+    await fleet.waitForResponses(traffic, 30);
     empty.close();
     web2.release();
 

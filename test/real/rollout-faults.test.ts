@@ -14,7 +14,7 @@ vi.setConfig({ maxConcurrency: 2 });
 const sites: BusySite[] = [];
 
 afterAll(async () => {
-  for (const site of sites) await site.end();
+  for (const site of sites) await site.tearDown();
   closeNats();
 });
 

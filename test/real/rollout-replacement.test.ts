@@ -20,7 +20,7 @@ beforeEach(() => {
 
 afterEach(async () => {
   closeNats();
-  await fleet.end();
+  await fleet.tearDown();
 });
 
 test('a rollback works after every node was replaced, and a fleet can be scaled to zero and back', async () => {

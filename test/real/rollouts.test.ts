@@ -7,7 +7,7 @@ let site: Site;
 beforeEach(() => {
   site = new Site();
 });
-afterEach(() => site.end());
+afterEach(() => site.tearDown());
 
 test('a command that restarts the agent runs once', async () => {
   const path = '/agent.yaml';
@@ -20,7 +20,7 @@ test('a command that restarts the agent runs once', async () => {
 
   const status = await site.run('web-1', 'push', 'status', path);
   expect(status.result[0].nodes).toMatchObject([{ name: 'web-2', current: true }]);
-  expect(readFileSync(join(site.folder, 'web-2', 'agent.yaml.log'), 'utf8')).toBe('reload\n');
+  expect(readFileSync(join(site.dir, 'web-2', 'agent.yaml.log'), 'utf8')).toBe('reload\n');
 });
 
 test('an agent that missed a deploy shows the correct status as soon as it starts', async () => {

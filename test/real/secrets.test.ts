@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { decompress, readBody, readPack } from '../../packages/rollout/src/store/pack.ts';
 import { TestKey } from '../../packages/signing/test/keys.ts';
-import { lastWords } from '../harness/agents.ts';
+import { recentOutput } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { generous, Site } from './site.ts';
 
@@ -13,19 +13,19 @@ let site: Site;
 beforeEach(() => {
   site = new Site();
 });
-afterEach(() => site.end());
+afterEach(() => site.tearDown());
 
 const path = '/db.env';
 const db = { tags: { role: 'db' }, files: [{ path }] };
 const accept = '-new-recipients=accept';
-const fileOf = (name: string) => join(site.folder, name, path);
+const fileOf = (name: string) => join(site.dir, name, path);
 const read = (name: string) => readFileSync(fileOf(name), 'utf8');
 
 /** Pushes through `web`, which is not a recipient. */
 function push(content: string, ...args: readonly string[]) {
-  const file = join(site.folder, 'pushed');
+  const file = join(site.dir, 'pushed');
   writeFileSync(file, content);
-  const recipients = `-recipients=${join(site.folder, 'recipients')}`;
+  const recipients = `-recipients=${join(site.dir, 'recipients')}`;
   return site.run('web', 'push', file, `-path=${path}`, '-to=role=db', recipients, ...args);
 }
 
@@ -36,15 +36,15 @@ async function pushSecret(content: string, ...args: readonly string[]): Promise<
 
 /** The files of these nodes that contain the text. */
 function filesWith(text: string, ...names: readonly string[]): string[] {
-  const folders = names.map((name) => join(site.folder, name));
-  return execFileSync('grep', ['-rlsF', text, ...folders], { encoding: 'utf8' })
+  const dirs = names.map((name) => join(site.dir, name));
+  return execFileSync('grep', ['-rlsF', text, ...dirs], { encoding: 'utf8' })
     .trim()
     .split('\n');
 }
 
 /** The decompressed content of each pack in a node's store. */
 function storedOn(name: string): Buffer[] {
-  const dir = join(site.folder, name, 'data', name, 'config-push', 'content');
+  const dir = join(site.dir, name, 'data', name, 'config-push', 'content');
   return readdirSync(dir).flatMap((id) => {
     const pack = readPack(dir, id);
     const body = pack && readBody(dir, pack);
@@ -66,8 +66,8 @@ test('only confirmed nodes get a secret, also when they were away', async () => 
   await knows({ 'db-1': 'alive', 'db-2': 'alive' });
   expect(filesWith('AGE-SECRET-KEY', 'web')).toHaveLength(1);
 
-  const hostKeys = join(site.folder, 'db-1/etc/ssh');
-  const knownHosts = join(site.folder, 'hosts');
+  const hostKeys = join(site.dir, 'db-1/etc/ssh');
+  const knownHosts = join(site.dir, 'hosts');
   mkdirSync(hostKeys, { recursive: true });
   // This key makes the node's response too large for one packet.
   TestKey.make(hostKeys, 'ssh_host_rsa_key', '-t rsa');
@@ -146,7 +146,7 @@ test('a secret is in no output and no other file, whichever command prints it', 
   expect((await push('swordfish', '-secret', '-mode=644')).result.reason).toContain('all users');
 
   seen.push(await site.run('web', 'history'), await site.run('web', 'push', 'status'));
-  seen.push(lastWords([site.agent('web'), site.agent('db-1')], Number.POSITIVE_INFINITY));
+  seen.push(recentOutput([site.agent('web'), site.agent('db-1')], Number.POSITIVE_INFINITY));
   const hash = createHash('sha256').update('swordfish').digest('hex').slice(0, 8);
   for (const trace of ['swordfish', hash]) {
     expect(JSON.stringify(seen)).not.toContain(trace);

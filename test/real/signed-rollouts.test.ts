@@ -13,7 +13,7 @@ import { askMembers, memberQuery } from './rollout-wire.ts';
 import { generous, Site } from './site.ts';
 
 const site = new Site();
-const bob = TestKey.make(site.folder, 'bob');
+const bob = TestKey.make(site.dir, 'bob');
 const everywhere = ['-to=role=web', '-batch=3', '-canary=0'];
 let evil: Cluster;
 /** The committed specs for 1.0 and 1.1, as any member can get them. */
@@ -35,7 +35,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await evil?.shutdown();
-  await site.end();
+  await site.tearDown();
 });
 
 async function ask(query: string, input: object, { node = 'web-2', plugin = 'deploy' } = {}) {
@@ -142,13 +142,13 @@ test('a new node receives a rollback, and records who signed it', async () => {
 
   await site.serves('1.0 hello', 'web-1', 'web-2', 'web-3');
   await eventually(() => {
-    const log = readFileSync(join(site.folder, 'web-3/data/web-3/audit.jsonl'), 'utf8');
+    const log = readFileSync(join(site.dir, 'web-3/data/web-3/audit.jsonl'), 'utf8');
     expect(log).toMatch(/ada@example.com.*"accepted".*\n.*ada@example.com.*"succeeded"/);
   }, generous);
 });
 
 test('a deploy that one node refuses exits with 1', async () => {
-  const path = join(site.folder, 'web-2', 'operators');
+  const path = join(site.dir, 'web-2', 'operators');
   const operators = readFileSync(path);
   writeFileSync(path, '');
   onTestFinished(() => writeFileSync(path, operators));
@@ -160,7 +160,7 @@ test('a deploy that one node refuses exits with 1', async () => {
 });
 
 test('only an admin changes the operators, and cannot lock herself out', async () => {
-  const file = join(site.folder, 'new-operators');
+  const file = join(site.dir, 'new-operators');
   const asBob = `-identity=${bob.path}`;
   const push = (...args: string[]) =>
     site.run('web-1', 'push', file, '-path=/operators', ...everywhere, ...args);

@@ -11,10 +11,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { TestKey } from '../../packages/signing/test/keys.ts';
-import { Agent, call, lastWords, tserf } from '../harness/agents.ts';
+import { Agent, call, recentOutput, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, run } from '../harness/processes.ts';
+import { killAll, run } from '../harness/processes.ts';
 import { Haproxy } from './haproxy.ts';
 import { get } from './traffic.ts';
 
@@ -55,10 +55,10 @@ export interface NodeSettings {
  * and a directory that persists across restarts.
  */
 export class Site {
-  readonly folder = mkdtempSync(join(tmpdir(), 'tserf-site-'));
+  readonly dir = mkdtempSync(join(tmpdir(), 'tserf-site-'));
   /** Signs all commands, and has every role in each node's `/operators` file. */
-  readonly ada = TestKey.make(this.folder, 'ada');
-  readonly haproxy = new Haproxy(this.folder);
+  readonly ada = TestKey.make(this.dir, 'ada');
+  readonly haproxy = new Haproxy(this.dir);
   readonly #agents = new Map<string, Agent>();
   readonly #ports = new Map<string, Ports>();
   readonly #settings = new Map<string, NodeSettings>();
@@ -114,7 +114,7 @@ export class Site {
 
   /** The command that stops a node's app and starts it again. */
   async restartCommand(name: string): Promise<string> {
-    const root = join(this.folder, name);
+    const root = join(this.dir, name);
     const ports = await this.ports(name);
     return `cd ${root}; kill $(cat pid); ${process.execPath} shop/current/shop.mjs ${ports.shop} greeting > log 2>&1 & echo $! > ${root}/pid`;
   }
@@ -124,7 +124,7 @@ export class Site {
    * starting. With 0, it doesn't start.
    */
   writeRelease(version: string, about: object = {}): string {
-    const content = join(this.folder, `content-${version}`);
+    const content = join(this.dir, `content-${version}`);
     mkdirSync(content);
     copyFileSync(shop, join(content, 'shop.mjs'));
     writeFileSync(join(content, 'release.json'), JSON.stringify({ version, ...about }));
@@ -159,7 +159,7 @@ export class Site {
 
   /** Pushes a file with this content and expects success. */
   async push(name: string, path: string, content: string, ...args: readonly string[]) {
-    const file = join(this.folder, 'pushed');
+    const file = join(this.dir, 'pushed');
     writeFileSync(file, content);
     const done = await this.run(name, 'push', file, `-path=${path}`, ...args);
     expect(done.code, this.report(done)).toBe(0);
@@ -183,17 +183,17 @@ export class Site {
 
   /** Diagnostics for failure messages. */
   report(result?: unknown): string {
-    return `${JSON.stringify(result, null, 2)}\n${lastWords(this.agents)}`;
+    return `${JSON.stringify(result, null, 2)}\n${recentOutput(this.agents)}`;
   }
 
-  async end(): Promise<void> {
-    await endAll();
+  async tearDown(): Promise<void> {
+    await killAll();
     for (const name of this.#ports.keys()) this.#endShop(name);
-    rmSync(this.folder, { recursive: true });
+    rmSync(this.dir, { recursive: true });
   }
 
   #endShop(name: string): void {
-    const file = join(this.folder, name, 'pid');
+    const file = join(this.dir, name, 'pid');
     if (!existsSync(file)) return;
     try {
       process.kill(Number(readFileSync(file, 'utf8')), 'SIGKILL');
@@ -219,7 +219,7 @@ export class Site {
       signatures,
     } = this.#settings.get(name) ?? {};
     const ports = await this.ports(name);
-    const root = join(this.folder, name);
+    const root = join(this.dir, name);
     mkdirSync(root, { recursive: true });
     if (!existsSync(join(root, 'greeting'))) writeFileSync(join(root, 'greeting'), 'hello');
     const operators = join(root, 'operators');

@@ -21,7 +21,7 @@ import { Agent, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { blocksOf, root } from '../harness/pages.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, Running, run } from '../harness/processes.ts';
+import { killAll, Running, run } from '../harness/processes.ts';
 import { startSshd } from '../harness/sshd.ts';
 
 /*
@@ -121,7 +121,7 @@ afterEach(() =>
 );
 
 afterAll(async () => {
-  await endAll();
+  await killAll();
   rmSync(dir, { recursive: true });
 });
 

@@ -11,12 +11,12 @@ import { generous, Site } from './site.ts';
 import { Traffic } from './traffic.ts';
 
 const site = new Site();
-const haproxy = new Haproxy(site.folder, { service: 'web' });
+const haproxy = new Haproxy(site.dir, { service: 'web' });
 const servers: Server[] = [];
 
 afterAll(async () => {
   servers.forEach(end);
-  await site.end();
+  await site.tearDown();
 });
 
 test("the load balancer, DNS and operators are notified when a node's service dies and when it recovers", async () => {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { TestKey } from '../../packages/signing/test/keys.ts';
-import { Agent, call, lastWords, tserf } from '../harness/agents.ts';
+import { Agent, call, recentOutput, tserf } from '../harness/agents.ts';
 import type { Finished } from '../harness/processes.ts';
 
 /**
@@ -80,7 +80,7 @@ export class Target {
   }
 
   #expectSuccess(result: Finished): Finished {
-    const log = lastWords(this.#agent ? [this.#agent] : []);
+    const log = recentOutput(this.#agent ? [this.#agent] : []);
     expect(result.code, `${result.stdout}${result.stderr}${log}`).toBe(0);
     return result;
   }

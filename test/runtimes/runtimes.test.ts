@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { bunPath, denoPath } from '../../tools/components.mjs';
 import { Agent, type CommandLine, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { endAll, Running } from '../harness/processes.ts';
+import { killAll, Running } from '../harness/processes.ts';
 
 const runtimes = [
   // Without the flag, Bun downloads a package that it cannot find.
@@ -20,7 +20,7 @@ beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'tserf-runtimes-'));
 });
 afterEach(async () => {
-  await endAll();
+  await killAll();
   rmSync(dir, { recursive: true });
 });
 

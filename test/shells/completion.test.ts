@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { blocksOf } from '../harness/pages.ts';
-import { endAll, run } from '../harness/processes.ts';
+import { killAll, run } from '../harness/processes.ts';
 
 /*
  * Loads the output of `tserf completion` into a real shell, and checks what the shell offers when the user presses Tab.
@@ -14,15 +14,15 @@ import { endAll, run } from '../harness/processes.ts';
 const shells = ['bash', 'zsh', 'fish'] as const;
 type Shell = (typeof shells)[number];
 
-const folder = mkdtempSync(join(tmpdir(), 'tserf-shells-'));
-const scriptFor = (shell: Shell) => join(folder, `completion.${shell}`);
+const dir = mkdtempSync(join(tmpdir(), 'tserf-shells-'));
+const scriptFor = (shell: Shell) => join(dir, `completion.${shell}`);
 let agent: Agent;
 
 beforeAll(async () => {
   // The completion scripts call `tserf`, so it must be on the PATH.
   const program = `#!/bin/sh\nexec '${tserf.command}' '${tserf.before.join("' '")}' "$@"\n`;
-  writeFileSync(join(folder, 'tserf'), program, { mode: 0o755 });
-  writeFileSync(join(folder, 'deploy.yaml'), '');
+  writeFileSync(join(dir, 'tserf'), program, { mode: 0o755 });
+  writeFileSync(join(dir, 'deploy.yaml'), '');
   for (const shell of shells) {
     const printed = await call(tserf, 'completion', shell);
     expect(printed).toMatchObject({ code: 0, stderr: '' });
@@ -32,8 +32,8 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAll();
-  rmSync(folder, { recursive: true });
+  await killAll();
+  rmSync(dir, { recursive: true });
 });
 
 describe.each(shells)('%s', (shell) => {
@@ -77,10 +77,8 @@ describe.each(shells)('%s', (shell) => {
   });
 
   test('the shell offers files for flags that take a file', async () => {
-    expect(await offered(shell, `tserf agent -config-file=${folder}/dep`)).toEqual(['deploy.yaml']);
-    expect(await offered(shell, `tserf event -payload-file ${folder}/dep`)).toEqual([
-      'deploy.yaml',
-    ]);
+    expect(await offered(shell, `tserf agent -config-file=${dir}/dep`)).toEqual(['deploy.yaml']);
+    expect(await offered(shell, `tserf event -payload-file ${dir}/dep`)).toEqual(['deploy.yaml']);
   });
 
   test('the shell offers the members of the agent at -rpc-addr', async () => {
@@ -109,8 +107,8 @@ async function offered(shell: Shell, line: string): Promise<string[]> {
 
 async function askShell(shell: Shell, args: readonly string[]): Promise<string> {
   const answer = await run(shell, args, {
-    PATH: `${folder}:${process.env['PATH']}`,
-    HOME: folder,
+    PATH: `${dir}:${process.env['PATH']}`,
+    HOME: dir,
   });
   expect(answer.stderr).toBe('');
   return answer.stdout;

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
 import { Guide } from '../harness/guide.ts';
 import { Machine } from '../harness/machine.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 const managerAddress = '10.99.0.1';
 const workerAddress = '10.99.0.2';
@@ -29,7 +29,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await Promise.all([manager?.stop(), worker?.stop()]);
-  await endAll();
+  await killAll();
   rmSync(dir, { recursive: true });
 });
 

@@ -1,9 +1,9 @@
 import { fileURLToPath } from 'node:url';
 import { afterEach, expect, test } from 'vitest';
 import { Agent, tserf } from '../harness/agents.ts';
-import { endAll, Running } from '../harness/processes.ts';
+import { killAll, Running } from '../harness/processes.ts';
 
-afterEach(endAll);
+afterEach(killAll);
 
 test('members do not suspect a node whose main thread is blocked for 15 s', async () => {
   // This profile gives members 5s to answer a probe, which is enough even on a busy machine.

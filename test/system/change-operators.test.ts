@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { TestKey } from '../../packages/signing/test/keys.ts';
 import { Agent, call, tserf } from '../harness/agents.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 /* `tserf operators add`, `remove`, `revoke` and `sign`. Each test continues from the state that the previous one left. */
 
@@ -40,7 +40,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAll();
+  await killAll();
   rmSync(dir, { recursive: true });
 });
 

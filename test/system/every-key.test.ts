@@ -4,20 +4,20 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { call, tserf } from '../harness/agents.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, Running } from '../harness/processes.ts';
+import { killAll, Running } from '../harness/processes.ts';
 
-let folder: string;
+let dir: string;
 let gossip: string;
 let rpc: string;
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'every-key-'));
+  dir = await mkdtemp(join(tmpdir(), 'every-key-'));
   gossip = `127.0.0.1:${await freePort()}`;
   rpc = `127.0.0.1:${await freePort()}`;
-  await writeFile(join(folder, 'keyring.json'), '["HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8="]');
+  await writeFile(join(dir, 'keyring.json'), '["HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8="]');
 });
 afterEach(async () => {
-  await endAll();
-  await rm(folder, { recursive: true });
+  await killAll();
+  await rm(dir, { recursive: true });
 });
 
 /** Every configuration key of Serf except `role`, `tags_file` and `encrypt_key`, which conflict with other keys. */
@@ -28,7 +28,7 @@ const everyKey = () => ({
   bind: gossip,
   advertise: gossip,
   interface: 'lo',
-  keyring_file: join(folder, 'keyring.json'),
+  keyring_file: join(dir, 'keyring.json'),
   log_level: 'debug',
   rpc_addr: rpc,
   rpc_auth: 'change-me',
@@ -45,7 +45,7 @@ const everyKey = () => ({
     'cat >/dev/null',
   ],
   profile: 'local',
-  snapshot_path: join(folder, 'serf.snapshot'),
+  snapshot_path: join(dir, 'serf.snapshot'),
   leave_on_terminate: true,
   skip_leave_on_interrupt: false,
   discover: '',
@@ -79,7 +79,7 @@ describe.each([
   ['yaml', yamlOf],
 ] as const)('a %s file with every configuration key of Serf', (ending, write) => {
   test('starts an agent that handles events, answers queries, and leaves on SIGTERM', async () => {
-    const file = join(folder, `agent.${ending}`);
+    const file = join(dir, `agent.${ending}`);
     await writeFile(file, write(everyKey()));
     expect(await call(tserf, 'config', 'check', file)).toMatchObject({ code: 0, stderr: '' });
 
@@ -113,6 +113,6 @@ describe.each([
     agent.signal('SIGTERM');
     expect(await agent.exited).toBe(0);
     expect(agent.stdout).toContain('==> Gracefully shutting down agent...\n');
-    expect(await readFile(join(folder, 'serf.snapshot'), 'utf8')).toContain('\nleave\n');
+    expect(await readFile(join(dir, 'serf.snapshot'), 'utf8')).toContain('\nleave\n');
   });
 });

@@ -4,15 +4,15 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { endAll, run } from '../harness/processes.ts';
+import { killAll, run } from '../harness/processes.ts';
 
-let folder: string;
+let dir: string;
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'full-disk-'));
+  dir = await mkdtemp(join(tmpdir(), 'full-disk-'));
 });
 afterEach(async () => {
-  await endAll();
-  await rm(folder, { recursive: true, force: true });
+  await killAll();
+  await rm(dir, { recursive: true, force: true });
 });
 
 const keys = [
@@ -27,8 +27,8 @@ async function fill(agent: Agent, isFull: boolean): Promise<void> {
 }
 
 test('an agent on a full disk keeps running, logs the error, and updates its files once there is space', async () => {
-  const snapshot = join(folder, 'snapshot');
-  const keyring = join(folder, 'keyring');
+  const snapshot = join(dir, 'snapshot');
+  const keyring = join(dir, 'keyring');
   const start = () =>
     Agent.start(tserf, {
       node: 'full',

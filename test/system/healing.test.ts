@@ -2,24 +2,24 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { Agent, lastWords, tserf } from '../harness/agents.ts';
+import { Agent, recentOutput, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { closeNats, Nat } from '../harness/nat.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 vi.setConfig({ testTimeout: 300_000 });
 
-let folder: string;
+let dir: string;
 const agents: Agent[] = [];
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'healing-'));
+  dir = await mkdtemp(join(tmpdir(), 'healing-'));
 });
 afterEach(async () => {
   agents.length = 0;
-  await endAll();
+  await killAll();
   closeNats();
-  await rm(folder, { recursive: true, force: true });
+  await rm(dir, { recursive: true, force: true });
 });
 
 /** Reaps a failed member after 2 s instead of a day. */
@@ -31,7 +31,7 @@ async function start(
   settings: Readonly<Record<string, unknown>> = {},
   advertise?: string,
 ): Promise<Agent> {
-  const file = join(folder, `${node}.json`);
+  const file = join(dir, `${node}.json`);
   await writeFile(file, JSON.stringify({ profile: 'local', ...shortMemory, ...settings }));
   const flags = [`-config-file=${file}`];
   const agent = await Agent.start(tserf, {
@@ -53,7 +53,7 @@ async function all(those: readonly Agent[], expected: Record<string, string>): P
       { withinMs: 180_000, everyMs: 500 },
     );
   } catch (error) {
-    throw new Error(`${error instanceof Error ? error.message : error}\n${lastWords(agents)}`);
+    throw new Error(`${error instanceof Error ? error.message : error}\n${recentOutput(agents)}`);
   }
 }
 
@@ -105,7 +105,7 @@ test('members that all failed form one cluster again when they restart from thei
   const startAll = () =>
     Promise.all(
       names.map((node, index) =>
-        start(node, ports[index] as number, { snapshot_path: join(folder, `${node}.snapshot`) }),
+        start(node, ports[index] as number, { snapshot_path: join(dir, `${node}.snapshot`) }),
       ),
     );
   const first = await startAll();
@@ -120,7 +120,7 @@ test('members that all failed form one cluster again when they restart from thei
   await c.kill();
   await all([a], { a: 'alive' });
   await a.kill();
-  expect(await readFile(join(folder, 'a.snapshot'), 'utf8')).toMatch(/^# failed: b /m);
+  expect(await readFile(join(dir, 'a.snapshot'), 'utf8')).toMatch(/^# failed: b /m);
 
   await all(await startAll(), alive);
 });

@@ -6,9 +6,9 @@ import { Client } from '@tserf/client';
 import { afterEach, expect, test } from 'vitest';
 import { Agent, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
-afterEach(endAll);
+afterEach(killAll);
 
 const text = (value: string) => Buffer.concat([Buffer.of(0xa0 | value.length), Buffer.from(value)]);
 const map = (fields: Readonly<Record<string, Buffer>>) =>

@@ -6,19 +6,19 @@ import { afterAll, expect, test } from 'vitest';
 import { TestKey } from '../../packages/signing/test/keys.ts';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'tserf-init-'));
-const ada = TestKey.make(folder, 'ada');
-const operatorsOf = (node: string) => join(folder, node, 'operators');
+const dir = mkdtempSync(join(tmpdir(), 'tserf-init-'));
+const ada = TestKey.make(dir, 'ada');
+const operatorsOf = (node: string) => join(dir, node, 'operators');
 
 afterAll(async () => {
-  await endAll();
-  rmSync(folder, { recursive: true });
+  await killAll();
+  rmSync(dir, { recursive: true });
 });
 
 async function start(node: string): Promise<Agent> {
-  const own = `-config-dir=${join(folder, node)}`;
+  const own = `-config-dir=${join(dir, node)}`;
   await call(
     tserf,
     'init',
@@ -28,15 +28,15 @@ async function start(node: string): Promise<Agent> {
     '-bind=127.0.0.1',
   );
   // Each node has its own key, and they connect through a join.
-  const path = join(folder, node, 'agent.yaml');
+  const path = join(dir, node, 'agent.yaml');
   writeFileSync(path, readFileSync(path, 'utf8').replace(/^(keyring_file|retry_join).*/gm, ''));
-  return Agent.start(tserf, { node, flags: [own, `-data-dir=${folder}/data`] });
+  return Agent.start(tserf, { node, flags: [own, `-data-dir=${dir}/data`] });
 }
 
 test('after init, an admin pushes the operators file, and sees which nodes keep their own', async () => {
   const [a, b] = await Promise.all([start('a'), start('b')]);
   await a.join(b);
-  const file = join(folder, 'new');
+  const file = join(dir, 'new');
   writeFileSync(file, `ada namespaces="*@tserf" ${ada.line}\n`);
   const push = ({ node, rpc }: Agent, ...more: string[]) =>
     call(
@@ -64,23 +64,23 @@ test('after init, an admin pushes the operators file, and sees which nodes keep 
 test('pushing the operators file warns about a role that never matches, and about a removed key', async () => {
   const { node, rpc } = await start('c');
   const push = async (text: string) => {
-    const file = join(folder, 'next');
+    const file = join(dir, 'next');
     writeFileSync(file, `ada namespaces="*@tserf" ${ada.line}\n${text}`);
     const flags = [`-path=${operatorsOf(node)}`, `-rpc-addr=${rpc}`, `-identity=${ada.path}`];
     return (await call(tserf, 'push', file, ...flags)).stderr.match(/^Warning: .*/gm);
   };
 
-  expect(await push(`bob namespaces="deploy.shop" ${TestKey.make(folder, 'bob').line}\n`)).toEqual([
+  expect(await push(`bob namespaces="deploy.shop" ${TestKey.make(dir, 'bob').line}\n`)).toEqual([
     expect.stringContaining('"deploy.shop" of bob never matches'),
   ]);
   expect(await push('')).toEqual([expect.stringMatching(/that bob signed .* new nodes/)]);
 });
 
 test('a rotated key survives a restart, and new invitations carry it', async () => {
-  const dirOf = (node: string) => `-config-dir=${join(folder, node)}`;
-  const keysOf = (node: string) => JSON.parse(readFileSync(join(folder, node, 'keyring'), 'utf8'));
+  const dirOf = (node: string) => `-config-dir=${join(dir, node)}`;
+  const keysOf = (node: string) => JSON.parse(readFileSync(join(dir, node, 'keyring'), 'utf8'));
   const run = (node: string) =>
-    Agent.start(tserf, { node, flags: [dirOf(node), `-data-dir=${folder}/data`] });
+    Agent.start(tserf, { node, flags: [dirOf(node), `-data-dir=${dir}/data`] });
   // No other test listens on this address, which the invitations contain.
   const init = (...args: string[]) => ['init', '-bind=127.45.39.1', '-format=json', ...args];
   const invite = async (node: string) => {

@@ -6,9 +6,9 @@ import { root } from '../../tools/setup.mjs';
 import { Agent, tserf } from '../harness/agents.ts';
 import { countCopies, listingModules, loadedModules } from '../harness/loaded-modules.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
-afterEach(endAll);
+afterEach(killAll);
 
 test('an agent with plugins and HTTP loads one copy of zod and of each part of tserf', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-'));

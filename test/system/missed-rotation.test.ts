@@ -5,22 +5,22 @@ import { Client } from '@tserf/client';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 const oldKey = 'HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8=';
 const newKey = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s=';
 
-let folder = '';
+let dir = '';
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-rotation-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-rotation-'));
 });
-afterAll(() => rmSync(folder, { recursive: true }));
-afterEach(endAll);
+afterAll(() => rmSync(dir, { recursive: true }));
+afterEach(killAll);
 
-const keyringOf = (node: string) => join(folder, `${node}.keyring`);
+const keyringOf = (node: string) => join(dir, `${node}.keyring`);
 
 async function start(node: string, gossipPort?: number): Promise<Agent> {
-  const settings = join(folder, 'settings.json');
+  const settings = join(dir, 'settings.json');
   // Agents try to reconnect to a failed member every 0.5 s instead of every 30 s.
   writeFileSync(settings, JSON.stringify({ reconnect_interval: '500ms', profile: 'local' }));
   return Agent.start(tserf, {

@@ -3,21 +3,21 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { Agent, lastWords, tserf } from '../harness/agents.ts';
+import { Agent, recentOutput, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 // Agents reap members every 15 s and look for lost ones every 30 s. These intervals are not configurable.
 vi.setConfig({ testTimeout: 300_000 });
 
-let folder: string;
+let dir: string;
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'moved-half-'));
+  dir = await mkdtemp(join(tmpdir(), 'moved-half-'));
 });
 afterEach(async () => {
-  await endAll();
-  await rm(folder, { recursive: true, force: true });
+  await killAll();
+  await rm(dir, { recursive: true, force: true });
 });
 
 /** The network as one half of the cluster sees it: the addresses of host names, and the unreachable addresses. */
@@ -27,7 +27,7 @@ interface Network {
 }
 
 const preload = fileURLToPath(new URL('./fixtures/stub-network.cjs', import.meta.url));
-const pathOf = (half: string) => join(folder, `${half}.network.json`);
+const pathOf = (half: string) => join(dir, `${half}.network.json`);
 
 /** Replaces the file atomically, because agents read it for every packet. */
 async function setNetwork(half: string, network: Network): Promise<void> {
@@ -38,7 +38,7 @@ async function setNetwork(half: string, network: Network): Promise<void> {
 
 async function start(node: string, host: string, port: number, seeds: readonly string[]) {
   const half = node.charAt(0);
-  const config = join(folder, `${node}.json`);
+  const config = join(dir, `${node}.json`);
   await writeFile(
     config,
     JSON.stringify({
@@ -74,7 +74,7 @@ async function all(agents: readonly Agent[], wanted: Record<string, string>, wit
       { withinMs, everyMs: 500 },
     );
   } catch (error) {
-    throw new Error(`${error instanceof Error ? error.message : error}\n${lastWords(agents)}`);
+    throw new Error(`${error instanceof Error ? error.message : error}\n${recentOutput(agents)}`);
   }
 }
 

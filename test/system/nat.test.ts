@@ -4,10 +4,10 @@ import { eventually } from '../harness/eventually.ts';
 import { allSee } from '../harness/mixed.ts';
 import { closeNats, Nat } from '../harness/nat.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 
 afterEach(async () => {
-  await endAll();
+  await killAll();
   closeNats();
 });
 

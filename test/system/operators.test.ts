@@ -8,26 +8,26 @@ import { protocol } from '../../packages/handlers/src/exec/protocol.ts';
 import { TestKey } from '../../packages/signing/test/keys.ts';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
-import { endAll, Running } from '../harness/processes.ts';
+import { killAll, Running } from '../harness/processes.ts';
 
 /* `tserf operators`, `tserf exec` and `tserf history -verify`, through an agent that has neither operators nor plugins. */
 
-const folder = mkdtempSync(join(tmpdir(), 'tserf-operators-'));
-const ada = TestKey.make(folder, 'ada');
-const bob = TestKey.make(folder, 'bob');
-const authority = TestKey.make(folder, 'authority');
-const operators = join(folder, 'operators');
-const auditOf = (node: string) => join(folder, node, 'audit.jsonl');
+const dir = mkdtempSync(join(tmpdir(), 'tserf-operators-'));
+const ada = TestKey.make(dir, 'ada');
+const bob = TestKey.make(dir, 'bob');
+const authority = TestKey.make(dir, 'authority');
+const operators = join(dir, 'operators');
+const auditOf = (node: string) => join(dir, node, 'audit.jsonl');
 const lastRecord = (node: string) => readFileSync(auditOf(node), 'utf8').split('\n').at(-2);
 let laptop: Agent;
 let nodes: Agent[];
 
 function start(node: string, role: string, more = {}, options = {}): Promise<Agent> {
-  const file = join(folder, `${node}.json`);
+  const file = join(dir, `${node}.json`);
   const handlers = [{ use: '@tserf/handlers/exec', with: options }];
   writeFileSync(
     file,
-    JSON.stringify({ operators, trust_domain: 'test', data_dir: folder, handlers, ...more }),
+    JSON.stringify({ operators, trust_domain: 'test', data_dir: dir, handlers, ...more }),
   );
   return Agent.start(tserf, { node, tags: { role }, flags: [`-config-file=${file}`] });
 }
@@ -50,8 +50,8 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAll();
-  rmSync(folder, { recursive: true });
+  await killAll();
+  rmSync(dir, { recursive: true });
 });
 
 const command = (name: string, ...args: string[]) =>
@@ -87,12 +87,12 @@ test('agent startup, config check and operators warn about a role that never mat
   const warning = 'line 1: the role "event.x" of ada never matches';
 
   expect(nodes[0]?.process.stdout).toContain(warning);
-  expect((await call(tserf, 'config', 'check', join(folder, 'a.json'))).stderr).toContain(warning);
+  expect((await call(tserf, 'config', 'check', join(dir, 'a.json'))).stderr).toContain(warning);
   expect((await command('operators')).stdout).toContain(`all except laptop: ${warning}`);
 });
 
 test('-identity uses the certificate next to a key, unless the key itself has the role', async () => {
-  const carol = TestKey.make(folder, 'carol');
+  const carol = TestKey.make(dir, 'carol');
   for (const key of [carol, ada]) authority.certify(key, '-n carol');
   const signerOf = async ({ path }: TestKey) => {
     const args = [`-rpc-addr=${nodes[0]?.rpc}`, `-identity=${path}`, '-to=name=a'];
@@ -156,17 +156,20 @@ test('a command waits for a slow reader, and no output is lost', async () => {
 test.each([
   ['SIGINT', 130, 'interrupted'],
   ['SIGKILL', 137, 'the command line is gone'],
-] as const)('sending %s to the CLI stops the command on all nodes', async (signal, code, reason) => {
-  const running = spawnExec('-to=role=web', 'trap "" TERM; echo $$; sleep 100');
-  const pids = [await running.printed(/a \| (\d+)/), await running.printed(/b \| (\d+)/)];
+] as const)(
+  'sending %s to the CLI stops the command on all nodes',
+  async (signal, code, reason) => {
+    const running = spawnExec('-to=role=web', 'trap "" TERM; echo $$; sleep 100');
+    const pids = [await running.printed(/a \| (\d+)/), await running.printed(/b \| (\d+)/)];
 
-  running.signal(signal);
+    running.signal(signal);
 
-  expect(await running.exited).toBe(code);
-  for (const node of ['a', 'b'])
-    await eventually(() => expect(lastRecord(node)).toContain(reason), { withinMs: 40_000 });
-  for (const [, pid] of pids) expect(() => process.kill(Number(pid), 0)).toThrow('ESRCH');
-});
+    expect(await running.exited).toBe(code);
+    for (const node of ['a', 'b'])
+      await eventually(() => expect(lastRecord(node)).toContain(reason), { withinMs: 40_000 });
+    for (const [, pid] of pids) expect(() => process.kill(Number(pid), 0)).toThrow('ESRCH');
+  },
+);
 
 test('what one receiver knows neither starts nor reads the command on another', async () => {
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');

@@ -13,8 +13,8 @@ import { run } from '../harness/processes.ts';
  * The suite in test/pages checks what they do.
  */
 
-const folder = mkdtempSync(join(tmpdir(), 'tserf-pages-'));
-afterAll(() => rmSync(folder, { recursive: true }));
+const dir = mkdtempSync(join(tmpdir(), 'tserf-pages-'));
+afterAll(() => rmSync(dir, { recursive: true }));
 
 const commands = listCommands();
 const blocks = pages.flatMap(blocksOf);
@@ -76,7 +76,7 @@ test('every JSON block is valid JSON', () => {
 
 // test/quick/embedding.test.ts and rpc-page.test.ts run the JavaScript blocks, except for one that continues another.
 test('every TypeScript block, and every JavaScript block that is not run, compiles', async () => {
-  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
+  symlinkSync(join(root, 'node_modules'), join(dir, 'node_modules'));
   const files = of('ts', 'js no-run').map((block) => written(block, 'ts', before(block)));
   const compilerOptions = {
     noEmit: true,
@@ -87,13 +87,13 @@ test('every TypeScript block, and every JavaScript block that is not run, compil
     module: 'nodenext',
     types: ['node'],
   };
-  writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
-  writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions, files }));
+  writeFileSync(join(dir, 'package.json'), '{ "type": "module" }');
+  writeFileSync(join(dir, 'tsconfig.json'), JSON.stringify({ compilerOptions, files }));
 
   const compiled = await run(process.execPath, [
     join(root, 'node_modules/typescript/bin/tsc'),
     '-p',
-    folder,
+    dir,
   ]);
 
   expect(compiled.stdout).toBe('');
@@ -121,7 +121,7 @@ function before({ language }: Block): string {
 
 /** Writes the block to a file named after its page and line, so that errors point to the source. */
 function written({ page, line, text }: Block, extension: string, above = ''): string {
-  const file = join(folder, `${page.replaceAll('/', '-')}-${line}.${extension}`);
+  const file = join(dir, `${page.replaceAll('/', '-')}-${line}.${extension}`);
   writeFileSync(file, above + text);
   return file;
 }

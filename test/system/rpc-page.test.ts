@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Agent, tserf } from '../harness/agents.ts';
-import { endAll, run } from '../harness/processes.ts';
+import { killAll, run } from '../harness/processes.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const page = await readFile(join(root, 'docs/reference/rpc.md'), 'utf8');
@@ -22,13 +22,13 @@ const printed = [
   /^\.\.Error\.\.Seq\.[\s\S]*health_score/,
 ];
 
-let folder = '';
+let dir = '';
 let agent: Agent;
 let encrypted: Agent;
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'tserf-page-'));
-  await symlink(join(root, 'node_modules'), join(folder, 'node_modules'));
+  dir = await mkdtemp(join(tmpdir(), 'tserf-page-'));
+  await symlink(join(root, 'node_modules'), join(dir, 'node_modules'));
   const settings = { node: 'web-1', tags: { role: 'web' } };
   agent = await Agent.start(tserf, settings);
   encrypted = await Agent.start(tserf, {
@@ -37,13 +37,13 @@ beforeAll(async () => {
   });
 });
 afterAll(async () => {
-  await endAll();
-  await rm(folder, { recursive: true });
+  await killAll();
+  await rm(dir, { recursive: true });
 });
 
 async function execute(program: string, at: Agent) {
   const port = at.rpc.split(':')[1] ?? '';
-  const file = join(folder, 'try.mjs');
+  const file = join(dir, 'try.mjs');
   await writeFile(file, program.replaceAll('7373', port));
   const { code, stdout, stderr } = await run(process.execPath, [file]);
   expect(stderr).toBe('');

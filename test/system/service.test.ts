@@ -4,16 +4,16 @@ import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, Running, run } from '../harness/processes.ts';
+import { killAll, Running, run } from '../harness/processes.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'service-'));
+const dir = mkdtempSync(join(tmpdir(), 'service-'));
 afterEach(async () => {
-  await endAll();
-  rmSync(folder, { recursive: true, force: true });
+  await killAll();
+  rmSync(dir, { recursive: true, force: true });
 });
 
 test('an agent writes a PID file, sets its process name, and keeps running when its output is closed', async () => {
-  const pidFile = join(folder, 'agent.pid');
+  const pidFile = join(dir, 'agent.pid');
   const agent = await Agent.start(tserf, { node: 'a', flags: [`-pidfile=${pidFile}`] });
   expect(readFileSync(pidFile, 'utf8')).toBe(`${agent.process.pid}\n`);
   expect(readFileSync(`/proc/${agent.process.pid}/comm`, 'utf8')).toBe('tserf\n');

@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { isInstalled } from '../../tools/setup.mjs';
 import { eventually } from '../harness/eventually.ts';
-import { endAll, Running } from '../harness/processes.ts';
+import { killAll, Running } from '../harness/processes.ts';
 
-afterEach(endAll);
+afterEach(killAll);
 
 test('the process behind `npm start` exits when npm is killed', async () => {
-  const module = new URL('../../tools/end-with-npm.mjs', import.meta.url);
-  const program = `import('${module}').then(({ endWithNpm }) => {
-    endWithNpm();
+  const module = new URL('../../tools/exit-with-npm.mjs', import.meta.url);
+  const program = `import('${module}').then(({ exitWithNpm }) => {
+    exitWithNpm();
     setTimeout(() => {}, 60_000);
     console.log('pid', process.pid);
   })`;
@@ -27,10 +27,10 @@ test('the process behind `npm start` exits when npm is killed', async () => {
 });
 
 test('`npm start` and `npm test` install only packages that are missing or at the wrong version', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'tserf-'));
+  const dir = await mkdtemp(join(tmpdir(), 'tserf-'));
   const installed = async (packages: object) => {
-    await writeFile(join(folder, 'node_modules/.package-lock.json'), JSON.stringify({ packages }));
-    return isInstalled(folder);
+    await writeFile(join(dir, 'node_modules/.package-lock.json'), JSON.stringify({ packages }));
+    return isInstalled(dir);
   };
   const yaml = 'node_modules/yaml';
   const esbuild = 'node_modules/@esbuild/aix-ppc64';
@@ -38,12 +38,12 @@ test('`npm start` and `npm test` install only packages that are missing or at th
     [yaml]: { version: '2.9.1' },
     [esbuild]: { version: '1.0.0', optional: true },
   };
-  await writeFile(join(folder, 'package-lock.json'), JSON.stringify({ packages }));
+  await writeFile(join(dir, 'package-lock.json'), JSON.stringify({ packages }));
 
-  expect(isInstalled(folder)).toBe(false);
-  await mkdir(join(folder, 'node_modules'));
+  expect(isInstalled(dir)).toBe(false);
+  await mkdir(join(dir, 'node_modules'));
   expect(await installed({ [yaml]: { version: '2.9.1' } })).toBe(true);
   expect(await installed({ [yaml]: { version: '2.9.0' } })).toBe(false);
   expect(await installed({})).toBe(false);
-  await rm(folder, { recursive: true });
+  await rm(dir, { recursive: true });
 });

@@ -74,9 +74,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
       'a spec that no operator has signed is rejected and audited, despite a valid proof',
     ),
     exec('the role is needed with "signatures: log", too'),
-    signedEvents(
-      'an event must be signed by someone with the role, and each one is recorded',
-    ),
+    signedEvents('an event must be signed by someone with the role, and each one is recorded'),
   ],
   'change a signed command, or use it for another cluster, node or resource': [
     operators('no corrupted command reaches a handler'),

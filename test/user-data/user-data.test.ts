@@ -10,24 +10,24 @@ import { eventually } from '../harness/eventually.ts';
 import { LoopbackInstances } from '../harness/loopback-instances.ts';
 import { type Moto, startMoto } from '../harness/moto.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll, Running, run } from '../harness/processes.ts';
+import { killAll, Running, run } from '../harness/processes.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'tserf-user-data-'));
+const dir = mkdtempSync(join(tmpdir(), 'tserf-user-data-'));
 
 let moto: Moto;
 let instances: LoopbackInstances;
 let site: DownloadSite;
 beforeAll(async () => {
-  mkdirSync(join(folder, 'site'));
+  mkdirSync(join(dir, 'site'));
   moto = await startMoto();
   instances = await LoopbackInstances.prepare(moto);
-  site = await DownloadSite.start(join(folder, 'site'));
+  site = await DownloadSite.start(join(dir, 'site'));
 }, 120_000);
-afterEach(endAll);
+afterEach(killAll);
 afterAll(async () => {
   await site?.stop();
   await moto?.stop();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(dir, { recursive: true, force: true });
 });
 
 test('a new instance installs tserf, and its agent joins the cluster', async () => {
@@ -35,7 +35,7 @@ test('a new instance installs tserf, and its agent joins the cluster', async () 
   const rpcPort = await freePort();
   await instances.launch('127.77.0.11');
   const member = await Agent.start(tserf, { node: 'first', host: '127.77.0.11', gossipPort });
-  const config = join(folder, 'agent.yaml');
+  const config = join(dir, 'agent.yaml');
   writeFileSync(
     config,
     `bind: 127.77.0.99:${gossipPort}
@@ -95,7 +95,7 @@ async function startMetadata(values: Readonly<Record<string, string>>) {
  * directories in place of `/usr/local`, `/run` and `/var/lib`.
  */
 function boot(userData: string, environment: NodeJS.ProcessEnv): Running {
-  const machine = join(folder, 'machine');
+  const machine = join(dir, 'machine');
   mkdirSync(join(machine, 'tmp'), { recursive: true });
   writeFileSync(join(machine, 'user-data'), userData);
   writeFileSync(join(machine, 'systemctl'), systemctl, { mode: 0o755 });

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
-import { endAll } from '../harness/processes.ts';
+import { killAll } from '../harness/processes.ts';
 import { generous, isWine, WindowsMachine, type WindowsProcess } from './windows-machine.ts';
 
 const windows = new WindowsMachine();
@@ -20,7 +20,7 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAll();
+  await killAll();
   await windows.stop();
 });
 

@@ -4,7 +4,7 @@ const width = 860;
 const rowHeight = 30;
 const top = 62;
 const chart = { left: 400, right: 700 };
-const colours = { text: '#d7dae0', dim: '#7f8696', better: '#98c379', worse: '#e5c07b' };
+const colors = { text: '#d7dae0', dim: '#7f8696', better: '#98c379', worse: '#e5c07b' };
 
 /**
  * Renders the ratios as an SVG chart with a logarithmic scale, using a dot for the median and a
@@ -23,25 +23,25 @@ export function chartOf(figures: readonly Figure[], caption: string): string {
     .filter((tick) => tick >= lowest && tick <= highest)
     .map(
       (tick) =>
-        `<line x1="${x(tick)}" x2="${x(tick)}" y1="${top - 8}" y2="${height - 12}" stroke="${colours.dim}" ${tick === 1 ? '' : 'stroke-dasharray="2 4"'}/>${text(x(tick), top - 16, tick === 1 ? 'equal' : `${tick} ×`, colours.dim, 'middle')}`,
+        `<line x1="${x(tick)}" x2="${x(tick)}" y1="${top - 8}" y2="${height - 12}" stroke="${colors.dim}" ${tick === 1 ? '' : 'stroke-dasharray="2 4"'}/>${text(x(tick), top - 16, tick === 1 ? 'equal' : `${tick} ×`, colors.dim, 'middle')}`,
     );
   const rows = figures.map((figure, index) => {
     const y = top + index * rowHeight + 14;
     const ratio = ratios[index] as (typeof ratios)[number];
-    const isMoreBetter = figure.what.endsWith('delivered');
-    const colour = isMoreBetter === ratio.median > 1 ? colours.better : colours.worse;
+    const isHigherBetter = figure.what.endsWith('delivered');
+    const color = isHigherBetter === ratio.median > 1 ? colors.better : colors.worse;
     const values = `${short(summaryOf(figure.base).median)} → ${short(summaryOf(figure.tserf).median)} ${figure.unit}`;
     return [
-      text(16, y + 4, figure.what, colours.text),
-      `<line x1="${x(ratio.lowest)}" x2="${x(ratio.highest)}" y1="${y}" y2="${y}" stroke="${colour}" stroke-width="3" opacity="0.5"/>`,
-      `<circle cx="${x(ratio.median)}" cy="${y}" r="5" fill="${colour}"/>`,
-      text(chart.right + 16, y + 4, values, colours.dim),
+      text(16, y + 4, figure.what, colors.text),
+      `<line x1="${x(ratio.lowest)}" x2="${x(ratio.highest)}" y1="${y}" y2="${y}" stroke="${color}" stroke-width="3" opacity="0.5"/>`,
+      `<circle cx="${x(ratio.median)}" cy="${y}" r="5" fill="${color}"/>`,
+      text(chart.right + 16, y + 4, values, colors.dim),
     ].join('');
   });
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" role="img" aria-label="${escapeXml(caption)}">
 <rect width="${width}" height="${height}" rx="8" fill="#1b1f27"/>
 <g font-family="system-ui, sans-serif" font-size="13">
-${text(16, 24, caption, colours.text)}
+${text(16, 24, caption, colors.text)}
 ${[...ticks, ...rows].join('\n')}
 </g>
 </svg>

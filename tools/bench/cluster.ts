@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from '@tserf/client';
 import { Agent, type CommandLine } from '../../test/harness/agents.ts';
-import { type Benchmark, figureOf, inTurn, median } from './figures.ts';
+import { type Benchmark, figureOf, interleave, median } from './figures.ts';
 import { cpuSeconds } from './usage.ts';
 
 const size = 20;
 const idleSeconds = 20;
 
 /** Measures how long a 20-node cluster takes to form, and its resource usage when idle. */
-export const cluster: Benchmark = async (contestants) => {
-  const results = await inTurn(contestants, 3, measure);
+export const cluster: Benchmark = async (implementations) => {
+  const results = await interleave(implementations, 3, measure);
   return [
     figureOf(results, `start ${size} agents until converged`, 'ms', (each) => each.formedMs),
     figureOf(results, 'memory of an idle agent', 'MiB', (each) => each.residentMiB),
@@ -29,7 +29,7 @@ async function measure(line: CommandLine) {
     ),
   );
   const agents = [seed, ...others];
-  await Promise.all(agents.map(untilItSeesAll));
+  await Promise.all(agents.map(waitForAllMembers));
   const formedMs = performance.now() - fromMs;
 
   // Wait for join gossip and the initial garbage collections to settle.
@@ -42,7 +42,7 @@ async function measure(line: CommandLine) {
   return { formedMs, residentMiB, idlePercent: (100 * median(used)) / idleSeconds };
 }
 
-async function untilItSeesAll({ rpc }: Agent): Promise<void> {
+async function waitForAllMembers({ rpc }: Agent): Promise<void> {
   await using client = await Client.connect({ address: rpc });
   for (;;) {
     const members = await client.members();

@@ -8,7 +8,7 @@ import { Agent, type CommandLine } from '../../test/harness/agents.ts';
 import { run } from '../../test/harness/processes.ts';
 
 /** Polling shares two cores with the deploy, so a 20ms interval would slow it down by seconds. */
-const askEveryMs = 200;
+const pollIntervalMs = 200;
 
 export interface Cost {
   readonly seconds: number;
@@ -62,7 +62,7 @@ export class DeployCluster implements AsyncDisposable {
    * Polls the coordinator's plugin until `end` settles, and resolves to the highest latency in
    * milliseconds.
    */
-  async slowestAnswer(end: Promise<unknown>): Promise<number> {
+  async peakLatency(end: Promise<unknown>): Promise<number> {
     await using client = await Client.connect({ address: this.#first.rpc });
     let isOver = false;
     const over = end.finally(() => {
@@ -73,7 +73,7 @@ export class DeployCluster implements AsyncDisposable {
       const fromMs = performance.now();
       await client.call(kind.protocol.requests.signing, { resource: 'shop' });
       slowestMs = Math.max(slowestMs, performance.now() - fromMs);
-      await sleep(askEveryMs);
+      await sleep(pollIntervalMs);
     }
     await over;
     return slowestMs;

@@ -70,7 +70,7 @@ export const deploy: Benchmark = async ({ tserf }) => {
         unit: 'MiB',
         against: 'idle',
         base: own.map(({ idleMiB }) => idleMiB),
-        tserf: own.map(({ mostMiB }) => mostMiB),
+        tserf: own.map(({ peakResidentMiB }) => peakResidentMiB),
       },
       {
         what: 'peak plugin latency during deploys',
@@ -88,11 +88,11 @@ export const deploy: Benchmark = async ({ tserf }) => {
 async function withTserf(line: CommandLine, sources: Sources, dir: string) {
   await using cluster = await DeployCluster.start(line, dir, nodes);
   const idleMiB = Math.max(...cluster.agents.map((agent) => agent.residentMiB()));
-  const idleMs = await cluster.slowestAnswer(sleep(3_000));
+  const idleMs = await cluster.peakLatency(sleep(3_000));
   const deployed = deployAll(sources, (version, source) => cluster.deploy(version, source));
-  const slowestMs = await cluster.slowestAnswer(deployed);
-  const mostMiB = Math.max(...cluster.agents.map(peakMiB));
-  return { ...(await deployed), idleMiB, mostMiB, idleMs, slowestMs };
+  const slowestMs = await cluster.peakLatency(deployed);
+  const peakResidentMiB = Math.max(...cluster.agents.map(peakMiB));
+  return { ...(await deployed), idleMiB, peakResidentMiB, idleMs, slowestMs };
 }
 
 /**

@@ -10,13 +10,13 @@ import {
   serfVersions,
 } from '@tserf/core/pure';
 import { Agent, type CommandLine } from '../../test/harness/agents.ts';
-import { type Benchmark, figureOf, inTurn } from './figures.ts';
+import { type Benchmark, figureOf, interleave } from './figures.ts';
 
 const members = 10_000;
 
 /** Measures how long an agent stops answering pings during a large push/pull. */
-export const exchange: Benchmark = async (contestants) => {
-  const results = await inTurn(contestants, 5, measure);
+export const exchange: Benchmark = async (implementations) => {
+  const results = await interleave(implementations, 5, measure);
   const what = `longest pause while ${members.toLocaleString('en')} members`;
   return [
     figureOf(results, `${what} are added`, 'ms', (each) => each.addedMs),

@@ -1,7 +1,7 @@
 import type { CommandLine } from '../../test/harness/agents.ts';
 
 /** The two implementations under comparison. */
-interface Contestants {
+interface Implementations {
   readonly serf: CommandLine;
   readonly tserf: CommandLine;
 }
@@ -22,7 +22,10 @@ interface Sizes {
   readonly deploys: number;
 }
 
-export type Benchmark = (contestants: Contestants, sizes: Sizes) => Promise<readonly Figure[]>;
+export type Benchmark = (
+  implementations: Implementations,
+  sizes: Sizes,
+) => Promise<readonly Figure[]>;
 
 /**
  * The median and range over all runs. A wide range means that the machine was busy with other work.
@@ -55,8 +58,8 @@ export function median(values: readonly number[]): number {
 }
 
 /** Alternates between Serf and tserf, so that background load affects both equally. */
-export async function inTurn<T>(
-  { serf, tserf }: Contestants,
+export async function interleave<T>(
+  { serf, tserf }: Implementations,
   runs: number,
   measure: (line: CommandLine) => Promise<T>,
 ): Promise<{ readonly serf: readonly T[]; readonly tserf: readonly T[] }> {

@@ -3,14 +3,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { Agent, type CommandLine } from '../../test/harness/agents.ts';
 import { EventCounter } from './event-counter.ts';
-import { type Benchmark, figureOf, inTurn } from './figures.ts';
-import type { Flood, Flooded } from './sender.ts';
+import { type Benchmark, figureOf, interleave } from './figures.ts';
+import type { Flood, FloodResult } from './sender.ts';
 import { cpuSeconds, peakMiB } from './usage.ts';
 
 /** Floods one agent with messages to measure CPU time per message and behavior under overload. */
-export const flood: Benchmark = async (contestants) => {
+export const flood: Benchmark = async (implementations) => {
   const run = (runs: number, load: Load) =>
-    inTurn(contestants, runs, (line) => measure(line, load));
+    interleave(implementations, runs, (line) => measure(line, load));
   const pings = await run(5, { kind: 'ping', perSecond: 10_000, seconds: 5 });
   const events = await run(5, { kind: 'event', perSecond: 10_000, seconds: 5 });
   const many = await run(3, { kind: 'event', perSecond: 60_000, seconds: 10 });
@@ -60,8 +60,8 @@ async function measure(line: CommandLine, load: Load) {
   };
 }
 
-async function send(flood: Flood): Promise<Flooded> {
+async function send(flood: Flood): Promise<FloodResult> {
   const worker = new Worker(new URL('./sender.ts', import.meta.url), { workerData: flood });
-  const [flooded] = await once(worker, 'message');
-  return flooded;
+  const [result] = await once(worker, 'message');
+  return result;
 }

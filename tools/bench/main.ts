@@ -16,7 +16,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type CommandLine, call, tserf } from '../../test/harness/agents.ts';
-import { endAll } from '../../test/harness/processes.ts';
+import { killAll } from '../../test/harness/processes.ts';
 import { serfBinaries } from '../components.mjs';
 import { root } from '../setup.mjs';
 import { chartOf } from './chart.ts';
@@ -26,13 +26,13 @@ import { exchange } from './exchange.ts';
 import { type Benchmark, type Figure, textOf } from './figures.ts';
 import { flood } from './flood.ts';
 import { memory } from './memory.ts';
-import { news } from './news.ts';
+import { propagation } from './propagation.ts';
 import { rollout } from './rollout.ts';
 import { simulated } from './simulated.ts';
 import { start } from './start.ts';
 
 const benchmarks: Readonly<Record<string, Benchmark>> = {
-  news,
+  propagation,
   start,
   cluster,
   flood,
@@ -78,7 +78,7 @@ try {
     if (!values.json) console.log(measured.map(textOf).join('\n'));
   }
 } finally {
-  await endAll();
+  await killAll();
 }
 if (values.json) console.log(JSON.stringify({ conditions, figures }, null, 2));
 if (values.picture) {

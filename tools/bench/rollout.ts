@@ -37,7 +37,7 @@ export const rollout: Benchmark = async (_, { members }) => {
     ]),
     figure('transfers per history entry', '', ({ history }) => history.entries / history.lines),
     figure('traffic per history entry', 'B', ({ history }) => history.bytes / history.lines),
-    figure('peak coordinator memory', 'MiB', (each) => each.mostMiB),
+    figure('peak coordinator memory', 'MiB', (each) => each.peakResidentMiB),
     figure('idle, anti-entropy queries', '/min', ({ idle }) => idle.queries / idleMinutes),
     figure('idle, anti-entropy traffic', 'B/s', ({ idle }) => idle.bytes / idle.seconds),
     figure('idle, CPU with gossip', '%', ({ idle }) => (100 * idle.cpuSeconds) / idle.seconds),
@@ -72,7 +72,7 @@ async function measure(size: number) {
       deploy: await summary(() => cluster.deploy('1.0')),
       status: await summary(() => cluster.run('deploy', 'status')),
       history: await summary(() => cluster.run('history')),
-      mostMiB: peakMiB(cluster.coordinator),
+      peakResidentMiB: peakMiB(cluster.coordinator),
       idle: await summary(idle),
     };
   } finally {

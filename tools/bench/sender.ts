@@ -20,7 +20,7 @@ export interface Flood {
   readonly before: number;
 }
 
-export interface Flooded {
+export interface FloodResult {
   readonly sent: number;
   /** The number of pings that were answered. */
   readonly answered: number;
@@ -58,7 +58,7 @@ while (sent < perSecond * seconds) {
 }
 await sleep(1_000);
 socket.close();
-parentPort?.postMessage({ sent, answered } satisfies Flooded);
+parentPort?.postMessage({ sent, answered } satisfies FloodResult);
 
 function packetAt(index: number): Uint8Array {
   const parts = Array.from({ length: perPacket }, (_, part) =>

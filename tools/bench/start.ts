@@ -2,22 +2,22 @@ import { connect } from 'node:net';
 import { Agent, type CommandLine } from '../../test/harness/agents.ts';
 import { freePort } from '../../test/harness/ports.ts';
 import { Running, run } from '../../test/harness/processes.ts';
-import { type Benchmark, figureOf, inTurn } from './figures.ts';
+import { type Benchmark, figureOf, interleave } from './figures.ts';
 
 const runs = 11;
 
 /** Measures agent startup time and CLI command latency. */
-export const start: Benchmark = async (contestants) => {
-  const { tserf } = contestants;
+export const start: Benchmark = async (implementations) => {
+  const { tserf } = implementations;
   await startToReady(tserf); // Warm the OS caches.
-  const starts = await inTurn(contestants, runs, startToReady);
+  const starts = await interleave(implementations, runs, startToReady);
 
   const agent = await Agent.start(tserf, { node: 'bench' });
-  const command = await inTurn(contestants, runs, (line) =>
+  const command = await interleave(implementations, runs, (line) =>
     durationOf(line.command, [...line.before, 'members', `-rpc-addr=${agent.rpc}`]),
   );
-  const emptyProgram: number[] = [];
-  for (const _ of command.tserf) emptyProgram.push(await durationOf(process.execPath, ['-e', '0']));
+  const emptyScript: number[] = [];
+  for (const _ of command.tserf) emptyScript.push(await durationOf(process.execPath, ['-e', '0']));
   await agent.kill();
   return [
     figureOf(starts, 'agent startup until RPC is ready', 'ms', (each) => each),
@@ -26,7 +26,7 @@ export const start: Benchmark = async (contestants) => {
       what: 'run "members", compared with an empty script',
       unit: 'ms',
       against: 'node -e 0',
-      base: emptyProgram,
+      base: emptyScript,
       tserf: command.tserf,
     },
   ];
@@ -50,7 +50,7 @@ async function startToReady(line: CommandLine): Promise<number> {
     `-bind=${bind}`,
     `-rpc-addr=127.0.0.1:${rpcPort}`,
   ]);
-  while (!(await answers(rpcPort))) {
+  while (!(await isResponding(rpcPort))) {
     if (!agent.alive) throw new Error(`${agent.command} exited:\n${agent.stdout}`);
     await new Promise((resolve) => setTimeout(resolve, 2));
   }
@@ -64,7 +64,7 @@ const handshake = Buffer.from(
   'hex',
 );
 
-function answers(port: number): Promise<boolean> {
+function isResponding(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1', () => socket.write(handshake));
     socket.once('data', () => {

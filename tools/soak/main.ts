@@ -12,18 +12,18 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { Client } from '@tserf/client';
 import { RandomSource } from '@tserf/simulator';
-import { lastWords, serfUnderTest, tserf } from '../../test/harness/agents.ts';
+import { recentOutput, serfUnderTest, tserf } from '../../test/harness/agents.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { closeNats } from '../../test/harness/nat.ts';
-import { endAll } from '../../test/harness/processes.ts';
+import { killAll } from '../../test/harness/processes.ts';
 import { faults, seedCount } from './faults.ts';
-import { type Held, Node } from './node.ts';
+import { Node, type Usage } from './node.ts';
 
 /** Convergence can be slow, because failed members are retried only every 30 seconds. */
-const agreementMs = 180_000;
+const convergenceTimeoutMs = 180_000;
 
 /** Maximum growth in an agent's resource usage over the run. */
-const growthLimits: Held = { memoryMiB: 60, descriptors: 10, timers: 200 };
+const growthLimits: Usage = { memoryMiB: 60, descriptors: 10, timers: 200 };
 
 const { values } = parseArgs({
   options: {
@@ -34,58 +34,58 @@ const { values } = parseArgs({
 });
 const seed = Number(values.seed ?? Date.now() % 1_000_000);
 const random = new RandomSource(seed);
-const folder = mkdtempSync(join(tmpdir(), 'tserf-soak-'));
+const dir = mkdtempSync(join(tmpdir(), 'tserf-soak-'));
 const nodes: Node[] = [];
 let key = newKey();
-say(`${values.agents} agents for ${values.seconds} s, seed ${seed}`);
+log(`${values.agents} agents for ${values.seconds} s, seed ${seed}`);
 try {
   await startAll(Number(values.agents));
   await soak(Number(values.seconds) * 1_000);
   await checkGrowth();
-  say('The cluster converged, and no leaks were detected.');
+  log('The cluster converged, and no leaks were detected.');
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);
   const agents = nodes.map(({ agent }) => agent);
-  console.error(lastWords(agents, 5));
+  console.error(recentOutput(agents, 5));
   process.exitCode = 1;
 } finally {
-  await endAll();
+  await killAll();
   closeNats();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(dir, { recursive: true, force: true });
 }
 
 async function startAll(count: number): Promise<void> {
   const serf = serfUnderTest();
   for (let index = 0; index < count; index += 1) {
     const line = index % 4 === seedCount ? serf : tserf;
-    const node = await Node.create(`soak-${index + 1}`, line, folder, key);
+    const node = await Node.create(`soak-${index + 1}`, line, dir, key);
     await node.start(nodes.slice(0, seedCount));
     nodes.push(node);
   }
-  await untilAllAgree();
+  await waitForConvergence();
 }
 
 async function soak(forMs: number): Promise<void> {
   const endMs = performance.now() + forMs;
   while (performance.now() < endMs) {
     for (const [name, fault] of Object.entries(faults)) {
-      say(name);
+      log(name);
       await fault(nodes, random);
-      await untilAllAgree();
-      await first().ask(talk);
-      await first().ask(changeKeys);
+      await waitForConvergence();
+      await first().withClient(sendTraffic);
+      await first().withClient(rotateKey);
     }
   }
 }
 
 /** Waits until every agent lists all nodes as alive, at their addresses. */
-async function untilAllAgree(): Promise<void> {
+async function waitForConvergence(): Promise<void> {
   const startMs = performance.now();
   const expected = nodes.map(({ name, address }) => `${name} ${address} alive`);
   await eventually(
     async () => {
       for (const node of nodes) {
-        const members = await node.ask((client) => client.members());
+        const members = await node.withClient((client) => client.members());
         const listed = members.map(
           ({ name, address, port, status }) => `${name} ${address}:${port} ${status}`,
         );
@@ -97,13 +97,13 @@ async function untilAllAgree(): Promise<void> {
         throw new Error(`the member list of ${node.name} differs:\n${different.join('\n')}`);
       }
     },
-    { withinMs: agreementMs, everyMs: 500 },
+    { withinMs: convergenceTimeoutMs, everyMs: 500 },
   );
-  say(`  converged after ${((performance.now() - startMs) / 1_000).toFixed(1)} s`);
-  for (const node of nodes) node.heldAtFirst ??= await node.held();
+  log(`  converged after ${((performance.now() - startMs) / 1_000).toFixed(1)} s`);
+  for (const node of nodes) node.initialUsage ??= await node.usage();
 }
 
-async function talk(client: Client): Promise<void> {
+async function sendTraffic(client: Client): Promise<void> {
   for (let sent = 0; sent < 200; sent += 1) await client.event(`event-${sent}`, 'x'.repeat(200));
   for await (const _ of await client.query('who', 'x'.repeat(200)));
 }
@@ -112,7 +112,7 @@ async function talk(client: Client): Promise<void> {
  * Rotates the cluster key. Gossip may miss a member, so each step is retried until all members
  * confirm it.
  */
-async function changeKeys(client: Client): Promise<void> {
+async function rotateKey(client: Client): Promise<void> {
   const next = newKey();
   const steps = [
     () => client.installKey(next),
@@ -125,18 +125,18 @@ async function changeKeys(client: Client): Promise<void> {
 
 async function checkGrowth(): Promise<void> {
   const grown: string[] = [];
-  for (const { name, heldAtFirst, held } of await Promise.all(nodes.map(growthOf))) {
-    say(`  ${name} ${JSON.stringify(heldAtFirst)} ${JSON.stringify(held)}`);
-    for (const what of Object.keys(growthLimits) as (keyof Held)[]) {
-      const more = held[what] - (heldAtFirst?.[what] ?? 0);
-      if (more > growthLimits[what]) grown.push(`${name}: ${what} grew by ${more}`);
+  for (const { name, initialUsage, usage } of await Promise.all(nodes.map(growthOf))) {
+    log(`  ${name} ${JSON.stringify(initialUsage)} ${JSON.stringify(usage)}`);
+    for (const what of Object.keys(growthLimits) as (keyof Usage)[]) {
+      const growth = usage[what] - (initialUsage?.[what] ?? 0);
+      if (growth > growthLimits[what]) grown.push(`${name}: ${what} grew by ${growth}`);
     }
   }
   if (grown.length > 0) throw new Error(grown.join('\n'));
 }
 
 async function growthOf(node: Node) {
-  return { name: node.name, heldAtFirst: node.heldAtFirst, held: await node.held() };
+  return { name: node.name, initialUsage: node.initialUsage, usage: await node.usage() };
 }
 
 function first(): Node {
@@ -147,6 +147,6 @@ function newKey(): string {
   return randomBytes(32).toString('base64');
 }
 
-function say(text: string): void {
+function log(text: string): void {
   console.log(`${new Date().toISOString().slice(11, 19)} ${text}`);
 }

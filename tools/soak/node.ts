@@ -6,7 +6,7 @@ import { Nat } from '../../test/harness/nat.ts';
 import { freePort } from '../../test/harness/ports.ts';
 
 /** Resource usage of a process. Only tserf reports its timer count. */
-export interface Held {
+export interface Usage {
   readonly memoryMiB: number;
   readonly descriptors: number;
   readonly timers: number;
@@ -27,7 +27,7 @@ interface Ports {
 export class Node {
   readonly name: string;
   /** Resource usage when the cluster first converged after this agent started. */
-  heldAtFirst: Held | undefined;
+  initialUsage: Usage | undefined;
   readonly #line: CommandLine;
   readonly #keyring: string;
   readonly #ports: Ports;
@@ -35,9 +35,9 @@ export class Node {
   #agent: Agent | undefined;
 
   /** Prepares the relay and the keyring file. */
-  static async create(name: string, line: CommandLine, folder: string, key: string): Promise<Node> {
+  static async create(name: string, line: CommandLine, dir: string, key: string): Promise<Node> {
     const ports = { inner: await freePort(), outer: await freePort(), rpc: await freePort() };
-    const keyring = join(folder, `${name}.keyring`);
+    const keyring = join(dir, `${name}.keyring`);
     writeFileSync(keyring, JSON.stringify([key]));
     return new Node(name, line, keyring, ports, await Nat.start(ports.outer, ports.inner));
   }
@@ -62,7 +62,7 @@ export class Node {
 
   /** Starts the agent, which joins as soon as one of the `seeds` responds. */
   async start(seeds: readonly Node[]): Promise<void> {
-    this.heldAtFirst = undefined;
+    this.initialUsage = undefined;
     const others = seeds.filter((seed) => seed !== this);
     this.#agent = await Agent.start(this.#line, {
       node: this.name,
@@ -82,13 +82,13 @@ export class Node {
     this.#relay.refused = new Set(nodes.map((node) => node.#ports.inner));
   }
 
-  async ask<T>(question: (client: Client) => Promise<T>): Promise<T> {
+  async withClient<T>(use: (client: Client) => Promise<T>): Promise<T> {
     await using client = await Client.connect({ address: this.agent.rpc });
-    return await question(client);
+    return await use(client);
   }
 
-  async held(): Promise<Held> {
-    const stats = await this.ask((client) => client.stats());
+  async usage(): Promise<Usage> {
+    const stats = await this.withClient((client) => client.stats());
     return {
       memoryMiB: Math.round(this.agent.residentMiB()),
       descriptors: readdirSync(`/proc/${this.agent.process.pid}/fd`).length,

@@ -48,14 +48,14 @@ function directoryCycle({ nodes, edges }) {
   }
   // Greedily keep the most common directions that don't form a cycle.
   const kept = [];
-  const wrong = [];
+  const offending = [];
   for (const group of [...directions.values()].sort((a, b) => b.length - a.length)) {
     if (cyclesOf([...kept, group[0]]).length === 0) kept.push(group[0]);
-    else wrong.push(...group.map(({ text }) => `\n  ${text}`));
+    else offending.push(...group.map(({ text }) => `\n  ${text}`));
   }
   const parent = `${dirname(nodes[0])}/`;
   const names = nodes.map((node) => node.slice(parent.length)).join(', ');
-  return [`in ${parent}, these import each other: ${names}${wrong.join('')}`];
+  return [`in ${parent}, these import each other: ${names}${offending.join('')}`];
 }
 
 /** Finds the strongly connected components with more than one node, using Tarjan's algorithm. */

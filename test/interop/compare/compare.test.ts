@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { titled } from '../../answers/run-case.ts';
 import { call, tserf } from '../../harness/agents.ts';
-import { endAll } from '../../harness/processes.ts';
+import { killAll } from '../../harness/processes.ts';
 import { guardedCases, plainCases } from './cases.ts';
 import {
   eventBlocks,
@@ -27,8 +27,8 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await endAll();
-  stage.end();
+  await killAll();
+  stage.tearDown();
 });
 
 describe('an agent that fails to start', () => {

@@ -3,19 +3,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Agent } from '../../harness/agents.ts';
-import { endAll } from '../../harness/processes.ts';
+import { killAll } from '../../harness/processes.ts';
 import { end, kinds, serf } from './same-output.ts';
 import { startPair } from './stage.ts';
 
 const quick = ['-profile=local'];
 
-let folder: string;
+let dir: string;
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-clusters-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-clusters-'));
 });
 afterAll(async () => {
-  await endAll();
-  rmSync(folder, { recursive: true });
+  await killAll();
+  rmSync(dir, { recursive: true });
 });
 
 describe('tserf agents exit like Serf agents on', () => {
@@ -29,7 +29,7 @@ describe('tserf agents exit like Serf agents on', () => {
     ['SIGINT twice', ['SIGINT', 'SIGINT'], undefined],
     ['SIGINT, then SIGTERM', ['SIGINT', 'SIGTERM'], undefined],
   ])('%s', async (title, signals, config) => {
-    const file = join(folder, `${title}.json`);
+    const file = join(dir, `${title}.json`);
     if (config !== undefined) writeFileSync(file, config);
     const flags = [...quick, ...(config === undefined ? [] : [`-config-file=${file}`])];
     const pair = await startPair(serf, 'ending', { flags });

@@ -32,17 +32,17 @@ export interface Stage {
   readonly guarded: Pair;
   /** Agents with encryption, each in a cluster with one Serf agent. */
   readonly encrypted: Pair;
-  end(): void;
+  tearDown(): void;
 }
 
 const quick = ['-profile=local'];
 
 export async function setStage(serf: CommandLine): Promise<Stage> {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-compare-'));
-  const handler = join(folder, 'handler.sh');
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-compare-'));
+  const handler = join(dir, 'handler.sh');
   writeFileSync(handler, HANDLER);
   chmodSync(handler, 0o755);
-  const guard = join(folder, 'guard.json');
+  const guard = join(dir, 'guard.json');
   writeFileSync(guard, JSON.stringify({ rpc_auth: token }));
 
   const answers = [...quick, `-event-handler=query=${handler}`];
@@ -69,7 +69,7 @@ export async function setStage(serf: CommandLine): Promise<Stage> {
     plain,
     guarded,
     encrypted,
-    end: () => rmSync(folder, { recursive: true }),
+    tearDown: () => rmSync(dir, { recursive: true }),
   };
 }
 

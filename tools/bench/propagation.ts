@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client, type EventRecord } from '@tserf/client';
 import { Agent, type CommandLine } from '../../test/harness/agents.ts';
-import { type Benchmark, figureOf, inTurn, median } from './figures.ts';
+import { type Benchmark, figureOf, interleave, median } from './figures.ts';
 
 const size = 16;
 const events = 40;
 const crashes = 4;
 
 /** Measures how quickly events and failures propagate through a 16-node cluster. */
-export const news: Benchmark = async (contestants) => {
-  const results = await inTurn(contestants, 3, measure);
+export const propagation: Benchmark = async (implementations) => {
+  const results = await interleave(implementations, 3, measure);
   return [
     figureOf(results, `event propagation to ${size} agents`, 'ms', (each) => each.eventMs),
     figureOf(results, 'crash detection by all agents', 's', (each) => each.crashMs / 1_000),

@@ -4,7 +4,7 @@ import type { Agent } from './agents.ts';
 export type QueryRecord = Extract<EventRecord, { type: 'query' }>;
 
 /** A client that records the user events and queries of one agent, and can answer the queries. */
-export class Listening {
+export class EventRecorder {
   readonly agent: Agent;
   readonly client: Client;
   /** `name payload-in-hex`, in order of arrival. */
@@ -18,12 +18,12 @@ export class Listening {
     this.client = client;
   }
 
-  static async to(agent: Agent): Promise<Listening> {
+  static async attach(agent: Agent): Promise<EventRecorder> {
     const client = await Client.connect({ address: agent.rpc });
-    const listening = new Listening(agent, client);
+    const recorder = new EventRecorder(agent, client);
     const stream = await client.events({ filter: 'user,query' });
-    void listening.#follow(stream);
-    return listening;
+    void recorder.#follow(stream);
+    return recorder;
   }
 
   async #follow(stream: AsyncIterable<EventRecord>): Promise<void> {

@@ -28,7 +28,7 @@ const replies: Readonly<Record<string, unknown>> = {
 };
 
 /** A fake agent that sends valid replies, except to one command. */
-export class StrangePeer {
+export class FaultyPeer {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   /** Resolves when the peer has received the request that gets the faulty reply. */
@@ -50,9 +50,9 @@ export class StrangePeer {
   }
 
   /** Sends the faulty reply to `command`, or as soon as a client connects if `command` is undefined. */
-  static async start(command: string | undefined, faultyReply: FaultyReply): Promise<StrangePeer> {
+  static async start(command: string | undefined, faultyReply: FaultyReply): Promise<FaultyPeer> {
     const server = createServer({ noDelay: true });
-    const peer = new StrangePeer(server);
+    const peer = new FaultyPeer(server);
     server.on('connection', (socket) => peer.#serve(socket, command, faultyReply));
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     return peer;
@@ -97,7 +97,7 @@ export function answer(seq: number, error: string, body?: unknown): Uint8Array {
 }
 
 /** The body of a valid reply to `command`; undefined if the reply has none. */
-export function goodReply(command: string): unknown {
+export function validReply(command: string): unknown {
   return replies[command];
 }
 

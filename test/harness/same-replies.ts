@@ -13,7 +13,7 @@ export interface Setting extends Omit<AgentSettings, 'node'> {
 }
 
 /** Runs the session with a Serf agent and with a tserf agent, and expects the same replies, except for ports. */
-export async function expectSameAnswers(
+export async function expectSameReplies(
   serf: CommandLine,
   setting: Setting,
   session: Session,
@@ -55,5 +55,5 @@ function normalized(received: unknown): unknown {
 
 /** Connects to an agent and completes the handshake. */
 export function client(agent: Agent): Promise<WireClient> {
-  return WireClient.greeted(agent.rpc);
+  return WireClient.connectWithHandshake(agent.rpc);
 }
