@@ -158,7 +158,7 @@ test('rejects a manually started container, and anything that is not a pinned im
   const spec = await resolved('1.0');
   docker('create', `--name=${app}`, shellImage, 'true');
 
-  await expect(resource.prepare(spec, context)).rejects.toThrow('is from no deploy');
+  await expect(resource.prepare(spec, context)).rejects.toThrow('was not created by a deploy');
   await resource.remove({ deletesData: false, signal });
   expect(docker('rm', app)).toBe(app);
   expect(await resource.refuses({ ...spec, version: '1; reboot' })).toMatch(
@@ -286,7 +286,7 @@ test('a signed deploy through an agent without the app stays pinned when its tag
   await succeeds(app, '3');
   expect(await logs()).toBe('web | first\n');
 
-  expect(await succeeds('remove', app)).toMatch('its data stays in the Docker volumes');
+  expect(await succeeds('remove', app)).toMatch('its data is kept in the Docker volumes');
   expect(docker('ps', '-aq', `--filter=name=${app}`)).toBe('');
   await succeeds(app, '3');
   expect(await logs()).toBe('web | moved\n');

@@ -77,9 +77,9 @@ test('only confirmed nodes get a secret, also when they were away', async () => 
   expect(unconfirmed).toMatchObject({ code: 1, stderr: expect.stringContaining(shown) });
   await pushSecret('swordfish-1', accept);
   expect([read('db-1'), read('db-2')]).toEqual(['swordfish-1', 'swordfish-1']);
-  expect((await push('swordfish-1')).result).toContain('was a secret before');
+  expect((await push('swordfish-1')).result).toContain('was previously a secret');
   const byColleague = await push('swordfish-1', '-recipients=/dev/null');
-  expect(byColleague.result).toContain('was a secret before');
+  expect(byColleague.result).toContain('was previously a secret');
 
   await site.cutPower('db-2');
   await site.start(['mallory'], db);

@@ -118,8 +118,8 @@ test('each node that fails or refuses is listed with its reason', async () => {
   expect(code).toBe(1);
   expect(stderr.trim().split('\n').slice(1)).toEqual([
     'b: failed: exit status 3',
-    `db: refused: the command is not in the option 'allow': ["sleep *"]`,
-    'laptop: refused: the plugin @tserf/handlers/exec does not run there',
+    `db: refused: the command is not in the 'allow' option: ["sleep *"]`,
+    'laptop: refused: the plugin @tserf/handlers/exec is not running there',
     'Succeeded on 1 of 4 nodes',
   ]);
 });
@@ -155,7 +155,7 @@ test('a command waits for a slow reader, and no output is lost', async () => {
 
 test.each([
   ['SIGINT', 130, 'interrupted'],
-  ['SIGKILL', 137, 'the command line is gone'],
+  ['SIGKILL', 137, 'the CLI has disconnected'],
 ] as const)(
   'sending %s to the CLI stops the command on all nodes',
   async (signal, code, reason) => {
@@ -222,7 +222,9 @@ test('an unresponsive node makes every command fail', async () => {
   const results = await Promise.all([exec('-to=role=web', 'true'), command('operators')]);
 
   for (const { code, stdout, stderr } of results) {
-    expect(stdout + stderr).toMatch(/b: (failed: )?(no answer|the node is down)/);
+    expect(stdout + stderr).toMatch(
+      /b: (failed: )?(no response|stopped responding|the node is down)/,
+    );
     expect(code).toBe(1);
   }
 });

@@ -104,7 +104,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     trustFile('no older signed file replaces an edit that %s, here or on invited nodes'),
   ],
   "read another node's log, or stop its agent by claiming its name": [
-    init('the next machine gets the key, the address, and the present operators of the first'),
+    init('the second machine gets the key, address and current operators of the first'),
     dashboard("with 'disable_log_sharing', only the node itself shows its log"),
     agent('a name conflict is only logged when name resolution is disabled'),
   ],
@@ -133,7 +133,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
 
   'change the resource, version, content or targets of what you sign': [
     signing('an agent cannot change what is signed (%#)'),
-    signing('an agent cannot turn a rollback to a named version into one to another'),
+    signing('an agent cannot redirect a rollback to a different version than the one named'),
   ],
   'hide a key in an invitation from the list that `tserf init -join` prints': [
     init('-join shows who gets which roles before it writes, and -dry-run stops there'),
@@ -145,7 +145,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   ],
   "link out of a release, except to the app's `links`": [
     releaseFiles('%s → %s is refused before anything is written'),
-    releaseFiles('do not let the links in %j lead out of the release'),
+    releaseFiles('do not let the links in %j escape the release'),
     releaseFiles('are not filled through a link in them'),
   ],
   'crowd out the commands of other operators': [
@@ -155,7 +155,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   ],
   'use `logs` or `deploy remove -delete-data` with only the deploy role': [
     logs('reading logs needs its own role, is audited, and names the nodes that fail'),
-    removal("deleting an app's data and secrets needs a confirmation and a role of its own"),
+    removal("deleting an app's data and secrets requires confirmation and a separate role"),
   ],
   "start a rollout, or change `operators`, `revoked_keys` or the agent's configuration, after it has expired":
     [
@@ -175,9 +175,9 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     ],
   'see a secret or a private file in a dry run': [
     severalFiles(
-      'a directory of secrets is private, also when it comes back, and no dry run shows it',
+      'a directory of secrets is private, even after a rollback, and no dry run shows it',
     ),
-    severalFiles('neither shows nor confirms the content of a file that not all users may read'),
+    severalFiles('neither shows nor confirms the content of a file that is not world-readable'),
   ],
 
   'read it, or become a recipient without your confirmation': [
@@ -185,24 +185,18 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     runbooks('the disk of a compromised server is useless after its runbook'),
   ],
   'pass its key off as that of another known SSH host': [
-    knownHosts('a signature of another machine, or for another node, cluster or key, is false'),
+    knownHosts('a signature from another machine, or for another node, cluster or key, is invalid'),
   ],
-  'have it written to another path': [secret('a secret cannot be ordered to another path')],
+  'have it written to another path': [secret('a secret cannot be redirected to another path')],
   "get an app's secret from another node without a grant for its key that is newer than the secret":
-    [
-      appSecrets(
-        'a node passes on a file key only under a valid grant that is newer than the secret',
-      ),
-    ],
+    [appSecrets('a node shares a file key only under a valid grant that is newer than the secret')],
   'give an app a value of its own, or the secret of another app': [
-    appSecrets('a new node ignores the file keys that a hostile member makes up'),
-    appSecrets('the ciphertext of another app is not stored, and its file key not passed on'),
+    appSecrets('a new node ignores file keys that a hostile member fabricates'),
+    appSecrets("another app's ciphertext is not stored, and its file key is not shared"),
   ],
   'use an expired key to grant secrets, or to add one on nodes that were running and know the app':
     [
-      appSecrets(
-        'a node passes on a file key only under a valid grant that is newer than the secret',
-      ),
+      appSecrets('a node shares a file key only under a valid grant that is newer than the secret'),
       secretCommands('an expired signer cannot add a secret to an app that the nodes know'),
     ],
 

@@ -9,7 +9,7 @@ const bob = new TestOperator('bob');
 const bobsKey = readKeyLine(bob.line.replace(/^\S+ \S+ /, ''));
 const file = withStamp(`# People\n${bob.line}\n${ada.line}`, 'signed', 1);
 
-test('a grant replaces the roles of its key, and ends at its time', () => {
+test("a grant replaces its key's roles, and sets its expiry", () => {
   const untilMs = Date.UTC(2030, 0, 1);
   const grant = { name: 'bob', roles: ['deploy.*', '!deploy.db@tserf'], key: bobsKey, untilMs };
   const trust = parseTrust({ operators: withGrant(file, { ...grant, isAuthority: false }) });
@@ -47,11 +47,14 @@ test.for([
   expect(stderr).toContain(reason);
 });
 
-test.for(['\r', '\u2028'])('signing a file changes no comment into a key, or back (%#)', (end) => {
-  const hidden = `# tserf: signed at 0${end}${bob.line}\n`;
-  const swallowing = `# People${end}# tserf: signed at 0\n${ada.line}\n`;
+test.for(['\r', '\u2028'])(
+  'signing a file never turns a comment into a key, or the reverse (%#)',
+  (end) => {
+    const hidden = `# tserf: signed at 0${end}${bob.line}\n`;
+    const swallowing = `# People${end}# tserf: signed at 0\n${ada.line}\n`;
 
-  const { signers } = parseTrust({ operators: withStamp(hidden + swallowing, 'signed', 1) });
+    const { signers } = parseTrust({ operators: withStamp(hidden + swallowing, 'signed', 1) });
 
-  expect(signers.map(({ principals }) => principals)).toEqual(['ada']);
-});
+    expect(signers.map(({ principals }) => principals)).toEqual(['ada']);
+  },
+);

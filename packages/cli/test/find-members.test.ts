@@ -5,15 +5,15 @@ import { fakeAgent, fakeMember } from '@tserf/command/testing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from './support/terminal.js';
 
-let folder: string;
+let dir: string;
 let file: string;
 beforeAll(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-find-'));
-  file = join(folder, 'provider.mjs');
+  dir = mkdtempSync(join(tmpdir(), 'tserf-find-'));
+  file = join(dir, 'provider.mjs');
   const resolve = '({ found }) => found.split(",")';
   writeFileSync(file, `export default { resolve: async ${resolve} };`);
 });
-afterAll(() => rmSync(folder, { recursive: true }));
+afterAll(() => rmSync(dir, { recursive: true }));
 
 /** Runs `tserf join` for the agent at 10.0.0.1:7000. */
 async function joining(...addresses: readonly string[]) {
@@ -25,7 +25,7 @@ async function joining(...addresses: readonly string[]) {
   return { ...result, joined: agent.calls.find(([request]) => request === 'join')?.[1] };
 }
 
-test('join finds members by a provider, and leaves the agent itself out', async () => {
+test('join finds members through a provider, and excludes the agent itself', async () => {
   const { joined } = await joining(`provider=${file} found=10.0.0.1,10.0.0.2`, '10.0.0.3:1');
 
   expect(joined).toEqual(['10.0.0.2', '10.0.0.3:1']);
@@ -34,7 +34,7 @@ test('join finds members by a provider, and leaves the agent itself out', async 
 test.each([
   [['provider=aws', 'tag_key=a'], "put the whole address in quotes: 'provider=… KEY=VALUE'"],
   [['provider=awz'], "unknown provider 'awz' (did you mean aws?)"],
-])('join %j explains the mistake, and joins nothing', async (addresses, message) => {
+])('join %j explains the error, and does not join', async (addresses, message) => {
   expect(await joining(...addresses)).toMatchObject({
     code: 1,
     stdout: `Error joining the cluster: ${message}\n`,
@@ -48,7 +48,7 @@ test('join says that the agent is alone', async () => {
   expect(stdout).toBe('Error joining the cluster: no other member found\n');
 });
 
-test('aws peers prints the addresses, one on each line', async () => {
+test('aws peers prints one address per line', async () => {
   const address = `provider=${file} found=10.0.0.2,10.0.0.1:7000`;
 
   expect(await run(['aws', 'peers', address])).toEqual({

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Agent, handlerConfig, startAgent } from '@tserf/agent';
@@ -32,7 +32,7 @@ afterAll(async () => {
   rmSync(home, { recursive: true });
 });
 
-/** In this order, because the last one stops the agent. */
+/** The order matters, because the last one stops the agent. */
 const lines = [
   'config show',
   'event -wait greet now',
@@ -55,7 +55,7 @@ const lines = [
   'leave',
 ];
 
-/** Serf defines the output of these. */
+/** Serf defines these commands' output. */
 const asInSerf = ['info', 'query'];
 
 /** These need more than one plain agent, and are left to their own tests. */
@@ -74,7 +74,7 @@ test.each(lines)('tserf %s -format=json prints keys in snake_case', async (line)
 });
 
 test('every command with -format is covered', async () => {
-  const builtIn = listCommands().filter(({ name }) => readme.includes(`\`${name}\``));
+  const builtIn = listCommands().filter(({ name }) => isBuiltIn(name));
   const names = await withFormatFlag(builtIn);
 
   const isCovered = (name: string) =>
@@ -90,7 +90,8 @@ test('a key in camelCase is found at any depth', () => {
 });
 
 /** The examples in this workspace add commands that are not built in. */
-const readme = readFileSync(new URL('../README.md', import.meta.url), 'utf8');
+const isBuiltIn = (name: string) =>
+  existsSync(new URL(`../../../docs/reference/cli/${name}.md`, import.meta.url));
 
 async function withFormatFlag(entries: readonly CommandEntry[]): Promise<string[]> {
   const names: string[] = [];

@@ -8,10 +8,10 @@ import { startAgent } from '@tserf/agent';
 import { build } from 'esbuild';
 import { afterAll, expect, test } from 'vitest';
 
-const folder = mkdtempSync(join(tmpdir(), 'tserf-modules-'));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
+const dir = mkdtempSync(join(tmpdir(), 'tserf-modules-'));
+afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-/** Prints the URL of each module that is imported on stderr. */
+/** Prints the URL of each imported module on stderr. */
 const hooks = `
   import { writeSync } from 'node:fs';
   export async function resolve(specifier, context, next) {
@@ -21,13 +21,13 @@ const hooks = `
   }`;
 
 /*
- * Static imports in the code that all commands share slow down every command. If this test fails, use `await import(…)` in the
- * command that needs the module.
+ * Static imports in the code that all commands share slow down every command. If this test fails,
+ * use `await import(…)` in the command that needs the module.
  */
 test('tserf members loads its bundle and nothing that only other commands need', async () => {
   await build({
     entryPoints: [fileURLToPath(new URL('../src/main/process.ts', import.meta.url))],
-    outdir: folder,
+    outdir: dir,
     outExtension: { '.js': '.mjs' },
     bundle: true,
     splitting: true,
@@ -45,7 +45,7 @@ test('tserf members loads its bundle and nothing that only other commands need',
   const program = `
     import { register } from 'node:module';
     register('data:text/javascript,' + ${JSON.stringify(encodeURIComponent(hooks))});
-    const { runProcess } = await import('${pathToFileURL(join(folder, 'process.mjs'))}');
+    const { runProcess } = await import('${pathToFileURL(join(dir, 'process.mjs'))}');
     await runProcess();`;
   const agent = await startAgent({
     node: 'one',
@@ -67,7 +67,7 @@ test('tserf members loads its bundle and nothing that only other commands need',
 
   expect(stdout).toMatch(/^one {2}127/);
   const loaded = new Set(stderr.trim().split('\n'));
-  const packages = [...loaded].filter((url) => !url.startsWith(pathToFileURL(folder).href));
+  const packages = [...loaded].filter((url) => !url.startsWith(pathToFileURL(dir).href));
   expect(packages.sort()).toEqual([
     'node:buffer',
     'node:events',

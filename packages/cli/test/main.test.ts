@@ -44,7 +44,7 @@ describe('the list of commands', () => {
     ['jion', 'join'],
     ['force_leave', 'force-leave'],
     ['version2', 'version'],
-  ])('the unknown command %s is answered with the nearest name', async (typed, nearest) => {
+  ])('the unknown command %s suggests the closest name', async (typed, nearest) => {
     expect(await run([typed])).toEqual({
       code: 127,
       stdout: '',
@@ -53,7 +53,7 @@ describe('the list of commands', () => {
   });
 
   test.each([[['nosuch']], [['-h', 'nosuch']], [['help', 'nosuch']]])(
-    '%j is reported even without a near name',
+    '%j is reported even without a close match',
     async (args) => {
       const { code, stderr } = await run(args);
 
@@ -134,6 +134,6 @@ test.for(['df -h', '-to role=web df --help', 'df -l /'])(
   },
 );
 
-test('-h before the command of exec shows the help', async () => {
+test("-h before exec's command shows the help", async () => {
   expect(await run(['exec', '-to', 'role=web', '-h'])).toMatchObject({ code: 0 });
 });

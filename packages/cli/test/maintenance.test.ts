@@ -10,7 +10,7 @@ import { command as retire } from '../src/commands/retire.js';
 
 vi.setConfig({ testTimeout: 120_000 });
 
-/** The service `shop`, which is down while the node's directory has the file `broken`. */
+/** The `shop` service, which is down while the node's directory contains the file `broken`. */
 const shop = defineHandler({
   name: 'shop',
   options: z.object({ dir: z.string() }),
@@ -33,7 +33,7 @@ function start(nodes: readonly string[], operators?: readonly TestOperator[]) {
 
 const seenBy = (node: TestNode, name: string) => node.members.find((each) => each.name === name);
 
-test('a maintenance drains a node across restarts, costs no availability, and can be ended', async () => {
+test('maintenance drains a node across restarts, does not count as downtime, and can be ended early', async () => {
   await using cluster = await start(['web-1', 'web-2'], [ada]);
   const one = cluster.node('web-1');
   const two = cluster.node('web-2');
@@ -92,7 +92,7 @@ test('a maintenance drains a node across restarts, costs no availability, and ca
   await waitFor(async () => (await two.services())[0]?.lastHour.includes('0'));
 });
 
-test('a maintenance expires by itself, and needs no signature where there are no operators', async () => {
+test('maintenance expires automatically, and needs no signature without operators', async () => {
   await using cluster = await start(['solo']);
   const solo = cluster.node('solo');
 
@@ -123,7 +123,7 @@ test('a retired node leaves and refuses to start, but a new machine can take its
   expect(two.member).toMatchObject({ status: 'alive', tags: {} });
 });
 
-test('a node that was off when it was retired is removed again when it returns', async () => {
+test('a node that was retired while offline is removed again when it returns', async () => {
   await using cluster = await start(['web-1', 'web-2'], [ada]);
   const one = cluster.node('web-1');
   const two = cluster.node('web-2');
@@ -133,7 +133,7 @@ test('a node that was off when it was retired is removed again when it returns',
   const retired = await invokeCommand(retire, ['web-2', '-format=json'], { env: one.env(ada) });
   expect(JSON.parse(retired.stdout)).toMatchObject({ ok: true, removed: true, stored_on: 1 });
 
-  // On a slow machine, the node has left again before its start is complete.
+  // On a slow machine, the node may leave again before it has finished starting.
   await Promise.allSettled([two.start()]);
   await waitFor(() => two.log.some((line) => line.includes('ada has retired this node')));
   await waitFor(() => seenBy(one, 'web-2') === undefined);

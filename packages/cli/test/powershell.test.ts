@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { joinSplitFlags } from '../src/main/powershell.js';
 
-// As PowerShell 7.6 passes them on.
+// The arguments as PowerShell 7.6 passes them.
 test.each([
   ['-node=foo -bind=127 .0.0.1:5000', '-node=foo -bind=127.0.0.1:5000'],
   ['-config-file=a .b.yaml', '-config-file=a.b.yaml'],
@@ -19,6 +19,6 @@ test.each([
   'config check -elsewhere .config',
   'config check -with=a .',
   'exec -- ls -sort=size .git',
-])('%s stays as it is', (line) => {
+])('%s is left unchanged', (line) => {
   expect(joinSplitFlags(line.split(' '))).toEqual(line.split(' '));
 });

@@ -124,7 +124,7 @@ test('a request is signed for the connected agent only', async () => {
   expect(JSON.stringify(cluster.node('a.1').auditLog.at(-1))).toMatch(/name\\":\\"a\\+\.1/);
 });
 
-test('the JSON has the keys of the output unchanged, because they may be data', () => {
+test("the JSON preserves the output's keys, because they may be data", () => {
   const output = { myShop: true, my_shop: false, 'EU-West': { isOn: true } };
 
   const { json } = summarizeTargets([okReply(output)]);
@@ -144,7 +144,7 @@ test('each line of a description starts with its node, so that none can pose as 
   expect(text).toBe('a: one\na: b: \\x1btwo');
 });
 
-test('a command without the flag -to is told what it lacks', async () => {
+test('a command without a -to flag gets an error that says so', async () => {
   const command = defineAgentCommand({
     ...text,
     async run(context, client) {

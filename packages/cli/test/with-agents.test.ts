@@ -2,7 +2,7 @@ import { type Agent, startAgent } from '@tserf/agent';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from './support/terminal.js';
 
-/* The commands and the client with real agents. The other tests use fakes. */
+/* Tests the commands and the client against real agents. The other tests use fakes. */
 
 const loopback = { bind: { host: '127.0.0.1', port: 0 }, rpcAddr: '127.0.0.1:0' };
 let first: Agent;

@@ -3,15 +3,20 @@ import type { Setting } from '@tserf/agent/settings';
 import type { CommandContext } from '@tserf/command';
 import { bool, type FlagTable, integer, list, text as textFlag } from '@tserf/command';
 
-// A static import would be loaded at the start of every command, as they are bundled in one file.
+// Commands are bundled into one file, so a static import would slow down every command's startup.
 const { flagOf, settings } = await import('@tserf/agent/settings');
 
 const rows = Object.values<Setting>(settings).filter(({ flag }) => flag !== undefined);
 
-/** The flags of `tserf agent`: those for files, and one for each setting that has a flag. */
+/**
+ * The flags of `tserf agent`: the configuration paths, plus one for each setting that has a flag.
+ */
 export const agentFlagTable: FlagTable = {
-  'config-file': list('FILE', 'Configuration file, YAML or JSON. Later files win.'),
-  'config-dir': list('DIR', 'Directory of configuration files, read in the order of their names.'),
+  'config-file': list(
+    'FILE',
+    'Configuration file, YAML or JSON. Later files override earlier ones.',
+  ),
+  'config-dir': list('DIR', 'Directory of configuration files, read in lexical order.'),
   ...Object.fromEntries(rows.map(declaration)),
 };
 
@@ -30,7 +35,7 @@ function declaration(setting: Setting): [name: string, flag: FlagTable[string]] 
     case 'tags':
       return [name, list(value, about)];
     default:
-      // Durations too: the agent reads them by the same rules as in files.
+      // Durations are passed as strings, so the agent parses them the same way as in files.
       return [
         name,
         textFlag(
@@ -43,14 +48,14 @@ function declaration(setting: Setting): [name: string, flag: FlagTable[string]] 
   }
 }
 
-/** The flags as the agent takes them. */
+/** Converts parsed flags to the form that the agent expects. */
 export function agentFlags({
   flags,
   given,
 }: Pick<CommandContext<FlagTable>, 'flags' | 'given'>): AgentFlags {
   const isPath = (name: string) => name === 'config-file' || name === 'config-dir';
-  const ofSettings = Object.entries(flags).filter(([name]) => !isPath(name));
-  // Files and directories are one list, in the order of the command line.
+  const settingFlags = Object.entries(flags).filter(([name]) => !isPath(name));
+  // Files and directories form a single list, in command-line order.
   const configPaths = given.filter(({ name }) => isPath(name)).map(({ value }) => value);
-  return { ...(Object.fromEntries(ofSettings) as AgentFlags), configPaths };
+  return { ...(Object.fromEntries(settingFlags) as AgentFlags), configPaths };
 }

@@ -5,12 +5,12 @@ export const command = defineCommand({
   usage: 'agent [options]',
   description: [
     'Runs an agent until "tserf leave" or Ctrl-C. The agent is a member of the cluster, and the other commands talk to it over RPC.',
-    'Configuration files of Serf can be used. Flags have priority over files.',
+    'Serf configuration files are supported. Flags override files.',
   ],
   flags: agentFlagTable,
   explainExtra({ given }, word) {
     const remedy = 'put values with spaces in quotes, and write -replay=false, not -replay false';
-    // The word may be a part of the secret.
+    // Don't echo the argument: it may be part of a secret.
     if (given.some(({ name }) => name === 'rpc-auth' || name === 'encrypt'))
       return `unexpected argument (${remedy})`;
     const problem = `unexpected argument "${word}"`;
@@ -19,15 +19,15 @@ export const command = defineCommand({
     return `${problem}. Did you mean "-${flag}=${word}"?`;
   },
   examples: [
-    ['tserf agent -node=web-1 -tag role=web', 'The first node, on the usual ports.'],
-    ['tserf agent -node=web-2 -tag role=web -join=10.0.0.5', 'A second one, on another machine.'],
+    ['tserf agent -node=web-1 -tag role=web', 'Start the first node, on the default ports.'],
+    ['tserf agent -node=web-2 -tag role=web -join=10.0.0.5', 'Add a node on another machine.'],
     [
       'tserf agent -node=b -bind=127.0.0.1:7947 -rpc-addr=127.0.0.1:7374 -join=127.0.0.1:7946',
-      'A second one on the same machine, on other ports.',
+      'Add a node on the same machine, with different ports.',
     ],
   ],
   async run(context) {
-    // Not '@tserf/agent', which takes ten times as long to load: RPC clients may be waiting already.
+    // '@tserf/agent' takes ten times as long to load, and RPC clients may already be waiting.
     const { runAgent } = await import('@tserf/agent/run');
     const { stdout, stderr } = context.io;
     context.io.outliveOutput();

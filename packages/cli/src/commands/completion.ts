@@ -10,8 +10,9 @@ import type { Catalog } from '../discovery/catalog.js';
 import { LoadError } from '../discovery/load.js';
 
 /*
- * The scripts only hand the typed words to this command, in `$TSERF_WORDS`, and show what it prints: first the kind of word, then
- * the words to offer. As arguments, `-h` and `-v` would have their usual meaning.
+ * The scripts are thin wrappers. They pass the typed words to this command and display its output:
+ * the kind of completion, then the candidates. The words go in `$TSERF_WORDS` because, as
+ * arguments, `-h` and `-v` would trigger help and version.
  */
 
 const scripts = {
@@ -70,13 +71,13 @@ complete -c tserf -f -a '(__tserf_offers)'
 
 type Shell = keyof typeof scripts;
 
-/** The user waits for the completion. */
+/** Kept short because the user is waiting at the prompt. */
 const namesTimeoutMs = 2_000;
 
 export const completionCommand = (catalog: Catalog) =>
   defineCommand({
     usage: 'completion [options] bash|zsh|fish',
-    description: 'Prints a script for the completion of commands, flags, values and member names.',
+    description: 'Prints a shell script that completes commands, flags, values and member names.',
     argument: ['bash', 'zsh', 'fish'],
     flags: {},
     examples: [
@@ -99,7 +100,7 @@ export const completionCommand = (catalog: Catalog) =>
         return 0;
       }
       const { kind, offers } = await offersFor(
-        shell === 'bash' ? joined(words) : words,
+        shell === 'bash' ? rejoinWords(words) : words,
         catalog,
         context,
       );
@@ -109,11 +110,11 @@ export const completionCommand = (catalog: Catalog) =>
     },
   });
 
-/** A word, and what it means. */
+/** A completion candidate and its description. */
 type Offer = readonly [word: string, about?: string];
 
 interface Offers {
-  /** Files and directories are offered by the shell. */
+  /** The shell itself completes files and directories. */
   readonly kind: 'file' | 'directory' | 'flag' | 'word';
   readonly offers: readonly Offer[];
 }
@@ -124,8 +125,8 @@ const offerText: Readonly<Record<Shell, (word: string, about: string) => string>
   fish: (word, about) => `${word}\t${about}`,
 };
 
-/** Bash makes three words of `-format=json`, and of `host:port`. */
-function joined(words: readonly string[]): string[] {
+/** Rejoins `-format=json` and `host:port`, which Bash splits into three words each. */
+function rejoinWords(words: readonly string[]): string[] {
   const whole: string[] = [];
   for (const [index, word] of words.entries()) {
     const isPart = /^[=:]$/.test(word) || /^[=:]$/.test(words[index - 1] ?? '');
@@ -135,7 +136,7 @@ function joined(words: readonly string[]): string[] {
   return whole;
 }
 
-/** What can stand in place of the last word. */
+/** Returns the completion candidates for the last word. */
 async function offersFor(
   words: readonly string[],
   catalog: Catalog,
@@ -145,10 +146,10 @@ async function offersFor(
   const current = words.at(-1) ?? '';
   const command = await findCommand(before, catalog);
   const commands = before.length === 0 ? catalog.list().commands : (command?.commands ?? []);
-  const begins = ([word]: Offer) => word.startsWith(current);
+  const matchesPrefix = ([word]: Offer) => word.startsWith(current);
   if (commands.length > 0 && !current.startsWith('-')) {
     const offers = sortedByName(commands).map(({ name, summary }): Offer => [name, summary]);
-    return { kind: 'word', offers: offers.filter(begins) };
+    return { kind: 'word', offers: offers.filter(matchesPrefix) };
   }
   const { flags = {}, argument } = command ?? {};
   const flagOf = (word = '') => flags[/^--?([^=]*)/.exec(word)?.[1] ?? ''];
@@ -161,7 +162,7 @@ async function offersFor(
     const offers = Object.entries(flags).map(
       ([name, { kind, about }]): Offer => [`${dashes}${name}${kind === 'bool' ? '' : '='}`, about],
     );
-    return { kind: 'flag', offers: offers.filter(begins) };
+    return { kind: 'flag', offers: offers.filter(matchesPrefix) };
   }
   let kind: ArgumentKind | 'directory' | undefined = argument;
   if (flag) kind = flag.choices?.length ? flag.choices : placeholders[flag.value];
@@ -171,7 +172,10 @@ async function offersFor(
   return { kind: 'word', offers: matching.map((word) => [word]) };
 }
 
-/** The innermost command that the first words name; undefined if there is none, or it cannot be loaded. */
+/**
+ * Returns the innermost command named by the leading words, or undefined if there is none or it
+ * fails to load.
+ */
 async function findCommand(
   [first, ...rest]: readonly string[],
   catalog: Catalog,
@@ -191,14 +195,14 @@ async function findCommand(
   }
 }
 
-/** What the placeholder in the help says about the value. */
+/** Maps a flag's placeholder in the help text to the kind of value to complete. */
 const placeholders: Readonly<Record<string, ArgumentKind | 'directory'>> = {
   FILE: 'file',
   DIR: 'directory',
   NODE: 'node',
 };
 
-/** The members that the agent knows; none without an agent. */
+/** Returns the member names known to the agent, or none if it is unreachable. */
 async function memberNames(
   words: readonly string[],
   { io, connect }: CommandContext<FlagTable>,
@@ -213,7 +217,7 @@ async function memberNames(
     const client = await connect({ ...target, timeoutMs: namesTimeoutMs, isUnattended: true });
     try {
       const names = (await client.members()).map(({ name }) => name);
-      // Others would need quotes.
+      // Skip names that would need shell quoting.
       return names.filter((name) => /^[\w.:@%+-]+$/.test(name)).sort();
     } finally {
       await client.close();

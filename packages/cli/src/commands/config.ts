@@ -10,14 +10,17 @@ import {
 } from '@tserf/command';
 import { agentFlags, agentFlagTable } from './agent-flags.js';
 
-/** `npm run docs:reference` generates it. The relative path is the same from `src/commands` and from `dist/bundle`. */
+/**
+ * `npm run docs:reference` generates it. The relative path is the same from `src/commands` and from
+ * `dist/bundle`.
+ */
 const schemaUrl = new URL('../../tserf.schema.json', import.meta.url);
 
 const configCheck = defineCommand({
   usage: 'config check [options] file ...',
   description: [
-    'Checks configuration files, or directories of them, without starting an agent. It prints one line for each mistake, with file, line and column. Several files are also checked together. It runs the code of the plugins and providers that the files name, also with -elsewhere. As root, it refuses code that the user tserf can change.',
-    'Exit code 0 means that an agent can use the configuration, and 1 that it has a mistake. With -elsewhere, 2 means that no mistake was found, but a plugin or provider is not installed here, so its options were not checked.',
+    'Checks configuration files, or directories of them, without starting an agent. It prints one line per error, with file, line and column. Multiple files are also checked in combination. The plugins and providers named in the files are loaded and their code runs, even with -elsewhere. As root, the command refuses to load code that the tserf user can modify.',
+    'Exits with 0 if the configuration is valid, and with 1 if it is not. With -elsewhere, 2 means that no error was found, but a plugin or provider is not installed here, so its options were not checked.',
   ],
   argument: 'file',
   flags: {
@@ -25,13 +28,13 @@ const configCheck = defineCommand({
       'The files are for another machine: do not check interfaces, addresses, host names and other files.',
       false,
     ),
-    with: text('FILE', 'Check as if this file were added, or replaced the one with its name.'),
+    with: text('FILE', 'Check as if this file were added, replacing any file with the same name.'),
   },
   examples: [
-    ['tserf config check /etc/serf', 'All files of a directory.'],
-    ['tserf config check base.yaml web.yaml', 'Each file, and then both together.'],
-    ['tserf config check -elsewhere web.yaml', 'Before the file is copied to another machine.'],
-    ['tserf config check -with=new/web.yaml /etc/serf', 'Before the file is copied there.'],
+    ['tserf config check /etc/serf', 'Check all files in a directory.'],
+    ['tserf config check base.yaml web.yaml', 'Check each file, then both together.'],
+    ['tserf config check -elsewhere web.yaml', 'Check a file meant for another machine.'],
+    ['tserf config check -with=new/web.yaml /etc/serf', 'Check a file before copying it there.'],
   ],
   async run({ flags, args, io }) {
     const { checkConfigFiles } = await import('@tserf/agent');
@@ -53,12 +56,12 @@ const configCheck = defineCommand({
 const configSchema = defineCommand({
   usage: 'config schema [options]',
   description:
-    'Prints the JSON Schema of the configuration. Editors use it to complete keys, explain them and mark mistakes.',
+    'Prints the JSON Schema of the configuration. Editors use it for completion, documentation and validation.',
   flags: {},
   examples: [
     [
       'tserf config schema > tserf.schema.json',
-      'Then write "# yaml-language-server: $schema=./tserf.schema.json" above a YAML file.',
+      'Then add "# yaml-language-server: $schema=./tserf.schema.json" at the top of a YAML file.',
     ],
   ],
   async run({ io }) {
@@ -70,18 +73,21 @@ const configSchema = defineCommand({
 const configShow = defineCommand({
   usage: 'config show [options] [file ...]',
   description: [
-    'Prints the configuration of an agent with these flags and files: every key with its value and its origin, which is a file, a flag or the default. It has the flags of "tserf agent"; more configuration files can follow them.',
-    'An agent can use the YAML as its configuration. Keys, tokens and the options of plugins are hidden.',
+    'Prints the effective configuration for the given flags and files: every key, its value, and its origin (a file, a flag or the default). Accepts the flags of "tserf agent", followed by additional configuration files.',
+    'The YAML output is itself a valid configuration. Keys, tokens and plugin options are redacted.',
   ],
   argument: 'file',
   flags: {
     ...agentFlagTable,
     format: choice('FORMAT', '"yaml" or "json".', ['yaml', 'json']),
-    'show-secrets': bool('Show encrypt_key, rpc_auth and the options of plugins.', false),
+    'show-secrets': bool('Show encrypt_key, rpc_auth and plugin options.', false),
   },
   examples: [
-    ['tserf config show /etc/serf', 'The configuration that results from these files.'],
-    ['tserf config show -config-file=web.yaml -tag role=db -format=json', 'Files and flags.'],
+    ['tserf config show /etc/serf', 'Show the effective configuration of a directory.'],
+    [
+      'tserf config show -config-file=web.yaml -tag role=db -format=json',
+      'Combine a file with flags.',
+    ],
   ],
   async run(context) {
     const { flags, args, io } = context;
@@ -110,12 +116,12 @@ const configShow = defineCommand({
 export const command = defineCommandGroup({
   name: 'config',
   description:
-    'Checks and shows configuration files, without starting an agent. Files of Serf can be used, too.',
+    'Checks and shows configuration files, without starting an agent. Serf configuration files are supported.',
   commands: commandTable({
-    check: ['Checks configuration files and reports all mistakes', async () => configCheck],
+    check: ['Checks configuration files and reports all errors', async () => configCheck],
     schema: ['Prints the JSON Schema of the configuration, for editors', async () => configSchema],
     show: [
-      'Prints the resulting configuration, with the origin of each value',
+      'Prints the effective configuration, with the origin of each value',
       async () => configShow,
     ],
   }),

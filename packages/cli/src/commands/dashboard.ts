@@ -20,40 +20,49 @@ import { isLoopback, joinHostPort, parsePort, pause, splitHostPort } from '@tser
 /** How long a browser may take to start. */
 const browserMs = 10_000;
 
-/** All that the page can use. A stolen address must not give the encryption key. */
-const pageRights = ['read', 'monitor', 'event', 'query', 'plugin:deploy', 'plugin:config-push'];
+/**
+ * Only the permissions that the dashboard needs. A leaked URL must not expose the encryption key.
+ */
+const dashboardPermissions = [
+  'read',
+  'monitor',
+  'event',
+  'query',
+  'plugin:deploy',
+  'plugin:config-push',
+];
 
 export const command = defineAgentCommand({
   usage: 'dashboard [options]',
   description:
-    'Prints the address of the web page of an agent, and opens it in a browser. The address contains a temporary token, so do not pass it on. The agent needs the setting http_addr. With -rpc-addr=ssh://…, the command forwards the page until Ctrl-C.',
+    'Prints the dashboard URL and opens it in a browser. The URL contains a temporary token, so do not share it. The agent must have http_addr set. With -rpc-addr=ssh://…, the command tunnels the dashboard until Ctrl-C.',
   flags: {
-    open: bool('Open a browser, if this is a terminal on a desktop.', true),
-    ttl: duration('DURATION', 'How long the address works: 24h at most.', 12 * 3_600_000),
+    open: bool('Open a browser when run in a desktop terminal.', true),
+    ttl: duration('DURATION', 'How long the URL is valid, at most 24h.', 12 * 3_600_000),
   },
-  examples: [['tserf dashboard -open=false -ttl=1h', 'Only print an address, for one hour.']],
+  examples: [['tserf dashboard -open=false -ttl=1h', 'Only print a URL, valid for one hour.']],
   failure: 'Error opening the dashboard',
   async run(context, client) {
     const { flags, io } = context;
     const address = (await client.stats())['http']?.['address'];
     if (address === undefined)
       throw new CommandError(
-        'this agent serves no page: add "http_addr: 127.0.0.1:7380" to its configuration, and restart it',
+        'this agent does not serve the dashboard: add "http_addr: 127.0.0.1:7380" to its configuration, and restart it',
       );
     const { host, port } = splitHostPort(address);
-    const isEverywhere = host === '0.0.0.0' || host === '::';
+    const isWildcard = host === '0.0.0.0' || host === '::';
     const { address: rpcAddress, replyTimeoutMs } = rpcTarget(flags, io.env);
     const { token } = await client
-      .temporaryToken({ permissions: pageRights, ttlMs: flags.ttl })
-      // A client with fewer rights passes on its own.
+      .temporaryToken({ permissions: dashboardPermissions, ttlMs: flags.ttl })
+      // A client that lacks some of them delegates the permissions it has.
       .catch(() => client.temporaryToken({ ttlMs: flags.ttl }));
     const fragment = `#token=${encodeURIComponent(token)}`;
     if (isSshAddress(rpcAddress)) {
       await client.close();
       return serveThroughSsh(context, { address: rpcAddress, timeoutMs: replyTimeoutMs, fragment });
     }
-    const shown = isEverywhere ? hostOf(rpcAddress) : host;
-    const name = newName(host);
+    const shown = isWildcard ? hostOf(rpcAddress) : host;
+    const name = freshHostName(host);
     const { origin } = new URL(`http://${joinHostPort(name ?? shown, parsePort(port))}`);
     const url = `${origin}/${fragment}`;
     printResult(context, url, { url });
@@ -70,7 +79,7 @@ export const command = defineAgentCommand({
   },
 });
 
-/** Forwards the page to a port of this machine until a signal arrives or the token expires. */
+/** Forwards the dashboard to a local port until a signal arrives or the token expires. */
 async function serveThroughSsh(
   context: FormatContext & { readonly flags: { readonly open: boolean; readonly ttl: number } },
   { address, timeoutMs, fragment }: { address: SshAddress; timeoutMs: number; fragment: string },
@@ -80,7 +89,8 @@ async function serveThroughSsh(
   const stopping = new AbortController();
   const ignoreSignals = onStopSignal(io, () => stopping.abort());
   try {
-    // The port is random, so nothing that an earlier listener has left in the browser applies to it.
+    // The port is random, so browser state left by a previous listener does not apply to this
+    // origin.
     const url = `http://127.0.0.1:${forwarding.port}/${fragment}`;
     printResult(context, url, { url });
     printLine(io.stderr, 'Forwarding the dashboard through SSH. Press Ctrl-C to stop.');
@@ -97,37 +107,41 @@ async function serveThroughSsh(
 }
 
 /**
- * A user who has had the port while the agent was stopped may have left a service worker or cached files in the browser. They do not
- * apply to a new name. Browsers know that it means 127.0.0.1 and ::1, except Safari.
+ * Returns a fresh `.localhost` host name. Another user who bound the port while the agent was
+ * stopped may have left a service worker or cached files in the browser, and a new origin escapes
+ * those. All browsers except Safari resolve such names to 127.0.0.1 and ::1.
  */
-function newName(host: string): string | undefined {
+function freshHostName(host: string): string | undefined {
   const isPossible = ['127.0.0.1', '::1'].includes(host) && process.platform !== 'darwin';
   return isPossible ? `tserf-${randomBytes(6).toString('hex')}.localhost` : undefined;
 }
 
-/** The address may also be the path of a socket. */
+/** Returns the host of the RPC address, or loopback if the address is a socket path. */
 function hostOf(rpcAddress: string | undefined): string {
   return (rpcAddress && !rpcAddress.includes('/') && splitHostPort(rpcAddress).host) || '127.0.0.1';
 }
 
-/** Other users can read the arguments of a program. So the browser gets a private file, which leads to the address. */
+/**
+ * Other users can read a process's arguments, so the browser opens a private file that redirects to
+ * the URL.
+ */
 async function openBrowser(url: string, io: Io): Promise<void> {
   const desktop = io.env['DISPLAY'] || io.env['WAYLAND_DISPLAY'] ? 'xdg-open' : undefined;
-  const program = { darwin: 'open', win32: 'explorer' }[process.platform as string] ?? desktop;
-  if (program === undefined) return;
+  const opener = { darwin: 'open', win32: 'explorer' }[process.platform as string] ?? desktop;
+  if (opener === undefined) return;
   const dir = await mkdtemp(join(tmpdir(), 'tserf-'));
   const file = join(dir, 'dashboard.html');
-  const ending = new AbortController();
-  const ignoreSignal = io.onSignal('SIGINT', () => ending.abort());
+  const aborter = new AbortController();
+  const ignoreSignal = io.onSignal('SIGINT', () => aborter.abort());
   try {
     await writeFile(
       file,
       `<meta http-equiv="refresh" content="0;url=${url.replaceAll('"', '%22')}">`,
     );
-    printLine(io.stderr, 'Opening a browser. If it shows no dashboard, use the address above.');
-    const browser = spawn(program, [file], { stdio: 'ignore', detached: true });
-    browser.once('error', () => ending.abort()).unref();
-    await pause(browserMs, ending.signal);
+    printLine(io.stderr, 'Opening a browser. If the dashboard does not appear, use the URL above.');
+    const browser = spawn(opener, [file], { stdio: 'ignore', detached: true });
+    browser.once('error', () => aborter.abort()).unref();
+    await pause(browserMs, aborter.signal);
   } finally {
     ignoreSignal();
     await rm(dir, { recursive: true });

@@ -4,16 +4,16 @@ import { findPorts } from '../dev/ports.js';
 import { DevSession } from '../dev/session.js';
 
 /** One for each of the keys 1 to 9. */
-const MOST_NODES = 9;
+const MAX_NODES = 9;
 
 export const command = defineCommand({
   usage: 'dev [options]',
   description: [
-    'Runs a small cluster in this terminal and shows its members and events live, here and on a web page. The agents are real and listen on 127.0.0.1, so other terminals and your application can use them.',
-    'The keys 1 to 9 crash an agent or start it again. Ctrl-C stops all agents.',
+    'Runs a small cluster in this terminal and shows its members and events live, here and in the dashboard. The agents are real and listen on 127.0.0.1, so other terminals and your application can use them.',
+    'The keys 1 to 9 crash or restart an agent. Ctrl-C stops all agents.',
   ],
   flags: {
-    nodes: integer('N', `Number of agents, 1 to ${MOST_NODES}.`, 3),
+    nodes: integer('N', `Number of agents, 1 to ${MAX_NODES}.`, 3),
     'gossip-port': integer(
       'PORT',
       'Gossip port of the first agent. The other agents use the next ports.',
@@ -21,7 +21,7 @@ export const command = defineCommand({
     ),
     'rpc-port': integer(
       'PORT',
-      'RPC port of the first agent. When a port is in use, all move up by ten.',
+      'RPC port of the first agent. If a port is in use, the whole range shifts up by ten.',
       7373,
     ),
     'http-port': integer('PORT', 'Port of the dashboard, which the first agent serves.', 7380),
@@ -30,8 +30,8 @@ export const command = defineCommand({
       'Timing: "lan", "wan" or "local". With "lan" it takes longer to detect a crash.',
       ['local', 'lan', 'wan'],
     ),
-    use: text('PLUGIN', 'A handler plugin for all agents. A file is loaded again when it changes.'),
-    plain: bool('Print lines instead of drawing a screen.', false),
+    use: text('PLUGIN', 'A handler plugin for all agents. A file is reloaded when it changes.'),
+    plain: bool('Print plain lines instead of the full-screen view.', false),
   },
   examples: [
     ['tserf dev', 'Run three agents. The screen shows what to try.'],
@@ -39,7 +39,7 @@ export const command = defineCommand({
     ['tserf dev -nodes=5 -profile=lan', 'Run five agents with the timing of a real network.'],
   ],
   check({ flags: { nodes, 'gossip-port': gossip, 'rpc-port': rpc, 'http-port': http } }) {
-    if (nodes < 1 || nodes > MOST_NODES) return `-nodes must be from 1 to ${MOST_NODES}`;
+    if (nodes < 1 || nodes > MAX_NODES) return `-nodes must be from 1 to ${MAX_NODES}`;
     return [gossip, rpc, http].some((port) => port < 1 || port + nodes > 65_536)
       ? 'the ports of all agents must be between 1 and 65535'
       : undefined;
@@ -48,7 +48,7 @@ export const command = defineCommand({
     const { nodes: count, profile, plain: isPlain, use } = flags;
     const gossipPort = await findPorts(flags['gossip-port'], count);
     const rpcPort = await findPorts(flags['rpc-port'], count);
-    // The agents have not opened their ports yet, and the screen suggests the next one for another member.
+    // These ports are not bound yet, and the screen suggests the next one for an additional member.
     const isPlanned = (port: number) =>
       [gossipPort, rpcPort].some((first) => port >= first && port <= first + count);
     let httpPort = await findPorts(flags['http-port'], 1);

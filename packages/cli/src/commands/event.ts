@@ -16,17 +16,17 @@ import {
 } from '@tserf/command';
 import { onlyTserf, pause, targetedEvent } from '@tserf/core/internal';
 import { payloadFlag, readPayload } from './payload.js';
-import { eachUpdate } from './query-updates.js';
+import { streamUpdates } from './query-updates.js';
 import { isSigned, signFlags, signPayload } from './sign-payload.js';
 
 const flags = {
   ...toFlag,
   wait: bool(
-    'Wait until the handlers have finished, for ten minutes at most, and show the result of each member. Fails if a handler fails, or if there is none.',
+    'Wait until the handlers have finished, for up to ten minutes, and show the result from each member. Fails if a handler fails or no handler runs.',
     false,
   ),
   coalesce: bool(
-    'Let handlers see only the newest of several events with this name that follow another one within a second. Default: true; false with -to, -wait and -sign.',
+    'When events with this name arrive within a second of each other, let handlers skip all but the newest. Default: true; false with -to, -wait and -sign.',
     true,
   ),
   ...signFlags,
@@ -44,8 +44,8 @@ interface Event {
 export const command = defineCommand({
   usage: 'event [options] name [payload]',
   description: [
-    'Sends a user event to all members of the cluster, or to those that -to selects, except members that run Serf. The agents run their event handlers for it, and pass it on to "tserf monitor" and other RPC clients.',
-    'Name and payload together may have about 500 bytes, unless the agents are configured otherwise.',
+    'Sends a user event to all members of the cluster, or to the tserf members selected by -to (Serf members never receive targeted events). Agents run their event handlers and forward it to "tserf monitor" and other RPC clients.',
+    'The name and payload together are limited to about 500 bytes, unless the agents are configured otherwise.',
   ],
   flags,
   hasPayload: true,
@@ -65,7 +65,7 @@ export const command = defineCommand({
         payload = await signPayload(context, client, command, payload);
       }
       if (flags.wait) return sendAndWait({ name, payload }, client, context);
-      if (isForSome(context)) return sendToSome({ name, payload }, client, context);
+      if (isTargeted(context)) return sendTargeted({ name, payload }, client, context);
       const { coalesce } = flags;
       await client.event(name, payload, { coalesce });
       const text = `Event '${name}' dispatched! Coalescing enabled: ${coalesce}`;
@@ -74,28 +74,41 @@ export const command = defineCommand({
   },
 });
 
-/** A signed event is too large for a user event of Serf, whose handlers could not read it either. */
-function isForSome({ flags }: EventContext): boolean {
+/**
+ * Signed events are always sent as targeted events: they are too large for a Serf user event, and
+ * Serf's handlers could not read them.
+ */
+function isTargeted({ flags }: EventContext): boolean {
   return Object.keys(flags.to).length > 0 || isSigned(flags);
 }
 
-/** The members that `-to` selects, and the filters of a query to them that members with Serf skip. */
-async function findTserf(client: RpcClient, to: EventContext['flags']['to']) {
+/**
+ * Returns the members selected by `-to`, and query filters that reach them but exclude Serf
+ * members.
+ */
+async function findTserfTargets(client: RpcClient, to: EventContext['flags']['to']) {
   const { names, filters } = await findTargets(client, to);
   const filterTags = { ...filters.filterTags, ...onlyTserf };
   return { missing: new Set(names), filters: { ...filters, filterTags } };
 }
 
-/** Sends an event to the members that `-to` selects, and prints who received it. Fails if no member did. */
-async function sendToSome(event: Event, client: RpcClient, context: EventContext): Promise<number> {
+/**
+ * Sends an event to the members that `-to` selects, and prints who received it. Fails if no member
+ * did.
+ */
+async function sendTargeted(
+  event: Event,
+  client: RpcClient,
+  context: EventContext,
+): Promise<number> {
   const { name, payload } = event;
-  const { missing, filters } = await findTserf(client, context.flags.to);
+  const { missing, filters } = await findTserfTargets(client, context.flags.to);
   const received: string[] = [];
   const ask = () =>
     client.query(targetedEvent(name).name, payload, { ...filters, requestAck: true });
-  const end = await eachUpdate(ask, client, context.io, {
-    begin: () => printText(context, `Event '${name}' dispatched`),
-    take({ from }) {
+  const end = await streamUpdates(ask, client, context.io, {
+    onStart: () => printText(context, `Event '${name}' dispatched`),
+    onUpdate({ from }) {
       received.push(from);
       missing.delete(from);
       printText(context, `Received by '${showValue(from)}'`);
@@ -104,19 +117,22 @@ async function sendToSome(event: Event, client: RpcClient, context: EventContext
   });
   if (end === 'interrupted') return 1;
   for (const node of missing)
-    printText(context, `Not received by '${showValue(node)}': ${silence}`);
+    printText(context, `Not received by '${showValue(node)}': ${noResponseReason}`);
   printResult(context, undefined, { name, received, missing: [...missing] });
   if (received.length > 0) return 0;
   return printFailure(context.io, 'Error sending event', 'no member received it');
 }
 
-const silence = 'it runs Serf or did not answer';
+const noResponseReason = 'it runs Serf or did not respond';
 
-/** How long the members may take to answer that they will report. */
+/** How long to wait for members to acknowledge the subscription to results. */
 const readyMs = 2_000;
-const longestWaitMs = 600_000;
+const maxWaitMs = 600_000;
 
-/** Asks the members to report on the next event of this name, sends it, and prints what their handlers have done. */
+/**
+ * Subscribes to the handler results for the next event with this name, sends the event, and prints
+ * the results.
+ */
 async function sendAndWait(
   event: Event,
   client: RpcClient,
@@ -124,11 +140,11 @@ async function sendAndWait(
 ): Promise<number> {
   const { name, payload } = event;
   const { eventResultsQuery, parseEventResults } = await import('@tserf/client/protocol');
-  const { missing, filters } = await findTserf(client, context.flags.to);
+  const { missing, filters } = await findTserfTargets(client, context.flags.to);
   const reports = await client.query(eventResultsQuery, Buffer.from(name), {
     ...filters,
     requestAck: true,
-    timeoutMs: longestWaitMs,
+    timeoutMs: maxWaitMs,
   });
   const busy = new Set<string>();
   const results = new Map<string, readonly EventResult[]>();
@@ -155,14 +171,15 @@ async function sendAndWait(
   };
   const send = async () => {
     await pause(readyMs, allReady.signal);
-    if (isForSome(context)) await client.query(targetedEvent(name).name, payload, filters);
+    if (isTargeted(context)) await client.query(targetedEvent(name).name, payload, filters);
     else await client.event(name, payload, { coalesce: false });
     printText(context, `Event '${name}' dispatched`);
     if (busy.size === 0) await reports.stop();
   };
   await Promise.all([read(), send()]);
 
-  for (const node of missing) printText(context, `${showValue(node)}: no result, ${silence}`);
+  for (const node of missing)
+    printText(context, `${showValue(node)}: no result, ${noResponseReason}`);
   for (const node of busy) printText(context, `${showValue(node)}: no result after ten minutes`);
   const all = [...results.values()].flat();
   const json = [...results].map(([node, handlers]) => ({

@@ -3,12 +3,15 @@ import { bool, defineAgentCommand, showValue } from '@tserf/command';
 export const command = defineAgentCommand({
   usage: 'force-leave [options] name',
   description: [
-    'Marks a failed member as left, so that the cluster stops trying to reach it. Neither it nor a member that has shut down is missed afterwards. A member that is alive rejoins at once: use "tserf leave" on its own agent instead.',
+    'Marks a failed member as left, so that the cluster stops trying to reach it. The member, whether failed or shut down, is no longer reported as missing. A live member rejoins immediately, so use "tserf leave" on its own agent instead.',
     'Prints nothing on success, even when there is no such member.',
   ],
   argument: 'node',
   flags: {
-    prune: bool('Remove the member from the list at once, instead of listing it as left.', false),
+    prune: bool(
+      'Remove the member from the list immediately, instead of listing it as left.',
+      false,
+    ),
   },
   examples: [['tserf force-leave -prune web-7', 'Remove a machine that will not come back.']],
   failure: 'Error force leaving',

@@ -17,7 +17,10 @@ export const command = defineAgentCommand({
   },
 });
 
-/** Each section's name, then its values. Like Serf, trims blanks at the end of the last tag. */
+/**
+ * Formats each section's name followed by its values. Like Serf, trims trailing whitespace from the
+ * last tag.
+ */
 function formatText(stats: Sections): string {
   const lines: string[] = [];
   for (const [section, values] of sortedEntries(stats)) {

@@ -36,7 +36,7 @@ import { isPackaged, textOf, writeSetup } from '../init/write-setup.js';
 const initFlags = {
   'trust-domain': text(
     'NAME',
-    'The name of the new cluster, such as production. Each of your clusters needs its own. Default: a random one.',
+    'The name of the new cluster, such as production. Use a different name for each cluster. Default: a random name.',
   ),
   operator: list(
     'FILE',
@@ -45,14 +45,17 @@ const initFlags = {
   join: bool('Join a cluster: read its invitation from standard input.', false),
   'dry-run': bool('With -join: only show what the invitation grants.', false),
   'replace-key': bool(
-    'With -join, on a member that has missed a key rotation: take the key of the invitation.',
+    'With -join, on a member that has missed a key rotation: adopt the key from the invitation.',
     false,
   ),
   bind: text(
     'ADDR',
-    'The address at which the other members reach this machine. Default: a private one; with -join, the one that leads to the cluster.',
+    'The address at which the other members reach this machine. Default: a private address; with -join, the one that routes to the cluster.',
   ),
-  'config-dir': text('DIR', 'Where to write. Default: /etc/tserf for root, else ~/.config/tserf.'),
+  'config-dir': text(
+    'DIR',
+    'Directory to write to. Default: /etc/tserf for root, otherwise ~/.config/tserf.',
+  ),
   ...formatFlag,
 } satisfies FlagTable;
 
@@ -61,11 +64,11 @@ type Context = CommandContext<typeof initFlags>;
 export const command = defineCommand({
   usage: 'init [options]',
   description: [
-    'Sets up the first machine of a cluster: writes agent.yaml, a keyring with a new encryption key, the file "operators" with your SSH keys, and config-push.yaml, which lets you push changes of that file. Then it prints the command that sets up each further machine.',
-    "It never replaces a file that somebody has changed. On a machine that is set up, it prints that command again, with the current key and operators. For the service, it also signs the node's key for secrets with the SSH host key, each time.",
+    'Sets up the first machine of a cluster: writes agent.yaml, a keyring with a new encryption key, the file "operators" with your SSH keys, and config-push.yaml, which lets you push changes to that file. Then it prints the command to run on each additional machine.',
+    "It never overwrites a file that has been edited. On a machine that is already set up, it prints that command again, with the current key and operators. When setting up the system service, every run also signs the node's secrets key with the SSH host key.",
   ],
   flags: initFlags,
-  // Without the argument, which may contain the key.
+  // Don't echo the argument: it may contain the key.
   explainExtra: () => 'unexpected argument (to join: echo INVITATION | tserf init -join)',
   examples: [
     ['tserf init -trust-domain=production', 'Create a cluster.'],
@@ -98,7 +101,8 @@ async function init(context: Context): Promise<Result> {
     : undefined;
   if (invited && flags['dry-run']) return describe(invited);
 
-  // Only `readConfig`, which loads no plugin: this may run as root, on files that the service can write.
+  // `readConfig` loads no plugins, which matters because this may run as root on files that the
+  // service can write.
   const { readConfig } = await import('@tserf/agent');
   let written = await setUp(context, dir, invited);
   const config = await readConfig({ configPaths: [dir] });
@@ -106,7 +110,7 @@ async function init(context: Context): Promise<Result> {
   const { name } = invitation;
   if ((invited?.name ?? (flags['trust-domain'] || name)) !== name)
     throw new CommandError(
-      `${dir} is set up for another cluster, '${name}' (to start over, move its files away)`,
+      `${dir} is set up for another cluster, '${name}' (to start over, move its files elsewhere)`,
     );
   if (invited && invited.key !== invitation.key)
     written = [await replaceKey(context, config, invited, user)];
@@ -117,7 +121,7 @@ async function init(context: Context): Promise<Result> {
   return print(context, dir, written, current, user && (await signNodeKey(config, user)));
 }
 
-/** Writes the files of a new member, unless the directory has them. Returns their names. */
+/** Writes a new member's files, unless the directory is already set up. Returns their names. */
 async function setUp(
   context: Context,
   dir: string,
@@ -129,16 +133,16 @@ async function setUp(
   if (hasKey && !(await isPackaged(join(dir, 'agent.yaml')))) return [];
 
   const { bind } = context.flags;
-  const wanted = invited ?? (await newCluster(context, dir));
-  const own = bind ? { address: bind } : await ownAddress(wanted.join[0]);
-  // Both throw at mistakes, before anything is written.
-  const { text } = describe(wanted);
+  const invitation = invited ?? (await newCluster(context, dir));
+  const own = bind ? { address: bind } : await ownAddress(invitation.join[0]);
+  // Both calls throw on invalid input, before anything is written.
+  const { text } = describe(invitation);
   await resolveConfig({ bind: own.address }, () => {});
   if (invited) printText(context, `${text}\n`);
-  return writeSetup(dir, wanted, own, before);
+  return writeSetup(dir, invitation, own, before);
 }
 
-/** What a machine trusts if it accepts an invitation. */
+/** Describes what a machine will trust if it accepts the invitation. */
 function describe({ name, join, trust }: Invitation): Result & { readonly text: string } {
   const operators = grantsOf(trust);
   const text = [
@@ -149,7 +153,10 @@ function describe({ name, join, trust }: Invitation): Result & { readonly text: 
   return { text, json: toJson({ trustDomain: name, join, operators }) };
 }
 
-/** Only on request, because a script that repeats an old invitation would undo a rotation. Returns the path of the keyring file. */
+/**
+ * Requires `-replace-key`, because a script that replays an old invitation would otherwise undo a
+ * rotation. Returns the path of the keyring file.
+ */
 async function replaceKey(
   { flags }: Context,
   { keyringFile }: AgentConfig,
@@ -158,17 +165,17 @@ async function replaceKey(
 ): Promise<string> {
   if (!flags['replace-key'])
     throw new CommandError(
-      'this machine has another key than the invitation, so nothing was changed (if the invitation is new and this machine has missed a key rotation, add -replace-key)',
+      "the invitation's key differs from this machine's key, so nothing was changed (if the invitation is new and this machine has missed a key rotation, add -replace-key)",
     );
   if (!keyringFile)
-    throw new CommandError('-replace-key needs the setting keyring_file, not encrypt_key');
+    throw new CommandError('-replace-key requires keyring_file instead of encrypt_key');
   await writeKeyring(keyringFile, key, user);
   return keyringFile;
 }
 
 async function newCluster({ flags, io }: Context, dir: string): Promise<Invitation> {
   const prepared = flags.operator.length > 0 ? undefined : await textOf(join(dir, 'operators'));
-  // With a stamp, later edits by hand can be told from the first contents.
+  // The stamp makes later manual edits detectable.
   const stamped = (content: string) => withStamp(content, 'edited', Date.now());
   return {
     name: flags['trust-domain'] || `cluster-${randomBytes(4).toString('hex')}`,
@@ -181,17 +188,17 @@ async function newCluster({ flags, io }: Context, dir: string): Promise<Invitati
   };
 }
 
-/** The invitation follows the files, so it has the current key and operators. */
+/** Builds the invitation from the files on disk, so it carries the current key and operators. */
 async function invitationOf(config: AgentConfig, dir: string): Promise<Invitation> {
   const { operators, revokedKeys, trustDomain: name } = config;
   const key = await primaryKey(config, serviceUser(dir));
   if (!key || !operators || !name || config.cluster)
     throw new CommandError(
-      `${dir} was set up by hand: copy its files to further machines (docs/guides/operators.md tells how to add operators)`,
+      `${dir} was set up by hand: copy its files to the other machines (docs/guides/operators.md explains how to add operators)`,
     );
   const files = { operators, revokedKeys };
   const trust = await asUser(serviceUser(dir), async () => {
-    // Before the stamps are renewed, which changes the numbers of lines.
+    // Validate first: renewing the stamps shifts the line numbers in errors.
     parseTrust(await readTrustFiles(files), files);
     return readStampedFiles(files);
   });
@@ -211,29 +218,29 @@ function print(
   const isService = serviceUser(dir) !== undefined;
   const start = isService ? 'systemctl restart tserf' : `tserf agent -config-dir=${shellPath(dir)}`;
   const invitation = encodeInvitation(about);
-  // Other users can read the arguments of a program, but echo is a part of the shell.
+  // Other users can read a process's arguments, but `echo` is a shell builtin.
   const next = `echo ${invitation} | tserf init -join${isService ? ` && ${start}` : ''}`;
   const operators = grantsOf(about.trust);
   const isDescribed = context.flags.join && written.includes('agent.yaml');
   const lines = [
     written.length > 0
       ? `Wrote ${written.join(', ')}${written.every(isAbsolute) ? '' : ` in ${dir}`}`
-      : `${dir} is set up already; its files were not changed${context.flags.bind ? " (for another address, edit 'bind' in agent.yaml)" : ''}`,
+      : `${dir} is already set up; its files were not changed${context.flags.bind ? " (for another address, edit 'bind' in agent.yaml)" : ''}`,
     `  Cluster:  ${showValue(about.name)}`,
     `  Address:  ${about.join[0]}`,
     ...(isDescribed ? [] : operators.map((grant) => `  Operator: ${grantText(grant)}`)),
     ...(secrets ? [`  Secrets:  ${secrets}`] : []),
-    ...(written.length > 0 ? [`\nThis starts the agent with these files:\n  ${start}`] : []),
+    ...(written.length > 0 ? [`\nTo start the agent with these files:\n  ${start}`] : []),
   ];
   if (!context.flags.join)
     lines.push(
-      `\nRun this${isService ? ' as root' : ''} on each further machine. It contains the key of the cluster, so keep it secret:\n  ${next}`,
+      `\nRun this${isService ? ' as root' : ''} on each additional machine. It contains the cluster key, so keep it secret:\n  ${next}`,
     );
   const json = toJson({ dir, written, operators, invitation, start, next });
   return { text: showText(lines.join('\n')), json, note: showText(windowsNotes(dir).join('\n')) };
 }
 
-/** What the setup cannot do on Windows. */
+/** Returns notes about the limitations of the setup on Windows. */
 function windowsNotes(dir: string): string[] {
   if (process.platform !== 'win32') return [];
   const notes = [
@@ -242,7 +249,7 @@ function windowsNotes(dir: string): string[] {
   const { homedir, username } = userInfo();
   if (!dir.toLowerCase().startsWith(homedir.toLowerCase() + sep))
     notes.push(
-      `Warning: outside of your profile, other users may be able to read the key and change the files. To prevent that:\n  icacls ${shellPath(dir)} /inheritance:r /grant:r "${username}:(OI)(CI)F"`,
+      `Warning: outside your profile, other users may be able to read the key and change the files. To prevent that:\n  icacls ${shellPath(dir)} /inheritance:r /grant:r "${username}:(OI)(CI)F"`,
     );
   return notes;
 }

@@ -5,11 +5,11 @@ import { joinHostPort } from '@tserf/core/internal';
 export const command = defineAgentCommand({
   usage: 'join [options] address ...',
   description:
-    'Makes the agent join the cluster that the members at these addresses belong to. One member that answers is enough; give several in case one is down.',
+    'Makes the agent join the cluster that the members at these addresses belong to. One reachable member is enough; give several in case one is down.',
   flags: { replay: bool('Also deliver user events from before the join.', false) },
   examples: [
     ['tserf join 10.0.0.5 10.0.0.6:7946', 'Contact two members. The default port is 7946.'],
-    ["tserf join 'provider=dns name=seeds.example.com'", 'Contact the members that DNS knows.'],
+    ["tserf join 'provider=dns name=seeds.example.com'", 'Find members through DNS.'],
   ],
   failure: 'Error joining the cluster',
   async run({ args, flags }, client) {
@@ -22,14 +22,16 @@ export const command = defineAgentCommand({
 });
 
 /**
- * Replaces addresses such as `provider=aws …` by those of the members that they find, except for the agent itself. The command
- * line asks the provider, because agents must not run files that a client names. Rejects with a `ProviderError`.
+ * Resolves addresses such as `provider=aws …` to member addresses, excluding the agent's own. The
+ * CLI runs the provider because an agent must not execute files named by a client.
+ *
+ * @throws {ProviderError}
  */
 async function findMembers(
   client: RpcClient,
   addresses: readonly string[],
 ): Promise<readonly string[]> {
-  // It takes longer to load than the rest of the command.
+  // Imported lazily, because loading it takes longer than the rest of the command.
   const { findAddresses, isProviderAddress, ProviderError } = await import('@tserf/agent');
   const stray = addresses.find((text) => text.includes('=') && !isProviderAddress(text));
   if (stray !== undefined)
@@ -46,7 +48,7 @@ async function findMembers(
   return found.flat();
 }
 
-/** The address of the agent, with and without its port. */
+/** Returns the agent's address, with and without its port. */
 async function ownAddresses(client: RpcClient): Promise<readonly string[]> {
   const { agent } = await client.stats();
   const self = (await client.members()).find(({ name }) => name === agent?.['name']);

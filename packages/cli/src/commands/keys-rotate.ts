@@ -8,17 +8,17 @@ import {
   toJson,
 } from '@tserf/command';
 import { askKeyStorage } from '../keys/key-storage.js';
-import { findRisks, needsOf, type Risk, riskText } from '../keys/risks.js';
+import { findRisks, type Risk, requirementOf, riskText } from '../keys/risks.js';
 import { rotateKey } from '../keys/rotation.js';
 
 export const command = defineAgentCommand({
   usage: 'keys rotate [options]',
   description: [
-    'Replaces the gossip key: installs a new one on all members, switches to it, and removes all others. It stops if a member does not confirm a step, and names the members that would miss the change or lose it at a restart. It is safe to interrupt and to repeat.',
-    'The new key travels encrypted with the old one. If that was stolen, first shut the thief out of the network.',
+    'Replaces the gossip key: installs a new one on all members, switches to it, and removes all others. It stops if a member does not confirm a step, and names the members that would miss the change or lose it at a restart. It is safe to interrupt and to rerun.',
+    'The new key is sent encrypted with the old one. If the old key was stolen, cut off the attacker from the network first.',
   ],
   flags: {
-    force: bool('Rotate although members have failed, or have no keyring file.', false),
+    force: bool('Rotate even if members have failed or have no keyring file.', false),
   },
   examples: [
     ['tserf keys rotate', 'Replace the key. Earlier invitations stop working.'],
@@ -29,7 +29,7 @@ export const command = defineAgentCommand({
     const members = await client.members();
     const risks = findRisks(members, await askKeyStorage(client));
     refuseRisks(risks, context.flags.force);
-    // Before the first step, so that an interrupted rotation has named them too.
+    // Warn before the first step, so the warnings appear even if the rotation is interrupted.
     for (const risk of risks) printLine(context.io.stderr, `Warning: ${riskText(risk)}`);
 
     const nodes = members.filter(({ status }) => status === 'alive').map(({ name }) => name);
@@ -44,8 +44,8 @@ export const command = defineAgentCommand({
 });
 
 function refuseRisks(risks: readonly Risk[], isForced: boolean): void {
-  const needsRepair = risks.some((risk) => needsOf(risk) === 'repair');
-  const needsForce = risks.some((risk) => needsOf(risk) === 'force');
+  const needsRepair = risks.some((risk) => requirementOf(risk) === 'repair');
+  const needsForce = risks.some((risk) => requirementOf(risk) === 'force');
   if (!needsRepair && (isForced || !needsForce)) return;
   const lines = [
     'these members would miss or lose the new key:',

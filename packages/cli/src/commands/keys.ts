@@ -22,7 +22,7 @@ import { askKeyStorage } from '../keys/key-storage.js';
 import { findRisks, riskText } from '../keys/risks.js';
 
 const flags = {
-  install: text('KEY', 'Add a key on all members. They start to use it after -use.', ''),
+  install: text('KEY', 'Add a key on all members. They encrypt with it only after -use.', ''),
   use: text('KEY', 'Make an installed key the primary key, which encrypts messages.', ''),
   remove: text('KEY', 'Remove a key from all members. The primary key cannot be removed.', ''),
   list: bool('List all keys, with the number of members that have each.', false),
@@ -31,8 +31,8 @@ const flags = {
 
 type KeysContext = AgentContext<typeof flags>;
 
-/** What Serf prints for each operation, by its flag. */
-const texts = {
+/** Serf's output for each operation, keyed by flag. */
+const serfOutput = {
   list: {
     start: 'Asking all members for installed keys...',
     success: 'Keys gathered, listing cluster keys...',
@@ -55,29 +55,34 @@ const texts = {
   },
 };
 
-type Operation = keyof typeof texts;
+type Operation = keyof typeof serfOutput;
 
-const operations = Object.keys(texts) as Operation[];
+const operations = Object.keys(serfOutput) as Operation[];
 
 const singleStep = defineCommand({
   usage: 'keys [options]',
   description: [
     'Manages the encryption keys for gossip on all members at once. A member may have several keys: it encrypts with the primary key and decrypts with any of them. To change the key step by step, install the new one, check with -list that every member has it, make it the primary key with -use, and remove the old one.',
-    'It is safe to repeat each of these steps.',
+    'Each of these steps is idempotent.',
   ],
   flags,
   examples: [
-    ['tserf keys -install="$KEY" && tserf keys -list', 'Change the key, first half.'],
-    ['tserf keys -use="$KEY" && tserf keys -remove="$OLD_KEY"', 'Change the key, second half.'],
+    ['tserf keys -install="$KEY" && tserf keys -list', 'Step 1: install the new key.'],
+    [
+      'tserf keys -use="$KEY" && tserf keys -remove="$OLD_KEY"',
+      'Step 2: switch keys and remove the old one.',
+    ],
   ],
   check({ flags }) {
     const { length } = operations.filter((name) => flags[name]);
-    if (length === 0) return 'Give -install, -use, -remove or -list.';
-    return length > 1 ? 'Give only one of -install, -use, -remove and -list.' : undefined;
+    if (length === 0) return 'Specify -install, -use, -remove or -list.';
+    return length > 1 ? 'Specify only one of -install, -use, -remove and -list.' : undefined;
   },
   async run(context) {
     const name = operations.find((each) => context.flags[each]) ?? 'list';
-    return withAgent(context, texts[name].failure, (client) => carryOut(name, client, context));
+    return withAgent(context, serfOutput[name].failure, (client) =>
+      runOperation(name, client, context),
+    );
   },
 });
 
@@ -90,13 +95,13 @@ export const command = defineCommandGroup({
   }),
 });
 
-async function carryOut(
+async function runOperation(
   name: Operation,
   client: RpcClient,
   context: KeysContext,
 ): Promise<Outcome> {
   const { flags, io } = context;
-  const { start, success, failure } = texts[name];
+  const { start, success, failure } = serfOutput[name];
   printText(context, `==> ${start}`);
 
   let report: KeyReport;
@@ -109,12 +114,13 @@ async function carryOut(
     printText(context, '');
     return printFailure(io, failure, failureText(error));
   }
-  // Such as a truncated list of keys. On stderr, because Serf does not print these and scripts read stdout.
+  // Notes such as "the key list was truncated" go to stderr, because Serf doesn't print them and
+  // scripts parse stdout.
   for (const [node, message] of sortedEntries(report.messages))
     printLine(io.stderr, `Note: ${showValue(node)}: ${showValue(message)}`);
-  // Only for people, because the question takes seconds where members run Serf.
+  // Interactive use only, because the query takes seconds if any member runs Serf.
   if (name === 'use' && io.stderr.isTTY === true) await warnOfRisks(client, context);
-  // An empty list is also printed.
+  // Print the list even if it is empty.
   if (name === 'list') report = { ...report, keys: report.keys ?? {} };
   return { text: successText(success, report), json: reportJson(report) };
 }

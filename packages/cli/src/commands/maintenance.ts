@@ -24,27 +24,27 @@ import { submitIntent } from '../maintenance/submit.js';
 const start = defineAgentCommand({
   usage: 'maintenance [options] node',
   description: [
-    'Drains a node and silences its alerts for a while, also across reboots. The node may already be off. Repeat the command to change the time.',
-    'Waits for a running rollout, and refuses to take out the last node that serves a service. Needs the role maintenance.NODE@tserf.',
+    'Drains a node and silences its alerts for a set time, even across reboots. The node may already be offline. Run the command again to change the duration.',
+    'Waits for any running rollout, and refuses to drain the last node serving a service. Requires the role maintenance.NODE@tserf.',
   ],
   argument: 'node',
   flags: {
     for: duration('DURATION', 'How long the maintenance lasts from now, up to 720h.', 3_600_000),
-    reason: text('TEXT', 'Why, for your colleagues.'),
+    reason: text('TEXT', 'The reason, shown to other operators.'),
     ...allowDowntimeFlag,
     ...signerFlags,
   },
   examples: [
-    ['tserf maintenance web-2 -for=1h -reason="kernel upgrade"', 'Take web-2 out for an hour.'],
+    ['tserf maintenance web-2 -for=1h -reason="kernel upgrade"', 'Drain web-2 for an hour.'],
   ],
   check({ flags }) {
     if (flags.for < 1_000 || flags.for > maintenanceLimits.durationMs)
       return '-for must be between 1s and 720h';
     if ((flags.reason?.length ?? 0) > maintenanceLimits.reasonLength)
-      return `-reason may have up to ${maintenanceLimits.reasonLength} characters`;
+      return `-reason is limited to ${maintenanceLimits.reasonLength} characters`;
     return undefined;
   },
-  failure: 'Error starting the maintenance',
+  failure: 'Error starting maintenance',
   async run(context, client) {
     const { args, flags } = context;
     const [node = ''] = args;
@@ -58,19 +58,19 @@ const start = defineAgentCommand({
       reason,
       allowDowntime,
     });
-    const isOff = delivery.isDrained === undefined;
+    const isOffline = delivery.isDrained === undefined;
     const isDrained = delivery.isDrained === true && (await waitForDrain(client, node, true));
     if (isDrained) await pause(propagationMs);
     const until = isoTime(delivery.atMs + durationMs) ?? null;
     const liveState = isDrained ? 'It is drained' : 'It is NOT drained';
-    const state = isOff ? 'It is off, and is drained when it returns' : liveState;
+    const state = isOffline ? 'It is offline, and will be drained when it returns' : liveState;
     return resultOf(delivery, {
-      isComplete: isOff || isDrained,
+      isComplete: isOffline || isDrained,
       lines: [
         `${showValue(node)} is in maintenance for ${showDuration(durationMs)}, until ${until?.replace(/\.\d+/, '')}. ${state}.`,
         `To end it early: tserf maintenance end ${showValue(node)}`,
       ],
-      json: { node, until, live: !isOff, drained: isDrained },
+      json: { node, until, live: !isOffline, drained: isDrained },
     });
   },
 });
@@ -78,11 +78,11 @@ const start = defineAgentCommand({
 const end = defineAgentCommand({
   usage: 'maintenance end [options] node',
   description:
-    'Ends the maintenance of a node early. Its healthy services get requests again, and the others cause alerts.',
+    'Takes a node out of maintenance early. Its healthy services receive traffic again, and unhealthy ones trigger alerts.',
   argument: 'node',
   flags: signerFlags,
-  examples: [['tserf maintenance end web-2', 'Put web-2 back.']],
-  failure: 'Error ending the maintenance',
+  examples: [['tserf maintenance end web-2', 'Return web-2 to service.']],
+  failure: 'Error ending maintenance',
   async run(context, client) {
     const [node = ''] = context.args;
     const delivery = await submitIntent(context, client, {
@@ -90,17 +90,17 @@ const end = defineAgentCommand({
       node,
       allowDowntime: false,
     });
-    const isOff = delivery.isDrained === undefined;
+    const isOffline = delivery.isDrained === undefined;
     const isBack = delivery.isDrained === false && (await waitForDrain(client, node, false));
     const liveState = isBack
       ? 'It is no longer drained'
       : 'It is still drained: if that was done by hand, run "tserf tags -delete=drain" there';
     return resultOf(delivery, {
-      isComplete: isOff || isBack,
+      isComplete: isOffline || isBack,
       lines: [
-        `The maintenance of ${showValue(node)} has ended. ${isOff ? 'It is off, and counts as down from now on' : liveState}.`,
+        `The maintenance of ${showValue(node)} has ended. ${isOffline ? 'It is offline, and counts as down from now on' : liveState}.`,
       ],
-      json: { node, live: !isOff, drained: !isOff && !isBack },
+      json: { node, live: !isOffline, drained: !isOffline && !isBack },
     });
   },
 });
@@ -108,8 +108,8 @@ const end = defineAgentCommand({
 const list = defineAgentCommand({
   usage: 'maintenance list [options]',
   description: 'Lists the nodes that are in maintenance or retired.',
-  examples: [['tserf maintenance list', 'See who has taken out which node, and for how long.']],
-  failure: 'Error listing the maintenance',
+  examples: [['tserf maintenance list', 'See who drained which node, and for how long.']],
+  failure: 'Error listing nodes in maintenance',
   async run(_context, client) {
     const records = await client.call(maintenanceProtocol.requests.list, {});
     const rows = records.map((record) => {
@@ -147,9 +147,9 @@ const list = defineAgentCommand({
 
 export const command = defineCommandGroup({
   name: 'maintenance',
-  description: 'To remove a node for good, use "tserf retire".',
+  description: 'To remove a node permanently, use "tserf retire".',
   commands: commandTable({
-    end: ['Ends the maintenance of a node early', async () => end],
+    end: ['Takes a node out of maintenance early', async () => end],
     list: ['Lists the nodes that are in maintenance or retired', async () => list],
   }),
   otherwise: start,

@@ -3,17 +3,17 @@ import { choosePaint } from '@tserf/command/terminal';
 import { formatMembersText } from '../format/members-text.js';
 import { membersJson } from '../format/record-json.js';
 
-/** The tag `down=redis,web`, without the tag behind it. */
+/** Matches a tag such as `down=redis,web`, but not the tag that follows it. */
 const servicesDown = /(?<![\w-])down=[\w.-]+(,[\w.-]+)*(?![\w.=-])/g;
 
 export const command = defineAgentCommand({
   usage: 'members [options]',
   description: [
     'Lists the members that the agent knows, sorted by name, with address, status and tags.',
-    'The filters are regular expressions for the whole value. Put alternatives in parentheses, such as "(web|db)", because the agent only adds "^" and "$" around the pattern.',
+    'The filters are regular expressions that must match the whole value. Put alternatives in parentheses, such as "(web|db)", because the agent only adds "^" and "$" around the pattern.',
   ],
   flags: {
-    detailed: bool('Also show the protocol versions. JSON always has them.', false),
+    detailed: bool('Also show the protocol versions. JSON output always includes them.', false),
     name: text('REGEX', 'Only members whose name matches.', ''),
     role: text('REGEX', 'Deprecated: -tag role=REGEX does the same.', ''),
     status: text(
@@ -34,7 +34,7 @@ export const command = defineAgentCommand({
   async run({ flags, io }, client) {
     if (flags.role !== '')
       printLine(io.stdout, "Deprecation warning: 'Role' has been replaced with 'Tags'");
-    // -role wins over -tag role=….
+    // -role overrides -tag role=….
     const tags = { ...Object.fromEntries(flags.tag), ...(flags.role && { role: flags.role }) };
 
     const { name, status, detailed } = flags;

@@ -16,7 +16,7 @@ import { eventJson } from '../format/record-json.js';
 export const command = defineAgentCommand({
   usage: 'monitor [options]',
   description:
-    "Shows the agent's log and the cluster's events live, after the last lines of the log. Ctrl-C stops it.",
+    "Prints the most recent lines of the agent's log, then streams the log and cluster events until Ctrl-C.",
   flags: {
     'log-level': text('LEVEL', 'Lowest level to show: trace, debug, info, warn or err.', 'INFO', [
       'trace',
@@ -46,7 +46,7 @@ export const command = defineAgentCommand({
   },
 });
 
-/** Prints log and events until Ctrl-C (exit code 0) or until the agent ends (1). */
+/** Prints the log and events until Ctrl-C (exit code 0) or until the agent exits (1). */
 async function watch(
   events: RecordSource<EventRecord>,
   log: RecordSource<string>,
@@ -56,7 +56,7 @@ async function watch(
   let isStopped = false;
   const ignoreSignal = io.onSignal('SIGINT', () => {
     isStopped = true;
-    // A second Ctrl-C ends the process, in case the agent hangs.
+    // Let a second Ctrl-C kill the process, in case the agent hangs.
     ignoreSignal();
     void Promise.allSettled([log.stop(), events.stop()]);
   });

@@ -18,14 +18,14 @@ import type { Catalog } from '../discovery/catalog.js';
 export function operatorsCommand(catalog: Catalog): Command {
   const change = (name: keyof typeof import('../operators/change-commands.js')) => async () => {
     const push = await catalog.find('push')?.load();
-    if (push === undefined) throw new CommandError('this installation lacks the command "push"');
+    if (push === undefined) throw new CommandError('this installation has no "push" command');
     return (await import('../operators/change-commands.js'))[name](push);
   };
   return defineCommandGroup({
     name: 'operators',
     description: [],
     commands: commandTable({
-      add: ['Gives roles to a key on all nodes', change('addCommand')],
+      add: ['Grants roles to a key on all nodes', change('addCommand')],
       remove: ['Removes a person or an authority from all nodes', change('removeCommand')],
       revoke: ['Revokes a key, with all its certificates', change('revokeCommand')],
       sign: ["Sends this agent's operators to all nodes again", change('signCommand')],
@@ -37,13 +37,13 @@ export function operatorsCommand(catalog: Catalog): Command {
 const listCommand = defineAgentCommand({
   usage: 'operators [options]',
   description: [
-    'Shows who may sign which commands for which nodes, and where the nodes differ. Comments and the order of lines in their files do not count.',
-    'Exits with 1 when a node does not answer, or cannot read its files.',
+    'Shows who may sign which commands for which nodes, and where the nodes differ. Comments and line order in their files are ignored.',
+    'Exits with 1 if a node does not respond or cannot read its files.',
   ],
   examples: [['tserf operators', 'See whether a key is gone from all nodes.']],
-  failure: 'Error asking for the operators',
+  failure: 'Error retrieving operators',
   explainExtra: (_, word) =>
-    `unknown command "operators ${word}" (there are add, remove, revoke and sign; without one, it lists the operators)`,
+    `unknown command "operators ${word}" (use add, remove, revoke or sign, or no subcommand to list the operators)`,
   async run(_context, client) {
     const summary = summarize((await askAllOperators(client)).map(read));
     const exitCode = summary.problems.length > 0 ? 1 : 0;
@@ -75,9 +75,9 @@ function read({ node, report, problem }: NodeReport) {
 type Node = ReturnType<typeof read>;
 
 function summarize(all: readonly Node[]) {
-  const collect = <Value extends object>(of: (node: Node) => readonly Value[] | undefined) =>
+  const collect = <Value extends object>(select: (node: Node) => readonly Value[] | undefined) =>
     groupNodes(
-      all.flatMap((each) => (of(each) ?? []).map((value) => [each.node, value] as const)),
+      all.flatMap((each) => (select(each) ?? []).map((value) => [each.node, value] as const)),
     ).map(({ value, nodes }) => ({ ...value, nodes }));
   const nodes = all.filter(({ rules }) => rules).map(({ node }) => node);
   const rules = {
@@ -108,20 +108,20 @@ const partNames = {
 
 function textOf(summary: ReturnType<typeof summarize>): string {
   const { operators, revoked, trustDomains, signatures, differences, without, problems } = summary;
-  const everybody = [...summary.nodes, ...without, ...problems.flatMap(({ nodes }) => nodes)];
+  const allNodes = [...summary.nodes, ...without, ...problems.flatMap(({ nodes }) => nodes)];
   const on = (nodes: readonly string[]) => {
-    const others = everybody.filter((node) => !nodes.includes(node));
+    const others = allNodes.filter((node) => !nodes.includes(node));
     if (others.length === 0) return 'all nodes';
     return 2 * others.length < nodes.length ? `all except ${others.join(', ')}` : nodes.join(', ');
   };
   const rows = operators.map(({ name, roles, key, nodes, validAfter, validBefore, ...line }) => {
-    const may = [
+    const grantParts = [
       roles.join(','),
       validAfter && `from ${validAfter}`,
       validBefore && `until ${validBefore}`,
     ];
-    const what = line.isRevoked ? 'none: revoked' : may.filter(Boolean).join(' ');
-    return [line.isAuthority ? `${name} (certificates)` : name, what, key, on(nodes)];
+    const rolesText = line.isRevoked ? 'none: revoked' : grantParts.filter(Boolean).join(' ');
+    return [line.isAuthority ? `${name} (certificates)` : name, rolesText, key, on(nodes)];
   });
   const differing = differences.map((part) => partNames[part]).join(', ');
   const lines = [

@@ -3,7 +3,7 @@ import type { Io } from '@tserf/command';
 import { CommandError, type FlagTable, showValue, text } from '@tserf/command';
 import { errorText } from '@tserf/core/internal';
 
-/** Far above the limit of any agent. An endless pipe must not fill the memory. */
+/** Well above any agent's limit. Keeps an endless pipe from exhausting memory. */
 const PAYLOAD_LIMIT_BYTES = 1024 * 1024;
 
 export const payloadFlag = {
@@ -14,8 +14,10 @@ export const payloadFlag = {
 } satisfies FlagTable;
 
 /**
- * Reads the payload of an event or a query from an argument or a file. No payload is not the same as an empty payload
- * (protocol/rpc §3.3). Rejects with a `CommandError`.
+ * Reads an event or query payload from an argument or a file. A missing payload is distinct from an
+ * empty one (protocol/rpc §3.3).
+ *
+ * @throws {CommandError}
  */
 export async function readPayload(
   argument: string | undefined,
@@ -24,7 +26,7 @@ export async function readPayload(
 ): Promise<Uint8Array | undefined> {
   if (file === undefined) return argument === undefined ? undefined : argumentBytes(argument, io);
   if (argument !== undefined)
-    throw new CommandError('give either a payload or -payload-file, not both');
+    throw new CommandError('specify either a payload or -payload-file, not both');
   try {
     return await readAll(file === '-' ? io.input : createReadStream(file));
   } catch (error) {
@@ -33,15 +35,15 @@ export async function readPayload(
   }
 }
 
-/** The bytes of the argument as they were typed. It is the last one of the command line. */
+/** Returns the raw bytes of the argument, which must be the last one on the command line. */
 function argumentBytes(argument: string, io: Io): Uint8Array {
   const encoded = Buffer.from(argument);
   if (!argument.includes('\ufffd')) return encoded;
   const typed = io.lastArgument();
-  // The process may have been started in a way that changes the command line, so compare the text.
+  // A wrapper may have altered the command line, so check that the raw bytes match the argument.
   if (typed !== undefined && Buffer.from(typed).toString() === argument) return typed;
   io.stderr.write(
-    'Warning: bytes of the payload that are not UTF-8 are sent as U+FFFD (to keep them, use -payload-file)\n',
+    'Warning: payload bytes that are not valid UTF-8 are sent as U+FFFD (to keep them, use -payload-file)\n',
   );
   return encoded;
 }

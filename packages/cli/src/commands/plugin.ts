@@ -17,9 +17,10 @@ import { pluginPackage, type Scaffold } from '../scaffold/plugin-package.js';
 export const pluginCommand = (catalog: Catalog) =>
   defineCommandGroup({
     name: 'plugin',
-    description: 'Helps to write plugins. "tserf handlers" shows those that an agent runs.',
+    description:
+      'Tools for plugin authors. To list the plugins that an agent runs, use "tserf handlers".',
     commands: commandTable({
-      new: ['Creates a plugin package to start from', async () => newCommand(catalog)],
+      new: ['Scaffolds a new plugin package', async () => newCommand(catalog)],
     }),
   });
 
@@ -36,7 +37,7 @@ const newCommand = (catalog: Catalog) =>
       ['tserf plugin new greeter', 'Create the package in ./greeter.'],
       [
         'tserf plugin new -command -typescript plugins/backup',
-        'The same with a command of its own.',
+        'Create a TypeScript package with its own command.',
       ],
     ],
     async run({ flags, args: [dir = ''], io }) {
@@ -44,14 +45,14 @@ const newCommand = (catalog: Catalog) =>
         printLine(io.stderr, `Error: ${showText(problem)}`);
         return 1;
       };
-      // The name of the package gets this prefix anyway.
+      // The prefix is added to the package name anyway.
       const name = basename(dir).replace(/^tserf-/, '');
       if (!commandName.test(name))
         return refuse(
           `invalid name '${name}' (use up to 32 lowercase letters, digits and "-", as in my-plugin)`,
         );
       if (flags.command && (name === 'help' || catalog.find(name) !== undefined))
-        return refuse(`the command "tserf ${name}" exists already (choose another name)`);
+        return refuse(`the command "tserf ${name}" already exists (choose another name)`);
 
       const scaffold: Scaffold = {
         name,
@@ -61,7 +62,7 @@ const newCommand = (catalog: Catalog) =>
       };
       const files = pluginPackage(scaffold);
       try {
-        if (existsSync(dir) && readdirSync(dir).length > 0) return refuse(`${dir} exists already`);
+        if (existsSync(dir) && readdirSync(dir).length > 0) return refuse(`${dir} already exists`);
         mkdirSync(dir, { recursive: true });
         for (const [file, text] of files) writeFileSync(join(dir, file), text, { flag: 'wx' });
       } catch (error) {
@@ -95,14 +96,14 @@ function nextSteps(dir: string, { name, hasCommand, isTypeScript }: Scaffold): s
   if (hasCommand)
     lines.push(
       '',
-      `To get "tserf ${name}", install the package beside tserf. For a global installation:`,
+      `To get "tserf ${name}", install the package alongside tserf. For a global installation:`,
       '',
       `  npm install -g ${shellPath(path)}`,
     );
   return lines.join('\n');
 }
 
-/** The version of this installation's packages, and where npm finds them. */
+/** Returns the version of this installation's packages, and where npm can install them from. */
 function ownPackages(): Pick<Scaffold, 'version' | 'sourceOf'> {
   const manifestOf = (name: string) =>
     createRequire(import.meta.url).resolve(`${name}/package.json`);

@@ -2,28 +2,29 @@ import type { QueryUpdate } from '@tserf/client';
 import { failureText, type Io, type RecordSource, type RpcClient } from '@tserf/command';
 import { errorCode } from '@tserf/core/internal';
 
-export interface UpdateTaker {
+export interface UpdateListener {
   /** Called when the agent has accepted the query. */
-  begin?(): void;
-  take(update: QueryUpdate): void;
-  /** Asked after each update. `true` ends the query. */
+  onStart?(): void;
+  onUpdate(update: QueryUpdate): void;
+  /** Called after each update. Returning `true` stops the query. */
   isDone?(): boolean;
 }
 
 /**
- * Sends a query with `ask`, and passes its updates to `taker` until the query ends, the agent is lost, the taker is done, or Ctrl-C. A lost
- * connection counts as finished, as in Serf. Rejects if the query cannot be sent.
+ * Sends a query with `ask` and passes its updates to `listener` until the query finishes, the
+ * connection is lost, the listener is done, or the user presses Ctrl-C. A lost connection counts as
+ * finished, as in Serf. Rejects if the query cannot be sent.
  */
-export async function eachUpdate(
+export async function streamUpdates(
   ask: () => Promise<RecordSource<QueryUpdate>>,
   client: RpcClient,
   io: Io,
-  taker: UpdateTaker,
+  listener: UpdateListener,
 ): Promise<'finished' | 'interrupted'> {
   let isInterrupted = false;
   const ignoreSignal = io.onSignal('SIGINT', () => {
     isInterrupted = true;
-    // A second Ctrl-C ends the process.
+    // Let a second Ctrl-C kill the process.
     ignoreSignal();
     // RPC has no command that stops a query, so close the connection.
     void client.close();
@@ -31,16 +32,16 @@ export async function eachUpdate(
   let updates: RecordSource<QueryUpdate> | undefined;
   try {
     updates = await ask();
-    taker.begin?.();
+    listener.onStart?.();
     for await (const update of updates) {
       if (isInterrupted) break;
-      taker.take(update);
-      if (taker.isDone?.()) break;
+      listener.onUpdate(update);
+      if (listener.isDone?.()) break;
     }
   } catch (error) {
     if (isInterrupted) return 'interrupted';
     failureText(error);
-    // A suspended agent has not finished the query.
+    // A timeout means that the agent is unresponsive, not that the query finished.
     if (updates === undefined || errorCode(error) === 'TIMEOUT') throw error;
   } finally {
     ignoreSignal();

@@ -20,29 +20,32 @@ import {
 import { onlyTserf } from '@tserf/core/internal';
 import { goText } from '../format/go-text.js';
 import { payloadFlag, readPayload } from './payload.js';
-import { eachUpdate } from './query-updates.js';
+import { streamUpdates } from './query-updates.js';
 import { isSigned, signFlags, signPayload } from './sign-payload.js';
 
-const LARGEST_RELAY_FACTOR = 255;
+const MAX_RELAY_FACTOR = 255;
 const NEWLINE = 0x0a;
 
-/** The break before a line that reads like one of this command. Anything may precede the words, because it could be invisible. */
+/**
+ * Matches a line break followed by a line that imitates this command's output. Any prefix is
+ * allowed, because it could be invisible.
+ */
 const FORGED_LINE = /[\r\n](?=[^\r\n]*?(?:(?:Ack|Response) from '|Total (?:Acks|Responses): ))/g;
 
 const flags = {
   ...toFlag,
-  node: list('NODE', 'Ask only this member, as in Serf.'),
+  node: list('NODE', 'Query only this member, as in Serf.'),
   tag: pairs(
     'KEY=REGEX',
-    'Ask only members with a matching tag, as in Serf: the pattern may match a part of the value. All must match.',
+    'Query only members with a matching tag. As in Serf, the pattern may match part of the value. All must match.',
   ),
   timeout: duration(
     'DURATION',
-    'How long to wait for responses. Default: some seconds, depending on the size of the cluster.',
+    'How long to wait for responses. Default: a few seconds, depending on the size of the cluster.',
     0,
   ),
   early: bool(
-    'Exit as soon as every member has responded, instead of after the timeout. Needs a tserf agent.',
+    'Exit as soon as every member has responded, instead of after the timeout. Requires a tserf agent.',
     false,
   ),
   'no-ack': bool('Do not ask members to acknowledge the query.', false),
@@ -69,7 +72,7 @@ export const command = defineCommand({
   flags,
   hasPayload: true,
   examples: [
-    ['tserf query load', 'Ask every member.'],
+    ['tserf query load', 'Query every member.'],
     [
       'tserf query -to role=web -timeout=1s -early load',
       'Query the web servers, and exit when all have responded.',
@@ -85,16 +88,16 @@ export const command = defineCommand({
     const { flags, io } = context;
     const [name = '', argument] = context.args;
     const relayFactor = flags['relay-factor'];
-    if (relayFactor < 0 || relayFactor > LARGEST_RELAY_FACTOR) {
-      printLine(io.stdout, `Relay factor must be between 0 and ${LARGEST_RELAY_FACTOR}`);
+    if (relayFactor < 0 || relayFactor > MAX_RELAY_FACTOR) {
+      printLine(io.stdout, `Relay factor must be between 0 and ${MAX_RELAY_FACTOR}`);
       return 1;
     }
     let payload = await readPayload(argument, flags['payload-file'], io);
     const serfFilters = { filterNodes: flags.node, filterTags: Object.fromEntries(flags.tag) };
-    const isForSome = Object.keys(flags.to).length > 0;
+    const isTargeted = Object.keys(flags.to).length > 0;
 
     return withAgent(context, 'Error sending query', async (client) => {
-      const filters = isForSome ? (await findTargets(client, flags.to)).filters : serfFilters;
+      const filters = isTargeted ? (await findTargets(client, flags.to)).filters : serfFilters;
       if (isSigned(flags)) {
         const command = { action: 'query', resource: name, to: flags.to };
         payload = await signPayload(context, client, command, payload);
@@ -113,7 +116,10 @@ export const command = defineCommand({
   },
 });
 
-/** Prints each update at once, unless the format is JSON. The result has the totals, or all updates. */
+/**
+ * Prints each update as it arrives, unless the format is JSON. The result contains the totals
+ * (text) or all updates (JSON).
+ */
 async function printUpdates(
   ask: () => ReturnType<RpcClient['query']>,
   client: RpcClient,
@@ -122,9 +128,9 @@ async function printUpdates(
   const { args, flags, io } = context;
   const acks: string[] = [];
   const responses: [from: string, text: string][] = [];
-  const end = await eachUpdate(ask, client, io, {
-    begin: () => printText(context, `Query '${args[0]}' dispatched`),
-    take(update) {
+  const end = await streamUpdates(ask, client, io, {
+    onStart: () => printText(context, `Query '${args[0]}' dispatched`),
+    onUpdate(update) {
       const { from } = update;
       if (update.type === 'ack') {
         acks.push(from);
@@ -138,21 +144,22 @@ async function printUpdates(
   });
   if (end === 'interrupted') return 1;
   const totalAcks = flags['no-ack'] ? '' : `Total Acks: ${acks.length}\n`;
-  // Go's nil list.
+  // Go encodes a nil slice as null.
   const json = { Acks: acks.length === 0 ? null : acks, Responses: new Map(responses) };
   return { text: `${totalAcks}Total Responses: ${responses.length}`, json };
 }
 
 /**
- * Prints a response without its last newline. Any member could have sent it, so a line break is escaped where it would forge
- * a line of this command. Otherwise a pipe gets the exact bytes. On a terminal, control characters are escaped.
+ * Prints a response without its trailing newline. Any member could have sent it, so line breaks
+ * that would forge a line of this command's output are escaped. Apart from that, a pipe gets the
+ * exact bytes. On a terminal, control characters are escaped.
  */
 function printResponse({ stdout }: Io, from: string, payload: Buffer): void {
   const prefix = `Response from '${showValue(from)}': `;
   const lines = payload.at(-1) === NEWLINE ? payload.subarray(0, -1) : payload;
-  // Latin-1 keeps every byte.
+  // Latin-1 round-trips every byte.
   const body = Buffer.from(lines.toString('latin1').replace(FORGED_LINE, showValue), 'latin1');
   if (stdout.isTTY === true) printLine(stdout, prefix + showText(body.toString()));
-  // One write, so that a reader gets the whole line.
+  // A single write, so that a reader gets the whole line.
   else stdout.write(Buffer.concat([Buffer.from(prefix), body, Buffer.of(NEWLINE)]));
 }

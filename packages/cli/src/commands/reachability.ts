@@ -9,14 +9,14 @@ import {
   showValue,
 } from '@tserf/command';
 import { byCodePoint } from '@tserf/core/internal';
-import { eachUpdate } from './query-updates.js';
+import { streamUpdates } from './query-updates.js';
 
 export const command = defineAgentCommand({
   usage: 'reachability [options]',
   description:
     'Sends a query to the cluster and compares the acknowledgements with the list of live members. This finds members that are listed as alive but cannot be reached, and names that two nodes share. The exit code is 0 when exactly the live members respond.',
   flags: {
-    verbose: bool('Show each acknowledgement and the times.', false),
+    verbose: bool('Show each acknowledgement and timing details.', false),
     early: bool(
       'Exit as soon as every live member has responded, instead of after the timeout.',
       false,
@@ -26,7 +26,7 @@ export const command = defineAgentCommand({
   failure: 'Error sending query',
   async run(context, client) {
     const { flags, io } = context;
-    const say = (line: string) => printText(context, line);
+    const print = (line: string) => printText(context, line);
 
     let members: readonly MemberRecord[];
     try {
@@ -37,7 +37,7 @@ export const command = defineAgentCommand({
     const live = new Set(
       members.filter(({ status }) => status === 'alive').map(({ name }) => name),
     );
-    say(`Total members: ${members.length}, live members: ${live.size}`);
+    print(`Total members: ${members.length}, live members: ${live.size}`);
 
     const startMs = performance.now();
     const ask = () => client.query('_serf_ping', undefined, { requestAck: true });
@@ -47,12 +47,12 @@ export const command = defineAgentCommand({
     const seen = new Set<string>();
     const missing = new Set(live);
     let lastMs = startMs;
-    const begin = () => say('Starting reachability test...');
-    const take = ({ type, from }: QueryUpdate) => {
+    const onStart = () => print('Starting reachability test...');
+    const onUpdate = ({ type, from }: QueryUpdate) => {
       if (type !== 'ack') return;
-      if (flags.verbose) say(`\tAck from '${showValue(from)}'`);
+      if (flags.verbose) print(`\tAck from '${showValue(from)}'`);
       if (seen.has(from)) {
-        say(`Duplicate response from '${showValue(from)}'`);
+        print(`Duplicate response from '${showValue(from)}'`);
         duplicates.push(from);
       }
       acks.push(from);
@@ -61,14 +61,14 @@ export const command = defineAgentCommand({
       lastMs = performance.now();
     };
     const isDone = () => flags.early && missing.size === 0;
-    const end = await eachUpdate(ask, client, io, { begin, take, isDone });
+    const end = await streamUpdates(ask, client, io, { onStart, onUpdate, isDone });
     if (end === 'interrupted') {
       printLine(io.stdout, 'Test interrupted');
       return 1;
     }
     if (flags.verbose) {
       const tookMs = performance.now() - startMs;
-      say(
+      print(
         `Query time: ${seconds(tookMs)} sec, time to last response: ${seconds(lastMs - startMs)} sec`,
       );
     }

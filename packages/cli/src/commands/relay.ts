@@ -22,12 +22,15 @@ const flags = {
 export const command = defineCommand({
   usage: 'relay [options]',
   description: [
-    "Connects standard input and output to the agent of this machine, with this user's permissions.",
+    "Connects standard input and output to the local agent, with this user's permissions.",
     'Commands with -rpc-addr=ssh://USER@HOST run it on that host. You need it only to restrict a key in authorized_keys.',
   ],
   flags,
   examples: [
-    ['tserf relay', 'After restrict,command= in authorized_keys: a key that gets no shell.'],
+    [
+      'tserf relay',
+      'Put this after restrict,command= in authorized_keys, for a key without shell access.',
+    ],
   ],
   async run(context) {
     const { io } = context;
@@ -35,11 +38,11 @@ export const command = defineCommand({
     try {
       const target = rpcTarget(rpcFlags, io.env);
       if (isSshAddress(target.address))
-        throw new CommandError('the RPC address on the server is an SSH address, too');
+        throw new CommandError('the RPC address on the server is itself an SSH address');
       await (context.flags.http ? relayHttp(target, context) : relayRpc(target, io));
       return 0;
     } catch (error) {
-      const reason = `cannot reach the agent there: ${failureText(error)} (it must be running, and its socket is only for the group tserf)`;
+      const reason = `cannot reach the agent there: ${failureText(error)} (it must be running, and only the tserf group can open its socket)`;
       io.stdout.write(greetingLine({ status: 'failed', reason }));
       return 1;
     }
@@ -64,12 +67,12 @@ async function relayHttp(
   const client = await connect(target);
   const stats = await client.stats().finally(() => client.close());
   const address = stats['http']?.['address'];
-  if (address === undefined) throw new CommandError("it has no setting 'http_addr'");
+  if (address === undefined) throw new CommandError("it has no 'http_addr' setting");
   const { host, port } = splitHostPort(address);
-  const isEverywhere = host === '0.0.0.0' || host === '::';
+  const isWildcard = host === '0.0.0.0' || host === '::';
   io.stdout.write(greetingLine({ status: 'http' }));
   await serveHttpRelay(Duplex.from({ readable: io.input, writable: process.stdout }), {
-    host: isEverywhere ? '127.0.0.1' : host,
+    host: isWildcard ? '127.0.0.1' : host,
     port: parsePort(port),
   });
 }

@@ -4,15 +4,15 @@ import { errorText } from '@tserf/core/internal';
 export const command = defineAgentCommand({
   usage: 'reload [options]',
   description: [
-    'Makes the agent read its configuration files again, as SIGHUP does, and prints what has changed. If a file is invalid, the agent keeps its configuration.',
-    'Exits with 0 if the agent now uses all settings, with 1 if it has rejected any, and with 2 if some need a restart.',
+    'Makes the agent reload its configuration files, as SIGHUP does, and prints what has changed. If a file is invalid, the agent keeps its configuration.',
+    'Exits with 0 if all settings were applied, with 1 if any were rejected, and with 2 if some need a restart.',
   ],
   examples: [['tserf reload', 'Apply new handlers, tags or tokens.']],
   failure: 'Error reloading',
   async run(_, client) {
     const { applied, needRestart, warnings, errors } = await client.reload().catch((cause) => {
       if (!errorText(cause).startsWith('Unsupported command')) throw cause;
-      throw new CommandError('this is an agent of Serf, which reloads only on SIGHUP', { cause });
+      throw new CommandError('this is a Serf agent, which reloads only on SIGHUP', { cause });
     });
     const notes = [...warnings, ...errors];
     if (needRestart.length > 0) notes.push(`Restart required to apply: ${needRestart.join(', ')}`);

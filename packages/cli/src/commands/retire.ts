@@ -12,8 +12,8 @@ const reminder = [
 export const command = defineAgentCommand({
   usage: 'retire [options] node',
   description: [
-    'Removes a node for good: it no longer counts in any service, and causes no alerts. A live node is drained, leaves, and its agent refuses to start again. A new machine can take the name.',
-    'Waits for a running rollout, and refuses to take out the last node that serves a service. Needs the role retire.NODE@tserf.',
+    'Removes a node permanently, so that it no longer counts toward any service or triggers alerts. A live node is drained and leaves the cluster, and its agent refuses to start again. A new machine can reuse the name.',
+    'Waits for any running rollout, and refuses to remove the last node serving a service. Requires the role retire.NODE@tserf.',
   ],
   argument: 'node',
   flags: { ...allowDowntimeFlag, ...signerFlags },
@@ -38,7 +38,7 @@ export const command = defineAgentCommand({
   },
 });
 
-/** Resolves to whether the agent of this connection has left the cluster. */
+/** Resolves to whether the connected agent has left the cluster. */
 function waitForExit(client: RpcClient, node: string): Promise<boolean> {
   return waitForMember(
     client,

@@ -12,7 +12,7 @@ import { distanceNanoseconds, goQuote } from '@tserf/core/internal';
 export const command = defineAgentCommand({
   usage: 'rtt [options] node1 [node2]',
   description:
-    "Estimates the round trip time between two members from their network coordinates, without sending a packet. The second member defaults to the agent's own node.",
+    "Estimates the round-trip time between two members from their network coordinates, without sending a packet. The second member defaults to the agent's own node.",
   argument: 'node',
   examples: [['tserf rtt web-1 db-1', 'Estimate the round trip between these two.']],
   failure: 'Error getting coordinates',
@@ -40,7 +40,7 @@ export const command = defineAgentCommand({
       throw new CommandError(
         `the coordinates have different dimensions (${a.vec.length} and ${b.vec.length})`,
       );
-    // As in Serf, it is not zero for a node and itself (protocol/command-line §4.12).
+    // As in Serf, a node's distance to itself is not zero (protocol/command-line §4.12).
     const ms = distanceNanoseconds(a, b) / 1e6;
     const pair = `${showValue(first)} <-> ${showValue(other)}`;
     const text = `Estimated ${pair} rtt: ${ms.toFixed(3)} ms`;

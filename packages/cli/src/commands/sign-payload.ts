@@ -8,7 +8,7 @@ import {
 } from '@tserf/command';
 import type { Unsigned } from '@tserf/command/signing';
 
-/** The flags of commands that sign only on request. */
+/** Flags for commands where signing is optional. */
 export const signFlags = {
   sign: bool(
     'Sign it with your SSH key, for handlers with "signed: true". Members that run Serf only pass it on.',
@@ -17,12 +17,12 @@ export const signFlags = {
   ...signerFlags,
 } satisfies FlagTable;
 
-/** Whether an event or a query is to be signed. */
+/** Whether the event or query should be signed. */
 export function isSigned(flags: FlagValues<typeof signFlags>): boolean {
   return flags.sign || (flags.identity ?? flags['trust-domain']) !== undefined;
 }
 
-/** The payload of an event or a query, with the signed command for it. */
+/** Wraps an event or query payload in a signed command. */
 export async function signPayload(
   context: SignerContext,
   client: RpcClient,

@@ -12,7 +12,7 @@ import { forecastJson, forecastText, phaseNames } from '../simulate/forecast-tex
 export const command = defineCommand({
   usage: 'simulate [options]',
   description: [
-    'Simulates a cluster, and shows how fast its nodes learn of new nodes, events and failures, and what they send. The nodes run the code of the agent, in virtual time and on a simulated network.',
+    'Simulates a cluster, and shows how fast its nodes learn of new nodes, events and failures, and how much traffic they send. The nodes run the real agent code, in virtual time and on a simulated network.',
     'The cluster is idle for ten seconds. Then some nodes join, events are sent, and some nodes are killed.',
   ],
   flags: {
@@ -21,17 +21,17 @@ export const command = defineCommand({
       'Number of nodes. 1,000 take half a minute and 0.5 GB of memory; 10,000 take a quarter of an hour and 3.5 GB.',
       100,
     ),
-    loss: text('PERCENT', 'Share of the packets that are lost.', '0%'),
-    latency: duration('TIME', 'Time of a packet in one direction. Default: 0.5ms.', 0.5),
-    events: integer('N', 'Number of events, one each second.', 10),
-    join: integer('N', 'Number of the nodes that join the others later, at the same time.', 1),
+    loss: text('PERCENT', 'Percentage of packets lost.', '0%'),
+    latency: duration('TIME', 'One-way network latency. Default: 0.5ms.', 0.5),
+    events: integer('N', 'Number of events, sent one per second.', 10),
+    join: integer('N', 'How many of the nodes join later, all at once.', 1),
     kill: integer('N', 'Number of nodes that are killed at the same time.', 1),
     profile: choice('PROFILE', 'Timing of the nodes: "lan", "wan" or "local".', [
       'lan',
       'wan',
       'local',
     ]),
-    seed: integer('N', 'Any number. The same one gives the same result.', 1),
+    seed: integer('N', 'Random seed. The same seed gives the same result.', 1),
     ...formatFlag,
   },
   examples: [
@@ -40,7 +40,7 @@ export const command = defineCommand({
   ],
   check({ flags: { nodes, loss, latency, events, join, kill } }) {
     if (nodes < 2) return `-nodes=${nodes} is too small (at least 2)`;
-    if (shareOf(loss) === undefined) return `invalid -loss="${loss}" (example: 5%)`;
+    if (parsePercentage(loss) === undefined) return `invalid -loss="${loss}" (example: 5%)`;
     if (latency < 0) return '-latency must not be negative';
     if (events < 0) return '-events must not be negative';
     if (join < 0 || join >= nodes) return `-join=${join} must be from 0 to ${nodes - 1}`;
@@ -49,7 +49,7 @@ export const command = defineCommand({
   },
   async run({ flags, io }) {
     const { nodes, latency: latencyMs, events, join, kill, seed, profile } = flags;
-    const loss = shareOf(flags.loss) ?? 0;
+    const loss = parsePercentage(flags.loss) ?? 0;
     const { ForecastMemoryError, runForecast } = await import('@tserf/simulator');
     const plan = { nodes, join, profile, loss, latencyMs, events, kill, seed };
     try {
@@ -65,8 +65,10 @@ export const command = defineCommand({
   },
 });
 
-/** The share that a percentage stands for; `undefined` unless it is from 0 to below 100. */
-function shareOf(percentage: string): number | undefined {
+/**
+ * Converts a percentage to a fraction. Returns `undefined` unless it is at least 0 and below 100.
+ */
+function parsePercentage(percentage: string): number | undefined {
   const percent = /^\d+(\.\d+)?%?$/.test(percentage) ? Number.parseFloat(percentage) : Number.NaN;
   return percent < 100 ? percent / 100 : undefined;
 }

@@ -7,21 +7,21 @@ import { type RunningRollout, type StatusReport, statusLines } from '../format/s
 
 const exitCodes = { ok: 0, notice: 0, warning: 1, critical: 2 } as const;
 
-/** How long a node that doesn't answer may delay the output. */
+/** How long an unresponsive node may delay the output. */
 const leasesTimeoutMs = 1_500;
 
-/** Up to this many nodes are asked directly, which is faster than gossip. */
+/** Up to this many nodes are queried directly, which is faster than gossip. */
 const directLimit = 50;
 
 export const command = defineAgentCommand({
   usage: 'status [options]',
   description: [
     'Shows whether everything is OK: each service with its version and how many nodes serve it, then the nodes that need attention, then running rollouts. "tserf uptime" has the details for each node.',
-    'Exits with 2 when a service is down on all its nodes. Exits with 1 when a service is degraded or starting, a node has failed or shut down, or the agent cannot be asked. Maintenance and warnings leave the exit code 0.',
+    'Exits with 2 when a service is down on all its nodes. Exits with 1 when a service is degraded or starting, a node has failed or shut down, or the agent is unreachable. Maintenance and warnings do not affect the exit code.',
   ],
   flags: {
     watch: bool(
-      'Keep running until Ctrl-C: live on a terminal, and otherwise print after each change.',
+      'Keep running until Ctrl-C. Updates in place on a terminal; otherwise prints after each change.',
       false,
     ),
   },
@@ -29,10 +29,10 @@ export const command = defineAgentCommand({
     ['tserf status -watch', 'Follow a reboot or a deploy.'],
     [
       `tserf status -format=json | jq -r '.services[] | select(.state == "outage") | .name'`,
-      'The services that are down.',
+      'List the services that are down.',
     ],
   ],
-  failure: 'Error asking for the status',
+  failure: 'Error retrieving status',
   async run(context, client) {
     const { flags, io } = context;
     let exitCode = 1;
@@ -70,14 +70,17 @@ async function readReport(client: RpcClient): Promise<StatusReport> {
   return { status, isSerfAgent, rollouts: isSerfAgent ? [] : await readRollouts(client, status) };
 }
 
-/** Every kind of rollout holds leases on its targets, so no plugin has to be asked. */
+/**
+ * Every kind of rollout holds leases on its targets, so listing leases finds them without querying
+ * each plugin.
+ */
 async function readRollouts(client: RpcClient, status: ClusterStatus): Promise<RunningRollout[]> {
   const live = status.nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name);
   const nodes = live.length <= directLimit ? live : undefined;
   const byId = new Map<string, RunningRollout>();
   for await (const reply of client.ask(leasesQuery, {}, { nodes, timeoutMs: leasesTimeoutMs }))
     for (const { holder, services } of reply.status === 'ok' ? reply.output : []) {
-      // Such a lease belongs to a single node that reconciles.
+      // A preemptible lease belongs to a single reconciling node, not to a rollout.
       if (holder.isPreemptible) continue;
       const { id, description, coordinator, sinceMs } = holder;
       const all = new Set([...(byId.get(id)?.services ?? []), ...services]);

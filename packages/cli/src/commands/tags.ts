@@ -1,18 +1,18 @@
 import { defineAgentCommand, list, pairs } from '@tserf/command';
 
 const drainNote =
-  'Note: a node that is drained by hand still causes alerts, and without a tags file loses the tag when its agent restarts. For planned work, use "tserf maintenance NODE -for=1h".';
+  'Note: a manually drained node still triggers alerts, and without a tags file it loses the tag when its agent restarts. For planned work, use "tserf maintenance NODE -for=1h".';
 
 export const command = defineAgentCommand({
   usage: 'tags [options]',
   description:
-    "Changes the agent's own tags. The other members see the change. All tags together may have 512 bytes. A tag that is both set and deleted is set.",
+    "Changes the agent's own tags. The other members see the change. Tags are limited to 512 bytes in total. A tag that is both set and deleted is set.",
   flags: { set: pairs('KEY=VALUE', 'Set a tag.'), delete: list('KEY', 'Delete a tag.') },
   examples: [['tserf tags -set role=web -delete=canary', 'Set one tag and delete another.']],
   explainExtra: (_, tag) =>
     `unexpected argument "${tag}". Did you mean "-set ${tag.includes('=') ? tag : `${tag}=VALUE`}"?`,
   check: ({ flags }) =>
-    flags.set.length + flags.delete.length === 0 ? 'Give -set or -delete.' : undefined,
+    flags.set.length + flags.delete.length === 0 ? 'Specify -set or -delete.' : undefined,
   failure: 'Error setting tags',
   async run({ flags }, client) {
     const set = new Map(flags.set);

@@ -14,7 +14,7 @@ const permissionsFlag = list(
   'What the token allows, separated by commas: read (the default), monitor, event[:NAME], query[:NAME], respond[:NAME], tags[:NAME], plugin[:NAME], join, leave, force-leave, reload, keys or all.',
 );
 
-const permissionsOf = (given: readonly string[]) =>
+const parsePermissions = (given: readonly string[]) =>
   given.length === 0 ? ['read'] : given.flatMap((each) => each.split(','));
 
 const create = defineCommand({
@@ -23,12 +23,12 @@ const create = defineCommand({
     "Prints a new token, and its entry for the agent's configuration. The entry contains no secret. The token is not stored anywhere.",
   flags: { permissions: permissionsFlag, ...formatFlag },
   examples: [
-    ['tserf token new -permissions=read,plugin:deploy ci', 'A token with which CI can deploy.'],
+    ['tserf token new -permissions=read,plugin:deploy ci', 'Create a token that lets CI deploy.'],
   ],
   async run(context) {
     const { isPermission, newToken, unknownPermission } = await import('@tserf/agent');
     const [name = ''] = context.args;
-    const permissions = permissionsOf(context.flags.permissions);
+    const permissions = parsePermissions(context.flags.permissions);
     const unknown = permissions.find((permission) => !isPermission(permission));
     if (unknown !== undefined) throw new CommandError(unknownPermission(unknown));
     const { token, sha256 } = newToken();
@@ -60,20 +60,20 @@ const temporary = defineAgentCommand({
       "Use Serf's command line, which cannot open the agent's socket.",
     ],
   ],
-  failure: 'Error making a token',
+  failure: 'Error creating a token',
   async run(context, client) {
     const { permissions, ttl } = context.flags;
-    const made = await client.temporaryToken({
-      permissions: permissionsOf(permissions),
+    const issued = await client.temporaryToken({
+      permissions: parsePermissions(permissions),
       ...(ttl !== undefined && { ttlMs: ttl }),
     });
-    return { text: made.token, json: { token: made.token, permissions: made.permissions } };
+    return { text: issued.token, json: { token: issued.token, permissions: issued.permissions } };
   },
 });
 
 export const command = defineCommandGroup({
   name: 'token',
-  description: 'Makes tokens, which grant permissions to the clients of an agent.',
+  description: 'Creates tokens, which grant permissions to RPC and HTTP clients.',
   commands: commandTable({
     new: ["Prints a token and its entry for the agent's configuration", async () => create],
     temporary: ['Asks the running agent for a token that expires', async () => temporary],

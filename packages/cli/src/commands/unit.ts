@@ -34,7 +34,7 @@ const log = defineCommand({
   usage: 'unit log [options] name',
   description: 'Prints the most recent journal entries of a systemd service on this machine.',
   flags: { lines: integer('N', 'Number of entries, at most 999. Default: 20.'), ...formatFlag },
-  examples: [['tserf unit log shop', 'Show why a release does not start.']],
+  examples: [['tserf unit log shop', 'Find out why a release fails to start.']],
   async run({ args: [unit = ''], flags }) {
     const lines = await request(['log', unit, String(flags.lines ?? 20)]);
     return { text: lines.join('\n'), json: { unit, lines } };
@@ -44,7 +44,7 @@ const log = defineCommand({
 export const command = defineCommandGroup({
   name: 'unit',
   description:
-    'Lets handlers control the systemd services that root has listed in /etc/tserf-control/units. Only root and the user tserf can run it.',
+    'Lets handlers control the systemd services that root has listed in /etc/tserf-control/units. Only root and the tserf user can run it.',
   commands: commandTable({
     reload: ['Reloads a service', async () => reload],
     restart: ['Restarts a service', async () => restart],

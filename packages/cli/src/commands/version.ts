@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { defineCommand, formatFlag } from '@tserf/command';
 
-/** Versions of the protocol between agents. */
+/** The supported range of agent protocol versions. */
 const PROTOCOL = { max: 5, min: 2 };
 
 export const command = defineCommand({
@@ -9,7 +9,7 @@ export const command = defineCommand({
   description:
     'Shows the version of tserf and the versions of the agent protocol that it supports.',
   flags: { ...formatFlag },
-  examples: [['tserf --version', 'The same.']],
+  examples: [['tserf --version', 'Same as "tserf version".']],
   async run() {
     const version = packageVersion();
     const { max, min } = PROTOCOL;
@@ -19,7 +19,9 @@ export const command = defineCommand({
   },
 });
 
-/** Reads `package.json`. The relative path is the same from `src/commands` and from `dist/bundle`. */
+/**
+ * Reads `package.json`. The relative path is the same from `src/commands` and from `dist/bundle`.
+ */
 function packageVersion(): string {
   const file = new URL('../../package.json', import.meta.url);
   const manifest: unknown = JSON.parse(readFileSync(file, 'utf8'));

@@ -10,7 +10,7 @@ export interface DevAgentSpec {
   readonly name: string;
   readonly gossipPort: number;
   readonly rpcPort: number;
-  /** Of the dashboard, which only the first agent serves. */
+  /** The dashboard's port. Only the first agent serves it. */
   readonly httpPort?: number;
   readonly tags: Readonly<Record<string, string>>;
   readonly profile: ProfileName;
@@ -19,24 +19,24 @@ export interface DevAgentSpec {
 }
 
 interface DevAgent {
-  /** Resolves when the agent has ended for any reason. */
+  /** Resolves when the agent has stopped, for any reason. */
   readonly closed: Promise<unknown>;
   members(): readonly MemberRecord[];
   leave(): Promise<void>;
-  /** Ends the agent without a leave, like a crash. */
+  /** Stops the agent without leaving, which simulates a crash. */
   shutdown(): Promise<void>;
 }
 
 interface AgentListener {
   onEvent(event: ClusterEvent): void;
-  /** Gets the log lines of the plugin. */
+  /** Receives the plugin's log lines. */
   onLog(text: string): void;
 }
 
 export type StartDevAgent = (spec: DevAgentSpec, listener: AgentListener) => Promise<DevAgent>;
 
-/** How often the file of the plugin is checked. */
-const CHANGE_MS = 300;
+/** How often to poll the plugin file for changes. */
+const POLL_MS = 300;
 
 /** How long the agents may take to leave before they are shut down. */
 const LEAVE_MS = 4_000;
@@ -51,20 +51,20 @@ export interface DevNode {
 
 export interface DevOptions {
   readonly count: number;
-  /** The ports of the first agent. The others use the next ones. */
+  /** The first agent's ports. The other agents use consecutive ports. */
   readonly gossipPort: number;
   readonly rpcPort: number;
   readonly httpPort: number;
   readonly profile: ProfileName;
 }
 
-/** The agents of `tserf dev`, each with a number. */
+/** The numbered agents that `tserf dev` runs. */
 export class DevCluster {
   readonly nodes: readonly DevNode[];
   readonly #startAgent: StartDevAgent;
   readonly #listener: AgentListener & { onChange(): void };
 
-  /** Calls `onChange` when an agent has started or ended. */
+  /** Calls `onChange` whenever an agent starts or stops. */
   constructor(
     { count, gossipPort, rpcPort, httpPort, profile }: DevOptions,
     startAgent: StartDevAgent,
@@ -79,7 +79,7 @@ export class DevCluster {
         gossipPort: gossipPort + index,
         rpcPort: rpcPort + index,
         ...(index === 0 && { httpPort }),
-        // Two roles, to try filters on.
+        // Two different roles, so that users can try out filters.
         tags: { role: index % 3 === 2 ? 'db' : 'web' },
       },
     }));
@@ -94,13 +94,19 @@ export class DevCluster {
     return this.running[0]?.agent?.members() ?? [];
   }
 
-  /** Starts and joins all agents. Rejects at the first agent that cannot start; those before it keep running. */
+  /**
+   * Starts and joins all agents. Rejects as soon as one fails to start; the earlier ones keep
+   * running.
+   */
   async startAll(): Promise<void> {
-    // In order, because each agent joins those before it.
+    // Start them sequentially, because each agent joins the earlier ones.
     for (const node of this.nodes) await this.#start(node);
   }
 
-  /** Crashes a running agent, or starts one that does not run. Does nothing while the agent is starting or stopping. */
+  /**
+   * Crashes a running agent, or starts a stopped one. Does nothing while the agent is starting or
+   * stopping.
+   */
   async toggle(node: DevNode): Promise<void> {
     if (node.isBusy) return;
     node.isBusy = true;
@@ -112,7 +118,7 @@ export class DevCluster {
     }
   }
 
-  /** Makes all agents leave, and ends them after a timeout in any case. */
+  /** Makes all agents leave, then shuts them down, after a timeout if necessary. */
   async stopAll(): Promise<void> {
     const agents = this.running.flatMap(({ agent }) => agent ?? []);
     const leaving = Promise.allSettled(agents.map((agent) => agent.leave()));
@@ -126,36 +132,36 @@ export class DevCluster {
     const agent = await this.#startAgent(
       { ...node.spec, join },
       {
-        // All agents get the same events.
+        // All agents see the same events, so report only the first one's.
         onEvent: (event) => node === this.running[0] && onEvent(event),
         onLog: (text) => onLog(`${node.spec.name}: ${text}`),
       },
     );
     node.agent = agent;
     onChange();
-    const onEnd = () => {
+    const onClosed = () => {
       node.agent = undefined;
       onChange();
     };
-    agent.closed.then(onEnd, onEnd);
+    agent.closed.then(onClosed, onClosed);
   }
 }
 
 /**
- * Starts agents in this process. Their engines have threads of their own, and their ports are on loopback. All of them use the plugin
- * `use`, if given, and load its file again when it changes.
+ * Starts agents in this process, each with its own engine thread and listening on loopback. If
+ * `use` is given, they all load that plugin and reload it when its file changes.
  */
 export function startInProcess(use: string | undefined): StartDevAgent {
   return async (spec, { onEvent, onLog }) => {
     const { name: node, gossipPort, rpcPort, httpPort, tags, profile, join } = spec;
     const { handlerConfig, startAgent } = await import('@tserf/agent');
     const name = parse(use ?? '').name;
-    // It answers queries, so the dashboard has some to suggest.
+    // The uptime plugin responds to queries, which gives the dashboard some to suggest.
     const uptime =
       name === 'uptime' ? [] : [handlerConfig({ name: 'uptime', use: '@tserf/handlers/uptime' })];
     const handlers = (file: string | undefined) =>
       file === undefined ? uptime : [handlerConfig({ name, use: file }), ...uptime];
-    const isOfPlugin = (text: string) =>
+    const isPluginLine = (text: string) =>
       text.startsWith(`agent: ${name}: `) || text.includes(`plugin '${name}'`);
     let loaded = withVersion(use) ?? use;
     const agent = await startAgent(
@@ -164,7 +170,7 @@ export function startInProcess(use: string | undefined): StartDevAgent {
         tags,
         profile,
         handlers: handlers(loaded),
-        // The next run may have fewer agents, and must not miss those of this one.
+        // The next run may have fewer agents, and must not report this run's agents as missing.
         isEphemeral: true,
         startupGraceMs: 0,
         bind: { host: HOST, port: gossipPort },
@@ -174,12 +180,12 @@ export function startInProcess(use: string | undefined): StartDevAgent {
       {
         httpApp: async (host) => (await import('@tserf/dashboard')).startDashboard(host),
         onLog({ level, text }) {
-          if (level !== 'DEBUG' && isOfPlugin(text)) onLog(text.replace('agent: ', ''));
+          if (level !== 'DEBUG' && isPluginLine(text)) onLog(text.replace('agent: ', ''));
         },
       },
     );
     agent.subscribe(onEvent);
-    // Not `watchFile`: it misses a change between the loading and its own first look.
+    // `watchFile` would miss a change between loading the file and its own first poll.
     const watching = setInterval(() => {
       const file = withVersion(use);
       if (file === undefined || file === loaded) return;
@@ -188,7 +194,7 @@ export function startInProcess(use: string | undefined): StartDevAgent {
         () => onLog(`loaded ${use}`),
         (error) => onLog(printable(errorText(error))),
       );
-    }, CHANGE_MS);
+    }, POLL_MS);
     void agent.closed.finally(() => clearInterval(watching));
     try {
       if (join.length > 0) await agent.join(join, { replay: false });
@@ -200,7 +206,10 @@ export function startInProcess(use: string | undefined): StartDevAgent {
   };
 }
 
-/** The file of a plugin with the time of its last change. Undefined for a package, and while an editor replaces the file. */
+/**
+ * Appends the modification time to a plugin's path. Returns undefined for a package, or while an
+ * editor is replacing the file.
+ */
 function withVersion(use = ''): string | undefined {
   try {
     return isFilePath(use) ? `${use}?${statSync(use).mtimeMs}` : undefined;

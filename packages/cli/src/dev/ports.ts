@@ -1,19 +1,27 @@
 import { createServer } from 'node:net';
 import { CommandError } from '@tserf/command';
 
-/** The agents listen on this machine only. */
+/** The agents listen on loopback only. */
 export const HOST = '127.0.0.1';
 
-/** How far to move when a port of a row is in use. With ten, the last digit still shows the agent's number. */
+/**
+ * How far to shift the range when one of its ports is in use. With ten, the last digit still
+ * identifies the agent.
+ */
 const STEP = 10;
 
-/** The first of `length` free ports in a row, from `preferred` on. They are easier to type than random ones. */
+/**
+ * Finds `length` consecutive free ports at or above `preferred`, and returns the first. They are
+ * easier to type than random ports.
+ */
 export async function findPorts(preferred: number, length: number): Promise<number> {
   for (let first = preferred; first + length <= 65_536; first += STEP) {
     const ports = Array.from({ length }, (_, index) => first + index);
     if ((await Promise.all(ports.map(isFree))).every(Boolean)) return first;
   }
-  throw new CommandError(`no ${length} free ports in a row from ${preferred} on ${HOST}`);
+  throw new CommandError(
+    `cannot find ${length} consecutive free ports from ${preferred} on ${HOST}`,
+  );
 }
 
 function isFree(port: number): Promise<boolean> {

@@ -26,10 +26,10 @@ export interface DevLine {
   readonly details: string;
 }
 
-/** A small terminal shows at least this many events, before it shows commands to try. */
-const FEWEST_EVENTS = 2;
+/** On a small terminal, the suggested commands are hidden unless this many events still fit. */
+const MIN_EVENTS = 2;
 
-/** The lines of the whole screen, cut to the size of the terminal. */
+/** Renders the whole screen, truncated to the terminal size. */
 export function renderScreen(
   state: DevState,
   env: Io['env'],
@@ -42,10 +42,10 @@ export function renderScreen(
     [` ·${title(state)}`, paint.bold],
   ];
   const head = [top, [], ...memberRows(state, paint), []] as Cell[][];
-  const keys = `Press ${nodes.length > 1 ? `1-${nodes.length}` : '1'} to crash an agent or to start it again, q to quit`;
+  const keys = `Press ${nodes.length > 1 ? `1-${nodes.length}` : '1'} to crash or restart an agent, q to quit`;
   const free = rows - head.length - 3;
   const all = [[], ...commandRows(nodes, env, paint)];
-  const commands = all.length <= free - FEWEST_EVENTS ? all : [];
+  const commands = all.length <= free - MIN_EVENTS ? all : [];
   const room = Math.max(0, free - commands.length);
   const events = room === 0 ? [] : lines.slice(-room);
   const screen: Cell[][] = [
@@ -60,7 +60,7 @@ export function renderScreen(
   return screen.slice(0, rows).map((line) => joinCells(line, columns));
 }
 
-/** The members and the commands to try, for plain output. */
+/** Formats the members and the suggested commands for plain output. */
 export function introduction(cluster: Cluster, env: Io['env'], paint: Paint): string {
   const commands = commandRows(cluster.nodes, env, paint);
   const rows = [
@@ -78,7 +78,7 @@ export function dashboardLine(nodes: readonly DevNode[]): string {
   return `Dashboard: http://${HOST}:${nodes[0]?.spec.httpPort}`;
 }
 
-/** An event for plain output. */
+/** Formats an event for plain output. */
 export function formatLine(line: DevLine, paint: Paint): string {
   return joinCells(lineCells(line, paint)).trimEnd();
 }
@@ -90,7 +90,7 @@ function title({ nodes, upSeconds }: DevState): string {
   return ` ${running} of ${nodes.length} agents running · up ${minutes}:${seconds}`;
 }
 
-/** All members, and the agents that are not members, sorted by name. */
+/** One row for each member and for each agent that is not a member, sorted by name. */
 function memberRows({ nodes, members }: Cluster, paint: Paint): Cell[][] {
   const known = members.map(({ name, status, address, port, tags }) => ({
     name: showValue(name),
@@ -114,38 +114,38 @@ function memberRows({ nodes, members }: Cluster, paint: Paint): Cell[][] {
   return alignCells([titles.map((text): Cell => [text, paint.dim]), ...rows]);
 }
 
-/** The longest type of event is `member-failed`. */
+/** Fits the longest event type, `member-failed`. */
 const WHAT_WIDTH = 15;
 
 function lineCells({ time, what, details }: DevLine, paint: Paint): Cell[] {
-  return [[`${time}  `, paint.dim], [what.padEnd(WHAT_WIDTH), colourOf(what, paint)], [details]];
+  return [[`${time}  `, paint.dim], [what.padEnd(WHAT_WIDTH), colorOf(what, paint)], [details]];
 }
 
-function colourOf(what: string, paint: Paint): (text: string) => string {
+function colorOf(what: string, paint: Paint): (text: string) => string {
   if (what === 'member-join') return paint.green;
   if (what === 'member-failed' || what === 'error') return paint.red;
   return what.startsWith('member-') ? paint.yellow : paint.cyan;
 }
 
-/** What to try on the cluster, as lines to copy into another terminal. */
+/** Suggested commands to paste into another terminal. */
 function commandRows(nodes: readonly DevNode[], env: Io['env'], paint: Paint): Cell[][] {
   const first = nodes[0]?.spec;
   const last = nodes.at(-1)?.spec;
   if (first === undefined || last === undefined) return [];
-  // With `npm start`, the program is not on the PATH: npx finds it in this directory.
+  // Under `npm start`, `tserf` is not on the PATH, but npx finds it in this directory.
   const isInstalled = env['npm_lifecycle_event'] === undefined;
-  const program = isInstalled ? 'tserf' : 'npx tserf';
+  const executable = isInstalled ? 'tserf' : 'npx tserf';
   const to = ({ rpcPort }: typeof first) =>
     rpcPort === defaultPort ? '' : ` -rpc-addr=${HOST}:${rpcPort}`;
-  const agent = `${program} agent -node=mine -bind=${HOST}:${last.gossipPort + 1}`;
+  const agent = `${executable} agent -node=mine -bind=${HOST}:${last.gossipPort + 1}`;
   const addresses = `-rpc-addr=${HOST}:${last.rpcPort + 1} -join=${HOST}:${first.gossipPort}`;
   const rows = [
-    [`${program} members${to(first)}`, 'list the members'],
-    [`${program} event${to(first)} hello world`, 'send an event to all'],
-    [`${program} leave${to(last)}`, `make ${last.name} leave`],
-    [`${program} members -tag role=web${to(first)}`, 'list the web servers'],
-    [`${program} monitor${to(first)}`, `watch the log of ${first.name}`],
-    // cmd.exe and PowerShell have no common way to continue a line.
+    [`${executable} members${to(first)}`, 'list the members'],
+    [`${executable} event${to(first)} hello world`, 'send an event to all'],
+    [`${executable} leave${to(last)}`, `make ${last.name} leave`],
+    [`${executable} members -tag role=web${to(first)}`, 'list the web servers'],
+    [`${executable} monitor${to(first)}`, `watch the log of ${first.name}`],
+    // cmd.exe and PowerShell use different line continuation characters.
     ...(process.platform === 'win32'
       ? [[`${agent} ${addresses}`]]
       : [[`${agent} \\`], [`  ${addresses}`, 'add a member']]),

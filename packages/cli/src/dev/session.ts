@@ -12,15 +12,20 @@ import {
   renderScreen,
 } from './screen-text.js';
 
-const END_KEYS: ReadonlySet<string> = new Set(['\x03', '\x04', 'q', 'Q']);
+const QUIT_KEYS: ReadonlySet<string> = new Set(['\x03', '\x04', 'q', 'Q']);
 
-/** npm may repeat the signal of a Ctrl-C. A second Ctrl-C after this time ends the process at once. */
+/**
+ * npm may forward a duplicate SIGINT. A second Ctrl-C after this delay kills the process
+ * immediately.
+ */
 const REPEATED_SIGNAL_MS = 500;
 
 /** Enough for the tallest terminal. */
 const LINES_KEPT = 200;
 
-/** A cluster on a screen, or in plain lines for pipes and files. */
+/**
+ * Runs a cluster and shows it full-screen, or as plain lines when the output is a pipe or a file.
+ */
 export class DevSession {
   readonly #io: Io;
   readonly #paint: Paint;
@@ -52,10 +57,10 @@ export class DevSession {
     });
   }
 
-  /** Runs the cluster until a key or a signal ends it, and returns the exit code. */
+  /** Runs the cluster until a key or signal stops it, and returns the exit code. */
   async run(): Promise<number> {
-    const letGo = this.#listen();
-    // Some changes of members cause no event.
+    const stopListening = this.#listen();
+    // Some membership changes emit no event, so redraw periodically.
     const clock = setInterval(() => this.#screen?.redraw(), 1_000);
     const { signal } = this.#end;
     try {
@@ -67,7 +72,7 @@ export class DevSession {
       const failure = await Promise.race([starting, ended]);
       if (failure === undefined) {
         await ended;
-        this.#addLine('note', 'stopping: the agents leave the cluster');
+        this.#addLine('note', 'stopping: the agents are leaving the cluster');
       }
       await this.#cluster.stopAll();
       this.#screen?.close();
@@ -77,7 +82,7 @@ export class DevSession {
     } finally {
       clearInterval(clock);
       this.#screen?.close();
-      letGo();
+      stopListening();
     }
   }
 
@@ -88,16 +93,16 @@ export class DevSession {
     printLine(stdout, introduction(this.#cluster, env, this.#paint));
   }
 
-  /** Listens for signals and keys. Returns a function that stops it. */
+  /** Listens for signals and keys. Returns a function that removes the listeners. */
   #listen(): () => void {
     const ignoreSignals = onStopSignal(this.#io, () => end());
     const ignoreKeys = this.#io.onKey?.((key) => {
-      if (END_KEYS.has(key)) end();
+      if (QUIT_KEYS.has(key)) end();
       else if (/^[1-9]$/.test(key)) void this.#toggle(Number(key) - 1);
     });
     const end = () => {
       this.#end.abort();
-      // After this, Ctrl-C is a signal again and ends the process at once.
+      // From here on, Ctrl-C raises a signal again, which kills the process immediately.
       ignoreKeys?.();
       setTimeout(ignoreSignals, REPEATED_SIGNAL_MS).unref();
     };
@@ -111,7 +116,7 @@ export class DevSession {
     const node = this.#cluster.nodes[index];
     if (node === undefined) return;
     const { name } = node.spec;
-    this.#addLine('note', `${name} ${node.agent === undefined ? 'starts' : 'crashes'}`);
+    this.#addLine('note', `${name} ${node.agent === undefined ? 'is starting' : 'is crashing'}`);
     try {
       await this.#cluster.toggle(node);
     } catch (error) {
@@ -121,9 +126,9 @@ export class DevSession {
 
   #onChange(): void {
     this.#screen?.redraw();
-    // Without a keyboard, they cannot be started again.
-    const isOver = this.#hasStarted && this.#cluster.running.length === 0;
-    if (isOver && this.#io.onKey === undefined) this.#end.abort();
+    // Without a keyboard, stopped agents cannot be restarted, so exit when none are left.
+    const allStopped = this.#hasStarted && this.#cluster.running.length === 0;
+    if (allStopped && this.#io.onKey === undefined) this.#end.abort();
   }
 
   #addLine(what: string, details: string): void {

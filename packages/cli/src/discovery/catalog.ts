@@ -6,17 +6,18 @@ import { findDependency, findSiblings, type PackageLocation } from './locations.
 import { type Declaration, readDeclarations } from './manifest.js';
 import { optionalCommands } from './optional-commands.js';
 
-/** What a group of packages contributes. */
+/** The commands that a group of packages contributes. */
 interface Contribution {
   readonly commands: CommandEntry[];
-  /** Declared, but unusable: loading one throws the reason. */
+  /** Commands that are declared but unusable. Loading one rejects with the reason. */
   readonly broken: CommandEntry[];
   readonly problems: string[];
 }
 
 /**
- * The commands of an installation, in order of precedence: those of the CLI itself, those of the packages it depends on, and
- * those of third-party packages installed beside it. A lookup reads no more manifests than it needs, and imports nothing.
+ * The commands of an installation, in order of precedence: the CLI's own, those of its
+ * dependencies, and those of third-party packages installed alongside it. A lookup reads only the
+ * manifests it needs, and imports nothing.
  */
 export class Catalog {
   readonly #cliDir: string;
@@ -24,13 +25,16 @@ export class Catalog {
   #builtIn: Contribution | undefined;
   #thirdParty: Contribution | undefined;
 
-  /** @param cliDir The directory of the `tserf` package, without symbolic links. */
+  /** @param cliDir The real path of the `tserf` package's directory. */
   constructor(cliDir: string, own: readonly CommandEntry[]) {
     this.#cliDir = cliDir;
     this.#own = own;
   }
 
-  /** The entry's `load` rejects with `LoadError` if the command is not installed, ambiguous or broken. */
+  /**
+   * The entry's `load` rejects with `LoadError` if the command is not installed, ambiguous or
+   * broken.
+   */
   find(name: string): CommandEntry | undefined {
     if (name === 'help') return undefined;
     const findIn = ({ commands, broken }: Contribution) =>
@@ -44,7 +48,7 @@ export class Catalog {
     );
   }
 
-  /** All commands, and why others that packages declare are left out. */
+  /** Returns all usable commands, and the reasons why other declared commands were skipped. */
   list(): { readonly commands: readonly CommandEntry[]; readonly problems: readonly string[] } {
     const builtIn = this.#readBuiltIn();
     const thirdParty = this.#readThirdParty();

@@ -6,7 +6,7 @@ import { errorText } from '@tserf/core/internal';
 import type { Declaration } from './manifest.js';
 import { optionalCommands } from './optional-commands.js';
 
-/** A command is known by name but cannot be run. */
+/** Thrown when a command is declared but cannot be loaded. */
 export class LoadError extends Error {
   override readonly name = 'LoadError';
   readonly remedy: string;
@@ -18,14 +18,15 @@ export class LoadError extends Error {
 }
 
 /**
- * Imports a command of one of the packages that `tserf` itself names in its package.json.
+ * Imports a command from one of `tserf`'s own dependencies.
  *
  * @throws {LoadError}
  */
 export function loadBuiltIn(declaration: Declaration): Promise<Command> {
   const { specifier, owner } = declaration;
   return load(declaration, async () => {
-    // An optional package is installed separately. In a global installation, it cannot see the dependencies of `tserf`.
+    // An optional package is installed separately. In a global installation, it cannot see the
+    // dependencies of `tserf`.
     if (optionalCommands.some(({ packageName }) => packageName === owner.name))
       await shareWith(pathToFileURL(join(owner.dir, 'package.json')).href);
     return import(specifier);
@@ -33,9 +34,9 @@ export function loadBuiltIn(declaration: Declaration): Promise<Command> {
 }
 
 /**
- * Imports a command of a third-party package.
+ * Imports a command from a third-party package.
  *
- * @throws {LoadError} Also if the module is outside of the package that declares it.
+ * @throws {LoadError} If the import fails, or the module is outside the package that declares it.
  */
 export function loadThirdParty(declaration: Declaration): Promise<Command> {
   const { specifier, owner } = declaration;
@@ -48,7 +49,7 @@ export function loadThirdParty(declaration: Declaration): Promise<Command> {
   });
 }
 
-/** Makes imports of `@tserf/…` in the package of `url` resolve to the running installation. */
+/** Makes `@tserf/…` imports in the package containing `url` resolve to the running installation. */
 async function shareWith(url: string): Promise<void> {
   const { shareInstallation } = await import('@tserf/agent/installation');
   await shareInstallation(url);

@@ -5,7 +5,7 @@ import { dirname, join, sep } from 'node:path';
 export interface PackageLocation {
   /** The name under which it is installed, such as `@acme/backup`. */
   readonly name: string;
-  /** Without symbolic links. */
+  /** The real path, with symbolic links resolved. */
   readonly dir: string;
 }
 
@@ -17,12 +17,14 @@ export function findDependency(cliDir: string, name: string): PackageLocation | 
 }
 
 /**
- * The packages installed beside `tserf`: those in the nearest `node_modules` that contains this installation or a link to it.
- * The working directory plays no part, so running `tserf` in somebody else's project executes none of its code.
+ * Returns the packages installed alongside `tserf`, in the nearest `node_modules` that contains
+ * this installation or a link to it. The working directory is ignored, so running `tserf` in an
+ * untrusted project executes none of its code.
  */
 export function findSiblings(cliDir: string): readonly PackageLocation[] {
   const home = modulesDirs(cliDir)
-    // pnpm keeps each package with its dependencies in a store. What the user installed is linked outside of it.
+    // pnpm keeps each package and its dependencies in a store. The packages that the user installed
+    // are linked outside it.
     .filter((modulesDir) => !modulesDir.split(sep).includes('.pnpm'))
     .find((modulesDir) => packageIn(modulesDir, 'tserf')?.dir === cliDir);
   if (home === undefined) return [];
@@ -50,7 +52,7 @@ function namesIn(dir: string): readonly string[] {
       .filter((name) => !name.startsWith('.'))
       .sort();
   } catch {
-    // A scope that this user cannot read has no commands for them.
+    // Treat an unreadable scope directory as empty.
     return [];
   }
 }

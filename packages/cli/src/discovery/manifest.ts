@@ -4,7 +4,7 @@ import { showValue } from '@tserf/command';
 import { errorText } from '@tserf/core/internal';
 import type { PackageLocation } from './locations.js';
 
-/** What the name of a command may look like. */
+/** The pattern that command names must match. */
 export const commandName = /^[a-z][a-z0-9-]{0,31}$/;
 
 /** An entry of `tserf.commands` in a package.json. See docs/guides/writing-commands.md. */
@@ -20,7 +20,7 @@ export interface Declaration {
 
 /** Why a package.json, or one of its commands, cannot be used. */
 export interface ManifestProblem {
-  /** Absent when the problem concerns the whole file. */
+  /** Absent when the problem affects the whole file. */
   readonly name?: string;
   readonly problem: string;
 }
@@ -33,7 +33,7 @@ export function readDeclarations(
   let manifest: unknown;
   try {
     const text = readFileSync(file, 'utf8');
-    // Most packages have nothing to do with tserf, and their mistakes are not ours to report.
+    // Most packages are unrelated to tserf, so don't report errors in their manifests.
     if (!text.includes('"tserf"')) return [];
     manifest = JSON.parse(text.replace(/^\ufeff/, ''));
   } catch (error) {
@@ -75,7 +75,7 @@ export function readDeclarations(
   });
 }
 
-/** `.`, or `./a/b` without a segment that leads to another package. */
+/** Accepts `.`, or `./a/b` with no segment that could escape into another package. */
 function isSubpath(subpath: string): boolean {
   const [first, ...segments] = subpath.split('/');
   return (

@@ -1,6 +1,7 @@
 /**
- * Commands of the optional peer dependencies of `tserf`. Their names are reserved even when the package is missing, so that
- * `tserf` can say what to install, and so that no other package can take their place.
+ * Commands provided by the optional peer dependencies of `tserf`. Their names are reserved even
+ * when the package is missing, so that `tserf` can say what to install and no other package can
+ * claim them.
  */
 export const optionalCommands = [
   {

@@ -13,8 +13,8 @@ export function formatEvent(event: EventRecord): string {
 }
 
 /**
- * Go writes larger integers as unsigned MessagePack. Serf reads them as unsigned Go integers, which `%#v` prints in
- * hexadecimal.
+ * Go writes larger integers as unsigned MessagePack. Serf reads them as unsigned Go integers, which
+ * `%#v` prints in hexadecimal.
  */
 const LARGEST_FIXINT = 127;
 

@@ -1,8 +1,8 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 
 /**
- * Decodes UTF-8 as Go does: every invalid byte becomes one U+FFFD (protocol/command-line §5.2). Node's decoders write
- * only one for an incomplete character of several bytes.
+ * Decodes UTF-8 as Go does: every invalid byte becomes one U+FFFD (protocol/command-line §5.2).
+ * Node's decoders emit only one for a truncated multibyte sequence.
  */
 export function goText(bytes: Uint8Array): string {
   const whole = Buffer.from(bytes);

@@ -2,10 +2,10 @@ import type { HandlerRecord } from '@tserf/client';
 import type { JsonValue } from '@tserf/command';
 import { isoTime, showDuration, showValue } from '@tserf/command';
 
-/** A command for the shell can be a long name. */
-const longestName = 40;
+/** A script handler's name can be an entire shell command. */
+const maxNameLength = 40;
 
-/** All about one handler, in several lines. */
+/** Formats the multiline details of a handler. */
 export function handlerText(handler: HandlerRecord, nowMs: number): string {
   const { kind, problem, waiting, succeeded, failed, timedOut, retried, dropped } = handler;
   const counters = Object.entries(handler.counters).map(
@@ -28,13 +28,13 @@ export function handlerText(handler: HandlerRecord, nowMs: number): string {
   return lines.filter(Boolean).join('\n\t');
 }
 
-/** The columns of one line. */
+/** Returns the columns of a handler's one-line summary. */
 export function handlerLine(handler: HandlerRecord, nowMs: number): string[] {
   const { name, problem, waiting, succeeded, failed, timedOut } = handler;
   const shown = showValue(name);
   const trouble = problem === undefined ? errorText(handler, nowMs) : showValue(problem);
   return [
-    shown.length > longestName ? `${shown.slice(0, longestName - 1)}…` : shown,
+    shown.length > maxNameLength ? `${shown.slice(0, maxNameLength - 1)}…` : shown,
     stateText(handler, nowMs),
     `waiting ${waiting}`,
     `succeeded ${succeeded}`,
@@ -44,7 +44,7 @@ export function handlerLine(handler: HandlerRecord, nowMs: number): string[] {
   ];
 }
 
-/** Absent times and texts are left out. */
+/** Fields without a value are omitted. */
 export function handlerJson(handler: HandlerRecord): JsonValue {
   const { runningSince, lastResult, lastResultAt, lastError, lastErrorAt } = handler;
   const { name, kind, state, mismatch, problem, running, waiting, timedOut } = handler;

@@ -4,7 +4,7 @@ import { joinHostPort } from '@tserf/core/internal';
 import { formatColumns, trimSpace } from './serf-columns.js';
 
 /**
- * Formats members as one line each, in columns and sorted by name, without a newline at the end
+ * Formats members in columns, one per line, sorted by name and without a trailing newline
  * (protocol/command-line §4.7).
  */
 export function formatMembersText(members: readonly MemberRecord[], detailed: boolean): string {
@@ -22,7 +22,7 @@ export function formatMembersText(members: readonly MemberRecord[], detailed: bo
         `Available Protocol Range: [${delegateMin}, ${delegateMax}]`,
       );
     }
-    // Escape first, so that the width is right.
+    // Escape first, so that column widths are computed correctly.
     return fields.map(showValue).join('|');
   });
   return trimSpace(formatColumns(lines));

@@ -4,7 +4,10 @@ import type { JsonValue } from '@tserf/command';
 import { sortedByName } from '@tserf/command';
 import { joinHostPort } from '@tserf/core/internal';
 
-/** A list of members, sorted by name (protocol/command-line §4.7). An empty one is Go's nil list. */
+/**
+ * The member list, sorted by name (protocol/command-line §4.7). An empty list is `null`, like a nil
+ * slice in Go.
+ */
 export function membersJson(members: readonly MemberRecord[]): JsonValue {
   return { members: members.length === 0 ? null : sortedByName(members).map(memberJson) };
 }
@@ -33,7 +36,7 @@ export function eventJson(event: EventRecord): JsonValue {
   return { event: type, name, ltime, ...own, ...payloadJson(payload) };
 }
 
-/** Text is in `payload`, and binary data as base64 in `payload_base64`. */
+/** UTF-8 text goes in `payload`; binary data goes in `payload_base64`. */
 function payloadJson(payload: Uint8Array | undefined): { readonly [field: string]: JsonValue } {
   if (payload === undefined) return { payload: null };
   return isUtf8(payload)

@@ -12,19 +12,21 @@ export interface StatusReport {
 export interface RunningRollout {
   readonly description: string;
   readonly coordinator: string;
-  /** By the coordinator's clock. */
+  /** According to the coordinator's clock. */
   readonly sinceMs: number;
   readonly services: readonly string[];
 }
 
-/** Further nodes that need attention are only counted, so that the status fits on one screen. */
+/** Maximum number of nodes listed as needing attention, so that the status fits on one screen. */
 const nodeLimit = 10;
 
-/** More nodes in the same state are counted instead of named, and further versions are left out. */
+/**
+ * Beyond this limit, nodes in the same state are counted instead of named, and versions are elided.
+ */
 const nameLimit = 3;
 
 const serfNote =
-  'This agent runs Serf, which knows only failed nodes and the services in "down" tags. Ask a tserf agent for the rest.';
+  'This agent runs Serf, which reports only failed nodes and the services in "down" tags. Connect to a tserf agent for the full status.';
 
 const noServicesNote =
   'No services: deploy an app, or add "checks" to the handler "@tserf/handlers/uptime".';
@@ -47,7 +49,7 @@ const serviceColors: Record<ServiceSummary['state'], Color | undefined> = {
   ok: undefined,
 };
 
-/** The output of `tserf status`, for a terminal of this width. */
+/** Formats the output of `tserf status` for the given terminal width. */
 export function statusLines(
   report: StatusReport,
   columns: number | undefined,
@@ -92,7 +94,7 @@ function serviceRow(service: ServiceSummary, hasVersions: boolean): Row {
   };
 }
 
-/** Why the other nodes don't serve, such as `down on web-2; offline on web-3`. */
+/** Explains which nodes are not serving and why, such as `down on web-2; offline on web-3`. */
 function exceptionsOf({ state, nodes }: ServiceSummary): string {
   if (state === 'undeployed') return 'not deployed';
   const states = new Set(nodes.map(({ state }) => state).filter((each) => each !== 'serving'));
@@ -104,7 +106,10 @@ function exceptionsOf({ state, nodes }: ServiceSummary): string {
   return parts.join('; ');
 }
 
-/** Each row has a node, what is wrong with it, and the command that helps. Those with a service that is down come first. */
+/**
+ * Each row shows a node, its problem, and a suggested command. Nodes with a service down come
+ * first.
+ */
 function attentionRows({ status, isSerfAgent }: StatusReport): Row[] {
   const { services, nodes, atMs } = status;
   const down = new Map<string, string[]>();
@@ -116,7 +121,7 @@ function attentionRows({ status, isSerfAgent }: StatusReport): Row[] {
       if (!listed.has(node)) lastNodes.set(node, sinceMs);
     }
   const remove = (node: string) => command(isSerfAgent ? 'force-leave' : 'retire', node);
-  // A Serf agent cannot tell since when.
+  // A Serf agent doesn't report when the state changed.
   const ago = (sinceMs: number) => (isSerfAgent ? '' : ` ${showDuration(atMs - sinceMs)} ago`);
 
   const downRows = [...down].map(([node, names]): Row => {
@@ -155,7 +160,10 @@ function rolloutText({ description, coordinator, sinceMs }: RunningRollout, nowM
   return `Running: ${description}, for ${showDuration(nowMs - sinceMs)}, from ${coordinator}`;
 }
 
-/** Any member can choose its name, and the line is meant to be pasted into a shell. */
+/**
+ * Quotes the node name, because members choose their own names and the line is meant to be pasted
+ * into a shell.
+ */
 function command(words: string, node: string): string {
   return `tserf ${words} ${node.startsWith('-') ? '-- ' : ''}${shellWord(node)}`;
 }

@@ -3,8 +3,9 @@ import type { AgentConfig } from '@tserf/agent';
 import { readStamp } from '@tserf/signing';
 
 /**
- * Warns of each file in an invitation that is not as a signed change or `tserf init` has written it. An intruder can forge the stamp
- * that this goes by, so only the fingerprints that the new machine prints are proof.
+ * Warns about each trust file in an invitation that was modified after a signed change or `tserf
+ * init` wrote it. An intruder can forge the stamp that this relies on, so only the fingerprints
+ * printed by the new machine are proof.
  */
 export async function editWarnings({ operators, revokedKeys }: AgentConfig): Promise<string[]> {
   const warnings: string[] = [];
@@ -17,7 +18,7 @@ export async function editWarnings({ operators, revokedKeys }: AgentConfig): Pro
         ? `differs from the file that was signed at ${new Date(stamp.atMs).toISOString()}`
         : 'was changed by hand';
     warnings.push(
-      `Warning: ${path} ${change}, and the invitation passes that on ("tserf operators" compares it with the other members)`,
+      `Warning: ${path} ${change}, and the invitation includes those changes ("tserf operators" compares it with the other members)`,
     );
   }
   return warnings;

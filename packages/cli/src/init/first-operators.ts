@@ -5,20 +5,21 @@ import { findIdentities } from '@tserf/command/signing';
 import { systemErrorText } from '@tserf/core/internal';
 import { readKeyLine } from '@tserf/signing';
 
-const heading = `# Who may sign commands for this node: NAME namespaces="ROLE,ROLE" KEY. A change needs no restart.
+const heading = `# Who may sign commands for this node: NAME namespaces="ROLE,ROLE" KEY. Changes apply without a restart.
 # Roles: deploy.APP@tserf, secret.APP/*@tserf, logs.APP@tserf, delete-data.APP@tserf, push.PATH@tserf,
 # event.NAME@tserf, query.NAME@tserf, exec@tserf, maintenance.NODE@tserf, retire.NODE@tserf, admin@tserf
 `;
 
 const noKey = `commands such as deploys are signed with an SSH key, and neither ssh-agent nor ~/.ssh has one. Either:
-  use the keys with which you log in:  tserf init -operator ~/.ssh/authorized_keys
-  bring the keys of your laptop:       ssh -A THIS-MACHINE, then: sudo --preserve-env=SSH_AUTH_SOCK tserf init
-  or make a key on this machine:       ssh-keygen -t ed25519`;
+  use the keys that you log in with:   tserf init -operator ~/.ssh/authorized_keys
+  forward your laptop's keys:          ssh -A THIS-MACHINE, then: sudo --preserve-env=SSH_AUTH_SOCK tserf init
+  or create a key on this machine:     ssh-keygen -t ed25519`;
 
 /**
- * An operators file that gives all roles to the keys in these files, or without files to the keys of the user.
+ * Builds an operators file that grants all roles to the keys in `paths`, or to the user's own keys
+ * if `paths` is empty.
  *
- * @throws {CommandError} when there is no key
+ * @throws {CommandError} If no key is found.
  */
 export async function firstOperators(paths: readonly string[], io: Io): Promise<string> {
   const { identities, problems } =
@@ -43,7 +44,10 @@ async function operatorsIn(path: string) {
   throw new CommandError(`${path} has no line with a public SSH key (ssh-ed25519 AAAA…)`);
 }
 
-/** Nothing for a certificate, or for a line of authorized_keys with options: such a key is meant to have limits. */
+/**
+ * Skips certificates and authorized_keys lines with options, because such keys are meant to be
+ * restricted.
+ */
 function operatorOf(line: string): { readonly name: string; readonly key: string }[] {
   const [type, encoded, ...comment] = line.trim().split(/\s+/);
   try {

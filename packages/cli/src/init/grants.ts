@@ -1,18 +1,18 @@
 import { isoTime, showValue } from '@tserf/command';
 import { fingerprintOf, parseTrust, type TrustFiles } from '@tserf/signing';
 
-/** What a line of the operators file grants. */
+/** The roles granted by one line of the operators file. */
 export interface Grant {
   readonly name: string;
   readonly key: string;
   readonly roles: readonly string[];
-  /** The key signs certificates, so everybody whom it certifies has these roles. */
+  /** The key is a certificate authority, so everyone it certifies has these roles. */
   readonly isAuthority: boolean;
   readonly isRevoked: boolean;
   readonly validBefore: string | undefined;
 }
 
-/** @throws {SshFormatError} With the number of the line. */
+/** @throws {SshFormatError} If a line is invalid. The message includes the line number. */
 export function grantsOf(texts: TrustFiles): Grant[] {
   const { signers, revoked } = parseTrust(texts);
   return signers.map(({ principals, key, namespaces, isAuthority, validBeforeMs }) => ({
@@ -25,7 +25,10 @@ export function grantsOf(texts: TrustFiles): Grant[] {
   }));
 }
 
-/** One line. The key comes first: unlike the name, the author of an invitation cannot choose it. */
+/**
+ * Formats a grant as one line. The fingerprint comes first because, unlike the name, the
+ * invitation's author cannot choose it.
+ */
 export function grantText({
   name,
   key,

@@ -2,17 +2,19 @@ import { deflateSync, inflateSync } from 'node:zlib';
 import { CommandError } from '@tserf/command';
 import { isTrustFiles, type TrustFiles } from '@tserf/signing';
 
-/** All that a machine needs to become a member. */
+/** Everything a machine needs to join a cluster. */
 export interface Invitation {
-  /** The setting `trust_domain`, the primary gossip key, and the setting `retry_join`. */
+  /** The `trust_domain` setting, the primary gossip key, and the `retry_join` setting. */
   readonly name: string;
   readonly key: string;
   readonly join: readonly string[];
-  /** The contents of the files. */
+  /** The contents of `operators` and `revoked_keys`. */
   readonly trust: TrustFiles;
 }
 
-/** One word for a shell. The checksum of the compression shows mistakes in copying. */
+/**
+ * Encodes an invitation as a single shell word. The zlib checksum catches copy-and-paste errors.
+ */
 export function encodeInvitation(invitation: Invitation): string {
   return deflateSync(JSON.stringify(invitation)).toString('base64url');
 }
@@ -21,7 +23,7 @@ export function encodeInvitation(invitation: Invitation): string {
 export function decodeInvitation(text: string): Invitation {
   const incomplete = (options?: ErrorOptions) =>
     new CommandError(
-      'standard input has no complete invitation ("tserf init" on a member prints the command with it)',
+      'standard input does not contain a complete invitation (run "tserf init" on a member to print one)',
       options,
     );
   let value: unknown;
@@ -49,7 +51,10 @@ function isInvitation(value: unknown): value is Invitation {
   );
 }
 
-/** The invitation brings files of its own, and a comment in `revoked_keys` can be valid JavaScript. */
+/**
+ * An invitation must not name a file as a provider: it supplies files itself, and a comment in
+ * `revoked_keys` can be valid JavaScript.
+ */
 function namesProviderFile(address: string): boolean {
   return /provider=(?!"?(@[\w-]+\/)?\w[\w-]*"?(\s|$))/.test(address);
 }

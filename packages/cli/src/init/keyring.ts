@@ -4,7 +4,10 @@ import type { AgentConfig } from '@tserf/agent';
 import type { ServiceUser } from '@tserf/agent/installation';
 import { asUser } from './service-user.js';
 
-/** The key with which an agent encrypts, in base64. It updates its keyring file at each rotation. */
+/**
+ * Returns the agent's primary key in base64. The agent updates its keyring file on every rotation,
+ * so the key is current.
+ */
 export async function primaryKey(
   { keyringFile, encryptionKey }: AgentConfig,
   user: ServiceUser | undefined,
@@ -15,7 +18,7 @@ export async function primaryKey(
   return primary && Buffer.from(primary).toString('base64');
 }
 
-/** Replaces a keyring file with one that has only this key. */
+/** Replaces a keyring file with one that contains only this key. */
 export async function writeKeyring(
   path: string,
   key: string,
@@ -25,7 +28,10 @@ export async function writeKeyring(
   await asUser(user, () => replaceFile(path, JSON.stringify([key]), 0o600));
 }
 
-/** Writes the first keyring file. systemd creates the service's directory only when it first starts the service. */
+/**
+ * Writes the initial keyring file. Also creates its directory, because systemd does so only when
+ * the service first starts.
+ */
 export async function createKeyring(
   path: string,
   key: string,

@@ -2,7 +2,10 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { networkInterfaces } from 'node:os';
 
-/** The address of this machine for gossip, with its interface if the setting `interface` leads to it. */
+/**
+ * This machine's gossip address, plus the interface name if the `interface` setting would select
+ * that address.
+ */
 export interface OwnAddress {
   readonly address: string;
   readonly name?: string;
@@ -10,10 +13,13 @@ export interface OwnAddress {
 
 const privateAddress = /^(10|172\.(1[6-9]|2\d|3[01])|192\.168)\./;
 
-/** Only containers and virtual machines on this host reach these interfaces. */
+/** These interfaces are reachable only from containers and virtual machines on this host. */
 const localBridge = /^(docker|br-|veth|virbr|cni|podman|lx[cd]br|bridge1\d\d|vme?net|vboxnet)/;
 
-/** The IPv4 address from which this machine reaches a member; else a private one, or any. */
+/**
+ * Returns the local IPv4 address that routes to `member`. Falls back to a private address, then to
+ * any address.
+ */
 export async function ownAddress(member: string | undefined): Promise<OwnAddress> {
   const all = Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
     addresses
@@ -29,7 +35,7 @@ export async function ownAddress(member: string | undefined): Promise<OwnAddress
   );
 }
 
-/** Connecting a UDP socket chooses the route, and sends nothing. */
+/** Connecting a UDP socket selects the route without sending anything. */
 async function sourceFor(host: string): Promise<string | undefined> {
   const socket = createSocket('udp4');
   try {

@@ -1,12 +1,18 @@
 import { findServiceUser, type ServiceUser } from '@tserf/agent/installation';
 import { systemConfigDir } from '@tserf/command/signing';
 
-/** The user as which the service runs; undefined if the directory is not that of an installed service. */
+/**
+ * Returns the user that the service runs as, or undefined if `dir` is not an installed service's
+ * configuration directory.
+ */
 export function serviceUser(dir: string): ServiceUser | undefined {
   return dir === systemConfigDir ? findServiceUser() : undefined;
 }
 
-/** The user may have put links into its directories, so root works there with the rights of that user only. */
+/**
+ * Runs `work` with the service user's privileges, because that user may have planted symlinks in
+ * its directories.
+ */
 export async function asUser<T>(user: ServiceUser | undefined, work: () => Promise<T>): Promise<T> {
   if (user === undefined) return work();
   const { uid, gid } = user;

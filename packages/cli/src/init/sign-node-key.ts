@@ -6,7 +6,10 @@ import { pushPlugin, serviceState } from './write-setup.js';
 
 const secretPlugins: readonly string[] = [pushPlugin, '@tserf/handlers/deploy'];
 
-/** Signs the key for secrets with the SSH host keys, which the service cannot read. Returns a line that says how it went. */
+/**
+ * Signs the node's secrets key with the SSH host keys, which the service cannot read. Returns a
+ * line describing the outcome.
+ */
 export async function signNodeKey(
   config: AgentConfig,
   user: ServiceUser,

@@ -10,7 +10,7 @@ import { createKeyring } from './keyring.js';
 import type { OwnAddress } from './own-address.js';
 import { serviceUser } from './service-user.js';
 
-/** The packages copy this file into the directory of the service. */
+/** The OS packages copy this file into the service's configuration directory. */
 const packagedConfig = '/usr/lib/tserf/agent.yaml';
 
 /** The `StateDirectory` of the service. */
@@ -22,16 +22,19 @@ export const pushPlugin = '@tserf/handlers/config-push';
 const pushYaml = `# Written by "tserf init". With this plugin, an admin can replace operators and revoked_keys by "tserf push".
 handlers:
   - use: "${pushPlugin}"
-    # Further files that this node accepts, here or in another file with the same "use":
+    # Other files that this node accepts, here or in another file with the same "use":
     # with:
     #   files:
     #     - { path: /etc/shop/settings.json }
 `;
 
-/** Undefined if the file cannot be read. */
+/** Reads a file. Resolves to undefined if it is unreadable. */
 export const textOf = (path: string) => readFile(path, 'utf8').catch(() => undefined);
 
-/** Whether a file is still the package's configuration, to which the installation has added a key that only keeps local users out. */
+/**
+ * Whether a file is still the packaged default configuration, apart from the key that the installer
+ * adds to keep local users out.
+ */
 export async function isPackaged(path: string): Promise<boolean> {
   const packaged = await textOf(packagedConfig);
   const text = await textOf(path);
@@ -39,8 +42,8 @@ export async function isPackaged(path: string): Promise<boolean> {
 }
 
 /**
- * Writes the files of a new member, and returns their names. Writes nothing if it would have to replace what a person has written. The last
- * argument has the settings that are in the directory already.
+ * Writes a new member's files and returns their names. Writes nothing if that would overwrite a
+ * user's edits. The last argument holds the settings already in the directory.
  *
  * @throws {CommandError}
  */
@@ -51,47 +54,51 @@ export async function writeSetup(
   { handlers = [] }: Awaited<ReturnType<typeof readSettings>> = {},
 ): Promise<string[]> {
   const user = serviceUser(dir);
-  // Root changes owners in this directory, and would follow the links that the user has put there.
+  // Root calls chown in this directory, and would follow any symlinks that the user has planted.
   const unsafe = user && writablePart(dir, user);
   if (unsafe)
     throw new CommandError(
-      `the user tserf can change ${unsafe}, so nothing was written (move ${dir} away)`,
+      `the tserf user can modify ${unsafe}, so nothing was written (move ${dir} elsewhere)`,
     );
   const state = user ? serviceState : dir;
   const isLinked = (name: string) => user !== undefined && !name.endsWith('.yaml');
-  // `agent.yaml` comes last: a directory with it counts as set up.
+  // `agent.yaml` is written last, because its presence marks the directory as set up.
   const files = new Map([
     ['operators', invitation.trust.operators],
     ['revoked_keys', invitation.trust.revokedKeys ?? ''],
     ['config-push.yaml', pushYaml],
     ['agent.yaml', agentYaml(invitation, own, dir, state)],
   ]);
-  // That plugin does not run on Windows.
+  // config-push does not run on Windows, and must not be configured twice.
   if (process.platform === 'win32' || handlers.some(({ use }) => use === pushPlugin))
     files.delete('config-push.yaml');
   for (const [name, text] of files) {
     const path = join(dir, name);
     const isSame = (await textOf(path)) === text;
-    // A prepared trust file must still move to where the service can replace it.
+    // An existing trust file must still be moved to where the service can replace it.
     if (isSame && !isLinked(name)) files.delete(name);
     if (!isSame && existsSync(path) && !(await isPackaged(path)))
       throw new CommandError(
-        `${path} has contents of its own, so nothing was written (move it away, or write to another directory with -config-dir)`,
+        `${path} already exists with different contents, so nothing was written (move it elsewhere, or write to another directory with -config-dir)`,
       );
   }
   try {
     const isNew = await mkdir(dir, { recursive: true, mode: 0o700 });
-    if (isNew && user) await share(dir, 0, user.gid, 0o750);
+    if (isNew && user) await setOwnerAndMode(dir, 0, user.gid, 0o750);
     await createKeyring(keyringIn(state), invitation.key, user);
-    // On a signed command, the service replaces its operators. That needs a directory of its own: it must not add to its configuration.
+    // The service replaces its trust files in response to signed commands. They get their own
+    // directory, because the service must not be able to add configuration files.
     const trust = join(dir, 'trust');
-    if (user) await mkdir(trust, { recursive: true }).then(() => share(trust, 0, user.gid, 0o750));
+    if (user)
+      await mkdir(trust, { recursive: true }).then(() =>
+        setOwnerAndMode(trust, 0, user.gid, 0o750),
+      );
     for (const [name, text] of files) {
       const path = join(isLinked(name) ? trust : dir, name);
-      // The old file may be readable for all.
+      // The old file may be world-readable.
       await rm(path, { force: true });
       await writeFile(path, text, { flag: 'wx', mode: 0o600, flush: true });
-      if (user) await share(path, isLinked(name) ? user.uid : 0, user.gid, 0o640);
+      if (user) await setOwnerAndMode(path, isLinked(name) ? user.uid : 0, user.gid, 0o640);
       if (!isLinked(name)) continue;
       await rm(join(dir, name), { force: true });
       await symlink(join('trust', name), join(dir, name));
@@ -103,17 +110,22 @@ export async function writeSetup(
   return [...files.keys(), ...(user ? [] : ['keyring'])];
 }
 
-/** Without the suffix `.json`, with which it could be taken for configuration. */
+/** The name has no `.json` suffix, so that the file is not loaded as configuration. */
 const keyringIn = (state: string) => join(state, 'keyring');
 
-async function share(path: string, uid: number, gid: number, mode: number): Promise<void> {
+async function setOwnerAndMode(
+  path: string,
+  uid: number,
+  gid: number,
+  mode: number,
+): Promise<void> {
   await chown(path, uid, gid);
   await chmod(path, mode);
 }
 
 function agentYaml(invitation: Invitation, own: OwnAddress, dir: string, state: string): string {
   const quote = JSON.stringify;
-  return `# Written by "tserf init". All .yaml files in this directory are read, so tags and handlers can have their own.
+  return `# Written by "tserf init". All .yaml files in this directory are read, so tags and handlers can go in separate files.
 # All options: /usr/lib/tserf/docs/reference/configuration.md
 
 # Where the other members reach this node. Allow port 7946 between them, TCP and UDP.
@@ -128,14 +140,14 @@ trust_domain: ${quote(invitation.name)}
 operators: ${quote(join(dir, 'operators'))}
 revoked_keys: ${quote(join(dir, 'revoked_keys'))}
 
-# Other users of this machine may look at the cluster, but not change it or see the key.
+# Other users of this machine may inspect the cluster, but not change it or see the key.
 rpc_anonymous: read
 
 # Other members may neither read the log of this agent, nor stop it by claiming its name.
 disable_log_sharing: true
 disable_name_resolution: true
 
-# With these two, the node returns to its cluster after a restart.
+# These two settings make the node rejoin its cluster after a restart.
 snapshot_path: ${quote(join(state, 'snapshot'))}
 rejoin_after_leave: true
 `;

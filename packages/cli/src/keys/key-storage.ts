@@ -1,10 +1,12 @@
 import { RpcError } from '@tserf/client';
 import type { RpcClient } from '@tserf/command';
 
-/** Where a member keeps its gossip keys. Members that run Serf don't say. */
+/** Where a member stores its gossip keys. Serf members don't report this. */
 export type KeyStorage = 'writable' | 'read-only' | 'none' | 'unknown';
 
-/** Asks all live members whether they have a keyring file. Returns a function that answers for one of them. */
+/**
+ * Asks all live members whether they have a keyring file. Returns a lookup function by node name.
+ */
 export async function askKeyStorage(client: RpcClient): Promise<(node: string) => KeyStorage> {
   const { keyringQuery } = await import('@tserf/agent');
   const replies = new Map<string, KeyStorage>();
@@ -12,7 +14,7 @@ export async function askKeyStorage(client: RpcClient): Promise<(node: string) =
     for await (const reply of client.ask(keyringQuery, {}))
       if (reply.status === 'ok') replies.set(reply.from, reply.output.file);
   } catch (error) {
-    // An agent that runs Serf cannot ask.
+    // A Serf agent doesn't support this query.
     if (!(error instanceof RpcError && error.code === 'UNSUPPORTED')) throw error;
   }
   return (node) => replies.get(node) ?? 'unknown';

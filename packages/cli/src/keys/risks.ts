@@ -11,7 +11,7 @@ export interface Risk {
 }
 
 interface Rule {
-  /** What it takes to rotate: nothing, `-force`, or a change on those members. */
+  /** What is required to rotate anyway: nothing, `-force`, or a fix on those members. */
   readonly needs: 'nothing' | 'force' | 'repair';
   readonly text: string;
 }
@@ -23,7 +23,7 @@ const rules: Readonly<Record<RiskCode, Rule>> = {
   },
   failed: {
     needs: 'force',
-    text: 'failed, so cannot rejoin without being given the new key (if gone for good: tserf force-leave)',
+    text: 'failed, so cannot rejoin without being given the new key (if it is gone permanently: tserf force-leave)',
   },
   no_keyring: {
     needs: 'force',
@@ -31,7 +31,7 @@ const rules: Readonly<Record<RiskCode, Rule>> = {
   },
   unknown_keyring: {
     needs: 'nothing',
-    text: 'runs Serf or did not answer; without a keyring_file, a restart brings back the old key',
+    text: 'runs Serf or did not respond; without a keyring_file, a restart brings back the old key',
   },
   left: { needs: 'nothing', text: 'has left, so cannot rejoin without being given the new key' },
 };
@@ -43,7 +43,7 @@ const storageRisks: Readonly<Record<KeyStorage, RiskCode | undefined>> = {
   unknown: 'unknown_keyring',
 };
 
-/** The members that would miss or lose a change of keys, the gravest reason first. */
+/** Returns the members that would miss or lose a key change, most severe reason first. */
 export function findRisks(
   members: readonly MemberRecord[],
   storageOf: (node: string) => KeyStorage,
@@ -58,11 +58,11 @@ export function findRisks(
   });
 }
 
-export function needsOf({ code }: Risk): Rule['needs'] {
+export function requirementOf({ code }: Risk): Rule['needs'] {
   return rules[code].needs;
 }
 
-/** One line that begins with the names. */
+/** Formats a risk as one line, starting with the node names. */
 export function riskText({ code, nodes }: Risk): string {
   return `${showValue(nodes.join(', '))}: ${rules[code].text}`;
 }

@@ -9,20 +9,21 @@ export interface Rotation {
   readonly progress: (line: string) => void;
 }
 
-/** Replies travel by UDP, so a step is repeated if only a reply is missing. */
+/** Replies travel over UDP, so a step is retried if the only problem is a missing reply. */
 const attemptLimit = 3;
 
 /**
- * Replaces all gossip keys with a new one. A step begins only when all members have confirmed the previous one, so they can talk to each
- * other wherever it stops. It never resumes with a key that it finds, because anybody with the old key could have installed that.
+ * Replaces all gossip keys with a new one. Each step starts only after all members have confirmed
+ * the previous one, so they can still communicate if the rotation is interrupted. It never resumes
+ * with an already installed key, because anyone holding the old key could have planted it.
  *
  * @returns The number of keys that were removed.
- * @throws {CommandError} That names the members at fault, and says which key is in use.
+ * @throws {CommandError} The message names the members that failed and says which key is in use.
  */
 export async function rotateKey(rotation: Rotation, key: string): Promise<number> {
   const { client, nodes, progress } = rotation;
   const step = (what: string, state: string, send: () => Promise<KeyReport>) =>
-    confirmed(rotation, send).catch((error) => {
+    sendUntilConfirmed(rotation, send).catch((error) => {
       if (!(error instanceof CommandError)) throw error;
       const message = `not all members confirmed ${what}:\n${error.message}\n${state}. Run this command again when that is fixed.`;
       throw new CommandError(message, { cause: error });
@@ -33,10 +34,11 @@ export async function rotateKey(rotation: Rotation, key: string): Promise<number
   const before = await step('their list of keys', unchanged, listKeys);
   try {
     await step('the new key', unchanged, () => client.installKey(key));
-    // A member that has joined meanwhile would be cut off by the next step.
+    // A member that joined in the meantime would be cut off by the next step.
     await step('the new key', unchanged, async () => requireKey(await listKeys(), key));
   } catch (error) {
-    // Otherwise each attempt would leave a key behind. The next rotation removes what this misses.
+    // Otherwise every failed attempt would leave a key behind. If this fails, the next rotation
+    // removes it.
     await Promise.allSettled([client.removeKey(key)]);
     throw error;
   }
@@ -45,7 +47,8 @@ export async function rotateKey(rotation: Rotation, key: string): Promise<number
   await step('the switch', 'Both keys are still valid', () => client.useKey(key));
   progress('Switched to the new key');
 
-  // A key that has appeared since may be the primary key of a concurrent rotation, so it stays.
+  // Keys added since the start are kept, because one may be the primary key of a concurrent
+  // rotation.
   const oldKeys = Object.keys(before.keys ?? {});
   const unfinished = 'The new key is in use, but an old one may still be valid';
   for (const old of oldKeys) await step('the removal', unfinished, () => client.removeKey(old));
@@ -66,8 +69,11 @@ function requireKey(report: KeyReport, key: string): KeyReport {
   );
 }
 
-/** @throws {CommandError} With a line for each member at fault. */
-async function confirmed(rotation: Rotation, send: () => Promise<KeyReport>): Promise<KeyReport> {
+/** @throws {CommandError} The message has one line for each member that failed. */
+async function sendUntilConfirmed(
+  rotation: Rotation,
+  send: () => Promise<KeyReport>,
+): Promise<KeyReport> {
   for (let attempt = 1; ; attempt += 1) {
     const report = await send().catch((error) => {
       if (error instanceof KeyError && error.report.numNodes > 0) return error.report;
@@ -79,7 +85,7 @@ async function confirmed(rotation: Rotation, send: () => Promise<KeyReport>): Pr
       );
       throw new CommandError(lines.join('\n'));
     }
-    // The report leaves out a member that has been declared failed since the start.
+    // The report omits members that were declared failed after the rotation started.
     const gone = await goneMembers(rotation);
     if (gone.length > 0) throw new CommandError(`  ${showValue(gone.join(', '))}: no longer alive`);
     const expected = Math.max(report.numNodes, rotation.nodes.length);
@@ -87,7 +93,7 @@ async function confirmed(rotation: Rotation, send: () => Promise<KeyReport>): Pr
     if (attempt < attemptLimit) continue;
     const silent = await silentMembers(rotation);
     const count = `${expected - report.numResponses} of ${expected}`;
-    throw new CommandError(`  ${showValue(silent.join(', ')) || count}: no answer`);
+    throw new CommandError(`  ${showValue(silent.join(', ')) || count}: no response`);
   }
 }
 
@@ -97,7 +103,10 @@ async function goneMembers({ client, nodes }: Rotation): Promise<string[]> {
   return [...gone];
 }
 
-/** A report of keys has only the number of replies. Members that run Serf acknowledge a ping, too. */
+/**
+ * A key report only counts replies, so find the silent members with a ping, which Serf members also
+ * ack.
+ */
 async function silentMembers({ client, nodes }: Rotation): Promise<string[]> {
   const silent = new Set(nodes);
   for await (const { from } of await client.query('_serf_ping', undefined, { requestAck: true }))

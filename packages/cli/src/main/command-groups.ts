@@ -1,8 +1,8 @@
 import { type CommandEntry, formatCommandRows } from '@tserf/command';
 
 /**
- * The headings of `tserf --help` in their order, each with the commands of this package that belong there. A command of another
- * package names its heading in its package.json.
+ * The headings of `tserf --help` in their order, each with the commands of this package that belong
+ * there. A command of another package names its heading in its package.json.
  */
 const ownGroups: Readonly<Record<string, readonly string[]>> = {
   'Set up and run an agent': ['agent', 'config', 'dev', 'init', 'reload'],
@@ -22,7 +22,10 @@ interface CommandGroup {
   readonly commands: readonly CommandEntry[];
 }
 
-/** Groups commands by task: first the built-in groups, then those that packages introduce, then commands without a group. */
+/**
+ * Groups commands by task: first the built-in groups, then those that packages introduce, then
+ * commands without a group.
+ */
 export function groupCommands(commands: readonly CommandEntry[]): readonly CommandGroup[] {
   const declared = commands.map(headingOf).filter((heading) => heading !== defaultGroup);
   const headings = new Set([...Object.keys(ownGroups), ...declared.sort(), defaultGroup]);

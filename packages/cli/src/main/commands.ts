@@ -1,27 +1,27 @@
 import { type CommandEntry, commandTable } from '@tserf/command';
 import type { Catalog } from '../discovery/catalog.js';
 
-/** The commands that are part of this package. To add one, add a file in `commands/`, a row here, and its name in `command-groups.ts`. */
+/**
+ * The commands that are part of this package. To add one, add a file in `commands/`, a row here,
+ * and its name in `command-groups.ts`.
+ */
 export const ownCommands = (catalog: () => Catalog): readonly CommandEntry[] =>
   commandTable({
     agent: ['Runs an agent: one node of a cluster', () => import('../commands/agent.js')],
     completion: [
-      'Prints a script that completes command lines in a shell',
+      'Prints a shell completion script',
       async () => (await import('../commands/completion.js')).completionCommand(catalog()),
     ],
     config: ['Checks and shows configuration files', () => import('../commands/config.js')],
     dashboard: [
-      'Opens the web page that shows the cluster',
+      'Opens the cluster dashboard in a browser',
       () => import('../commands/dashboard.js'),
     ],
-    dev: [
-      'Runs a small cluster in this terminal, to try things on',
-      () => import('../commands/dev.js'),
-    ],
+    dev: ['Runs a small test cluster in this terminal', () => import('../commands/dev.js')],
     event: ['Sends an event to the cluster', () => import('../commands/event.js')],
     'force-leave': ['Marks a failed member as left', () => import('../commands/force-leave.js')],
     handlers: [
-      'Shows what the event handlers do, and their errors',
+      'Shows the state and errors of the event handlers',
       () => import('../commands/handlers.js'),
     ],
     info: ["Shows the agent's counters, tags and runtime", () => import('../commands/info.js')],
@@ -59,16 +59,16 @@ export const ownCommands = (catalog: () => Catalog): readonly CommandEntry[] =>
       'Connects standard input and output to the agent, for ssh:// addresses',
       () => import('../commands/relay.js'),
     ],
-    reload: ['Makes the agent read its configuration again', () => import('../commands/reload.js')],
-    retire: ['Removes a node for good', () => import('../commands/retire.js')],
-    rtt: ['Estimates the round trip time between two nodes', () => import('../commands/rtt.js')],
+    reload: ["Reloads the agent's configuration", () => import('../commands/reload.js')],
+    retire: ['Removes a node permanently', () => import('../commands/retire.js')],
+    rtt: ['Estimates the round-trip time between two nodes', () => import('../commands/rtt.js')],
     simulate: [
-      'Simulates a cluster of any size, to plan it',
+      'Simulates a cluster of any size, for capacity planning',
       () => import('../commands/simulate.js'),
     ],
     status: ['Shows whether all services and nodes are OK', () => import('../commands/status.js')],
     tags: ["Changes the agent's tags", () => import('../commands/tags.js')],
-    token: ['Makes tokens for the clients of an agent', () => import('../commands/token.js')],
+    token: ['Creates tokens for RPC and HTTP clients', () => import('../commands/token.js')],
     unit: ['Reloads or restarts an allowed systemd service', () => import('../commands/unit.js')],
     version: [
       'Shows the version of tserf and of the agent protocol',

@@ -18,7 +18,10 @@ import { ownCommands } from './commands.js';
 /** Exit code for a missing or unknown command. */
 const NO_COMMAND = 127;
 
-/** Serf looks for these first, anywhere in the command line, even after `--` (protocol/command-line §2). */
+/**
+ * Serf looks for these first, anywhere in the command line, even after `--` (protocol/command-line
+ * §2).
+ */
 const VERSION_FLAGS: ReadonlySet<string> = new Set(['-v', '--version']);
 
 const NEXT_STEPS =
@@ -28,11 +31,27 @@ const NEXT_STEPS =
 const cliDir = realpathSync(fileURLToPath(new URL('../..', import.meta.url)));
 
 export interface MainOptions {
-  /** Replaces the connection to the agent, in tests. */
+  /** Overrides how commands connect to the agent. Intended for tests. */
   readonly connect?: Connect;
 }
 
-/** Runs one command line (without interpreter and script) and returns its exit code. */
+/**
+ * Runs a `tserf` command line.
+ *
+ * @param argv The arguments, without the interpreter and script path.
+ * @param io The streams, environment and signals that the command uses.
+ * @returns The exit code: 0 on success, 127 for a missing or unknown command, and otherwise the
+ *   command's own, usually 1. Rejects only on unexpected errors.
+ * @example
+ * ```ts
+ * import type { Io } from '@tserf/command';
+ * import { main } from 'tserf';
+ *
+ * export function printWebServers(io: Io): Promise<number> {
+ *   return main(['members', '-tag', 'role=web'], io);
+ * }
+ * ```
+ */
 export async function main(
   argv: readonly string[],
   io: Io,
@@ -63,7 +82,10 @@ export async function main(
   return command.run(line.args, { io, connect: options.connect, cliDir });
 }
 
-/** All commands of this installation, including those that installed packages add. None is loaded yet. */
+/**
+ * Lists all commands of this installation, including those added by installed packages, without
+ * loading any of them.
+ */
 export function listCommands(): readonly CommandEntry[] {
   return createCatalog().list().commands;
 }
@@ -76,7 +98,10 @@ function createCatalog(): Catalog {
   return catalog;
 }
 
-/** The command of another package gets its whole command line: `-v` may be its own flag, or that of a program it runs. */
+/**
+ * Commands from other packages get their full command line, because `-v` may be their own flag or
+ * belong to a program they run.
+ */
 function asksForVersion(argv: readonly string[], catalog: Catalog): boolean {
   const [first = ''] = argv;
   return argv.some((argument) => VERSION_FLAGS.has(argument)) && !catalog.isFromPackage(first);
@@ -86,7 +111,7 @@ function versionLine(argv: readonly string[]): readonly string[] {
   return ['version', ...beforeDoubleDash(argv).filter(isHelpFlag)];
 }
 
-/** Answers a command line without a known command, with the list of commands and the reason. */
+/** Handles a missing or unknown command by printing the command list and the reason. */
 function explainCommands(
   catalog: Catalog,
   { name, wantsHelp }: CommandLine,
@@ -109,7 +134,7 @@ function explainCommands(
 interface CommandLine {
   readonly name: string | undefined;
   readonly args: readonly string[];
-  /** False when the line begins with a command, which then decides whether a help flag is its own. */
+  /** False when the line starts with a command, which then interprets help flags itself. */
   readonly wantsHelp: boolean;
   readonly hasFlagsBefore: boolean;
 }

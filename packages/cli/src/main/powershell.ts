@@ -1,8 +1,10 @@
 /**
- * Joins the flags that PowerShell has split. It ends an unquoted word with one leading dash at its first dot, so `-bind=127.0.0.1`
- * arrives as `-bind=127` and `.0.0.1`. On the way through npm's `tserf.ps1`, it also ends one after its first colon.
+ * Rejoins flags that PowerShell has split. PowerShell splits an unquoted word with one leading dash
+ * at its first dot, so `-bind=127.0.0.1` arrives as `-bind=127` and `.0.0.1`. When called through
+ * npm's `tserf.ps1`, it also splits after the first colon.
  *
- * A process cannot tell which shell has started it. An argument such as `.\file` after a complete flag is left alone.
+ * A process cannot tell which shell started it, so an argument such as `.\file` after a complete
+ * flag is left alone.
  */
 export function joinSplitFlags(args: readonly string[]): string[] {
   const joined: string[] = [];

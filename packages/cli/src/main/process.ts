@@ -4,22 +4,26 @@ import { errorText, pause } from '@tserf/core/internal';
 import { main } from './main.js';
 import { joinSplitFlags } from './powershell.js';
 
-/** What a shell reports for a program that SIGPIPE has ended. SIGPIPE ends Go programs, but not Node. */
+/**
+ * The exit code that a shell reports for a process killed by SIGPIPE. SIGPIPE kills Go programs,
+ * but Node ignores it.
+ */
 const BROKEN_PIPE = 128 + 13;
 
-/** How long a timer or connection that a plugin left open may delay the end of the process. */
+/** How long a timer or connection that a plugin left open may delay exit. */
 const EXIT_DELAY_MS = 1_000;
 
 /** Runs the command line of this process and sets its exit code. */
 export async function runProcess(): Promise<void> {
   let mustWrite = true;
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    // Node's streams stay usable after an error: an agent's log continues when the disk has room again.
+    // Node's streams stay usable after an error, so an agent's log resumes once disk space is
+    // freed.
     if (!mustWrite) return;
     // `tserf members | head -1` closes the pipe early.
     process.exit(error.code === 'EPIPE' ? BROKEN_PIPE : 1);
   });
-  // An operation must finish or clean up, even if nothing reads its steps any more.
+  // An operation must finish or clean up even if nothing is reading its progress anymore.
   process.stderr.on('error', () => {});
   const args = process.argv.slice(2);
   try {
@@ -34,31 +38,32 @@ export async function runProcess(): Promise<void> {
     process.exitCode = 1;
   }
   const exit = async () => {
-    // A disk that is only busy must not cost the exit code.
+    // Wait for a disk that is merely slow, because killing the process would lose the exit code.
     for (let tries = 0; tries < 20 && isUsingDisk(); tries += 1) await pause(100);
-    // On some systems, a slow reader of a pipe delays the output.
-    if (process.stdout.writableLength === 0) exitAtOnce();
+    // On some systems, a slow pipe reader leaves output buffered.
+    if (process.stdout.writableLength === 0) exitImmediately();
   };
   setTimeout(exit, EXIT_DELAY_MS).unref();
 }
 
 const isUsingDisk = () => process.getActiveResourcesInfo().some((name) => name.startsWith('FSReq'));
 
-/** Not in the types of the oldest supported Node. */
+/** `execve` is missing from the types of the oldest supported Node version. */
 type WithExecve = typeof process & {
   readonly execve?: (file: string, args: readonly string[], env: object) => never;
 };
 
 /**
- * `process.exit` waits for lookups of host names, which take ten seconds if no name server answers. Docker kills a container after
- * that time. Since version 22.15, Node can replace the process by another program, which ends at once.
+ * `process.exit` waits for pending DNS lookups, which take ten seconds if no name server responds,
+ * and that is when Docker kills a container. Since 22.15, Node can instead replace the process with
+ * one that exits immediately.
  */
-function exitAtOnce(): never {
+function exitImmediately(): never {
   const shell = '/bin/sh';
   const { execve } = process as WithExecve;
   if (execve !== undefined && process.platform !== 'win32' && existsSync(shell))
     execve(shell, ['sh', '-c', `exit ${process.exitCode ?? 0}`], {});
-  // It would also wait for a file on a disk that hangs, for ever.
+  // `process.exit` would also wait forever for I/O on a hung disk.
   if (isUsingDisk()) process.kill(process.pid, 'SIGKILL');
   process.exit();
 }
@@ -97,13 +102,16 @@ function readKeys(listener: (key: string) => void): () => void {
   };
 }
 
-/** A terminal sends an arrow, for example, as Escape and several characters. */
+/** Splits terminal input into keys. An arrow key, for example, arrives as an escape sequence. */
 export function keysIn(input: string): readonly string[] {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: Escape begins such a key.
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: matches escape sequences.
   return input.match(/\x1b\[[0-9;]*[A-Za-z~]|./gsu) ?? [];
 }
 
-/** Node decodes the arguments. Linux provides their bytes in a file, each with a zero at the end. */
+/**
+ * Returns the raw bytes of the last argument. Node decodes arguments as UTF-8, but Linux exposes
+ * the NUL-terminated originals in /proc.
+ */
 function lastArgument(): Uint8Array | undefined {
   let line: Buffer;
   try {

@@ -12,10 +12,7 @@ import { pause } from '@tserf/core/internal';
 import type { Delivery } from './submit.js';
 
 export const allowDowntimeFlag = {
-  'allow-downtime': bool(
-    'Take the node out even if it is the last one that serves a service.',
-    false,
-  ),
+  'allow-downtime': bool('Proceed even if this is the last node serving a service.', false),
 } satisfies FlagTable;
 
 /** How long the effect of a command may take to show in the member list. */
@@ -23,10 +20,13 @@ const effectLimitMs = 30_000;
 
 const pollMs = 100;
 
-/** The text names this many nodes. `-format=json` has all of them. */
+/** Maximum number of nodes named in text output. `-format=json` lists all of them. */
 const shownLimit = 20;
 
-/** Resolves to whether the agent's view of a member, which may be missing, meets a condition in time. */
+/**
+ * Polls until the agent's view of a member (undefined if unknown) meets a condition. Resolves to
+ * false on timeout.
+ */
 export async function waitForMember(
   client: RpcClient,
   node: string,
@@ -41,7 +41,7 @@ export async function waitForMember(
   return false;
 }
 
-/** What a command has achieved on its node. */
+/** The effect that a command had on its node. */
 export interface Effect {
   readonly isComplete: boolean;
   /** Safe to print. */
@@ -49,7 +49,10 @@ export interface Effect {
   readonly json: Readonly<Record<string, JsonValue>>;
 }
 
-/** The exit code is 1 unless the effect has happened, and no member has refused the record or failed to save it. */
+/**
+ * The exit code is 0 only if the command took effect and no member rejected the record or failed to
+ * save it.
+ */
 export function resultOf(delivery: Delivery, { isComplete, lines, json }: Effect): Result {
   const { storedOn, problems, unreached } = delivery;
   const ok = isComplete && problems.length === 0;
@@ -61,7 +64,7 @@ export function resultOf(delivery: Delivery, { isComplete, lines, json }: Effect
     .map(({ node, reason }) => showValue(`${node}: ${reason}`));
   const report = [
     `Stored on ${countNodes(storedOn)}.`,
-    ...(names === '' ? [] : [`Not reached, and updated later if they run a tserf agent: ${names}`]),
+    ...(names === '' ? [] : [`Not reached (tserf agents will catch up later): ${names}`]),
     ...[...problemLines, ...more(problems)].map((line) => `Problem: ${line}`),
   ];
   return {

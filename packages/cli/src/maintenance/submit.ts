@@ -1,4 +1,5 @@
-// The operator's side of `maintenance` and `retire`. See docs/guides/maintenance.md, "How it works".
+// The operator's side of `maintenance` and `retire`. See docs/guides/maintenance.md, "How it
+// works".
 
 import { randomBytes } from 'node:crypto';
 import { maintenanceProtocol, type OutputOf } from '@tserf/agent/plugin';
@@ -15,30 +16,37 @@ import { commandLifetimeMs, joinSignedText, type Subject } from '@tserf/signing'
 
 const { check, submit } = maintenanceProtocol.requests;
 
-/** What the operator asks for. */
+/** The operator's request. */
 export type Intent = { readonly node: string; readonly allowDowntime: boolean } & (
   | { readonly verb: 'start'; readonly durationMs: number; readonly reason: string | undefined }
   | { readonly verb: 'end' | 'retire' }
 );
 
-/** Who has stored a command. */
+/** Which members have stored a command. */
 export type Delivery = Extract<OutputOf<typeof submit>, { status: 'done' }> & {
-  /** The time in the command. */
+  /** The command's timestamp. */
   readonly atMs: number;
 };
 
 const retryMs = 1_000;
 
-/** How long a node may be silent, or its check without a result. A machine that was just powered off is declared failed by then. */
+/**
+ * How long to wait for an unresponsive node or a pending check. A machine that was just powered off
+ * is declared failed by then.
+ */
 const unsettledLimitMs = 30_000;
 
-/** A signature is reused for this long if a rival was faster, so that a hardware key needs one touch. */
+/**
+ * After losing a race with another command, reuse the signature for this long, so that a hardware
+ * key needs only one touch.
+ */
 const reuseMs = 30_000;
 
 /**
- * Waits until the command can be carried out, signs it, and has the agent send it to all members.
+ * Waits until the command is allowed to run, signs it, and submits it to the agent, which sends it
+ * to all members.
  *
- * @throws {CommandError} If it is refused, or no key has the role.
+ * @throws {CommandError} If the command is refused, or no key has the required role.
  */
 export async function submitIntent(
   context: SignerContext,
@@ -84,7 +92,7 @@ export async function submitIntent(
   }
 }
 
-/** An agent without `operators` takes the same text without a signature. */
+/** An agent without `operators` accepts the same command unsigned. */
 async function signerFor(
   context: SignerContext,
   client: RpcClient,
@@ -103,11 +111,14 @@ async function signerFor(
   };
 }
 
-/** The later command wins, so this one must be dated after the last, even if that came from a clock that is ahead. */
+/**
+ * The newest command wins, so this one must be dated after the previous one, even if that came from
+ * a clock that runs ahead.
+ */
 function timeAfter(afterMs: number, node: string): number {
   const nowMs = Date.now();
   if (afterMs - nowMs < commandLifetimeMs) return Math.max(nowMs, afterMs + 1);
   throw new CommandError(
-    `what the cluster knows about ${showValue(node)} is dated ${new Date(afterMs).toISOString()} (is the clock of this machine wrong?)`,
+    `the cluster's latest record for ${showValue(node)} is dated ${new Date(afterMs).toISOString()} (is this machine's clock wrong?)`,
   );
 }

@@ -14,17 +14,20 @@ import { includesKey, keysOf, withGrant, withoutKeys, withRevoked } from './edit
 import { askFiles, type CurrentFiles, changeFlags, pushChange } from './push-change.js';
 
 const effect =
-  'Signs the new file with your key, which needs the role admin@tserf, and pushes it to all nodes. Nodes that are away get it when they return. Exits with 1 if a live node keeps its old file.';
+  'Signs the new file with your key, which needs the role admin@tserf, and pushes it to all nodes. Offline nodes receive it when they return. Exits with 1 if a live node keeps its old file.';
 
 export const addCommand = (push: Command): Command =>
   defineAgentCommand({
     usage: 'operators add [options] name key',
     description: [
-      'Gives roles to a public SSH key: a .pub file, or its content. A key that has roles already gets these instead.',
+      'Grants roles to a public SSH key, given as a .pub file or inline. Any roles that the key already has are replaced.',
       effect,
     ],
     flags: {
-      role: list('ROLE', 'A role, such as deploy.shop, "push./etc/nginx/*" or admin. "*" is all.'),
+      role: list(
+        'ROLE',
+        'A role, such as deploy.shop, "push./etc/nginx/*" or admin. "*" grants all roles.',
+      ),
       until: text(
         'TIME',
         'When the key expires: a date such as 2030-12-31 (at 00:00 UTC), an RFC 3339 time, or a duration such as 8h.',
@@ -47,7 +50,7 @@ export const addCommand = (push: Command): Command =>
     check({ args: [name = ''], flags: { role, until } }) {
       if (!/^[^\s"#][^\s"]*$/.test(name))
         return 'the name must be one word, such as bob@example.com';
-      if (role.length === 0) return 'give at least one -role ("*" grants all)';
+      if (role.length === 0) return 'specify at least one -role ("*" grants all)';
       if (!rolesOf(role).every((each) => /^[^\s"]+$/.test(each)))
         return 'a role cannot be empty, or contain spaces or quotes';
       if (until === undefined || timeOf(until) > Date.now()) return undefined;
@@ -78,11 +81,11 @@ export const removeCommand = (push: Command): Command =>
   defineAgentCommand({
     usage: 'operators remove [options] who',
     description: [
-      'Removes a person or a certificate authority: all lines with the keys of a name, a fingerprint or a .pub file. Another admin must remove your own key.',
+      'Removes a person or a certificate authority: every line whose key matches the given name, fingerprint or .pub file. Only another admin can remove your own key.',
       effect,
     ],
     flags: changeFlags,
-    examples: [['tserf operators remove bob@example.com', 'Take all roles from Bob.']],
+    examples: [['tserf operators remove bob@example.com', 'Remove Bob from all roles.']],
     failure: 'Error removing the operator',
     async run(context, client) {
       const [who = ''] = context.args;
@@ -106,12 +109,12 @@ export const revokeCommand = (push: Command): Command =>
   defineAgentCommand({
     usage: 'operators revoke [options] who',
     description: [
-      'Adds keys to revoked_keys: that of a .pub file or a certificate, or those that this agent has for a name or a fingerprint. A revoked key signs nothing, with any certificate. Revoking an authority revokes all its certificates.',
+      'Adds keys to revoked_keys: the key in a .pub file or certificate, or the keys that this agent lists under a name or fingerprint. A revoked key cannot sign anything, even with a certificate. Revoking an authority revokes all its certificates.',
       effect,
     ],
     flags: changeFlags,
     argument: 'file',
-    examples: [['tserf operators revoke bob-cert.pub', "Shut out Bob's stolen laptop."]],
+    examples: [['tserf operators revoke bob-cert.pub', "Lock out Bob's stolen laptop."]],
     failure: 'Error revoking the key',
     async run(context, client) {
       const current = await askFiles(context, client);
@@ -125,11 +128,11 @@ export const signCommand = (push: Command): Command =>
   defineAgentCommand({
     usage: 'operators sign [options]',
     description: [
-      "Sends this agent's operators as they are: after an edit by hand, or when their last signer has expired or was removed.",
+      "Sends this agent's operators file unchanged. Use it after a manual edit, or when the key that last signed the file has expired or was removed.",
       effect,
     ],
     flags: { 'revoked-keys': bool('Send revoked_keys instead.', false), ...changeFlags },
-    examples: [['tserf operators sign -overwrite', 'Spread an edit that was made by hand.']],
+    examples: [['tserf operators sign -overwrite', 'Distribute a manual edit.']],
     failure: 'Error signing the file',
     async run(context, client) {
       const file = context.flags['revoked-keys'] ? 'revokedKeys' : 'operators';
@@ -138,18 +141,21 @@ export const signCommand = (push: Command): Command =>
     },
   });
 
-const revokeHint = '(to shut out a key with a certificate, run "tserf operators revoke KEY.pub")';
+const revokeHint = '(to lock out a key with a certificate, run "tserf operators revoke KEY.pub")';
 
 function unknown(who: string): CommandError {
   const what = isKeyText(who) ? 'this key' : who;
   return new CommandError(`${what} is not in the operators file of any live node ${revokeHint}`);
 }
 
-/** The keys that some node has for a name or a fingerprint, or else the given public key. */
+/**
+ * Returns the keys that any node lists under a name or fingerprint, or else the given public key.
+ */
 async function findKeys(who: string, current: CurrentFiles): Promise<SshKey[]> {
   const own = await ownKeys(who, current);
   if (own.length > 0) return own;
-  // A member could list anybody's key under the name, so keys that this agent knows under another one don't count.
+  // A malicious member could list anyone's key under the name, so ignore keys that this agent knows
+  // under a different name.
   const known = parseTrust(current.texts).signers.map(({ key }) => key);
   const others = current.nodes
     .flatMap(({ texts }) => keysOf(texts.operators, who))
@@ -158,16 +164,22 @@ async function findKeys(who: string, current: CurrentFiles): Promise<SshKey[]> {
   return others;
 }
 
-/** Any member can list a decoy under the name of a person with a certificate, so only this agent may say whose key it is. */
+/**
+ * Only the connected agent is trusted to map a name to a key, because any member could list a decoy
+ * under the name of a certificate holder.
+ */
 async function keysToRevoke(who: string, current: CurrentFiles): Promise<SshKey[]> {
   const own = await ownKeys(who, current);
   if (own.length > 0) return own;
   throw new CommandError(
-    `${who} is not in the operators file of this agent: give the public key or the certificate, as a .pub file`,
+    `${who} is not in the operators file of this agent: specify the public key or the certificate, as a .pub file`,
   );
 }
 
-/** The keys that the connected agent has for a name or a fingerprint, or else the given public key. Empty if there is neither. */
+/**
+ * Returns the keys that the connected agent lists under a name or fingerprint, or else the given
+ * public key. Empty if there is neither.
+ */
 async function ownKeys(who: string, { texts }: CurrentFiles): Promise<SshKey[]> {
   const listed = keysOf(texts.operators, who);
   if (listed.length > 0) return listed;
@@ -197,7 +209,7 @@ function rolesOf(values: readonly string[]): string[] {
   return values.flatMap((value) => value.split(','));
 }
 
-/** Milliseconds since the epoch; NaN for an invalid text. */
+/** Parses a date or duration into milliseconds since the epoch. Returns NaN if it is invalid. */
 function timeOf(until: string): number {
   if (/^\d{4}-\d\d-\d\d/.test(until)) return Date.parse(until);
   try {

@@ -1,4 +1,5 @@
-// Pure edits of the texts of `operators` and `revoked_keys`. Other lines and comments stay as they are.
+// Pure functions that edit the contents of `operators` and `revoked_keys`. Unrelated lines and
+// comments are preserved.
 
 import { fingerprintOf, parseTrust, type SshKey, withoutStamps } from '@tserf/signing';
 
@@ -13,7 +14,7 @@ export interface Grant {
   readonly untilMs: number | undefined;
 }
 
-/** Replaces the lines of the key with one for the grant. */
+/** Replaces all lines for the grant's key with a single new one. */
 export function withGrant(text: string, grant: Grant): string {
   const { name, roles, key, isAuthority, untilMs } = grant;
   const namespaces = roles.map((role) => (role.endsWith('@tserf') ? role : `${role}@tserf`));
@@ -26,7 +27,7 @@ export function withGrant(text: string, grant: Grant): string {
   return `${withoutKeys(text, [key])}${name} ${options.join(',')} ${keyText(key)}\n`;
 }
 
-/** Removes all lines of these keys, under any name. */
+/** Removes all lines for these keys, under any name. */
 export function withoutKeys(text: string, keys: readonly SshKey[]): string {
   const rest = withoutStamps(text);
   const { signers } = parseTrust({ operators: rest });
@@ -35,7 +36,7 @@ export function withoutKeys(text: string, keys: readonly SshKey[]): string {
   return lines.join('\n');
 }
 
-/** Adds those of the keys that a list of revoked keys lacks. */
+/** Appends the keys that are not already revoked. */
 export function withRevoked(text: string, keys: readonly SshKey[]): string {
   const { revoked } = parseTrust({ operators: '', revokedKeys: text });
   const lines = keys.filter((key) => !includesKey(revoked, key)).map((key) => `${keyText(key)}\n`);
@@ -55,7 +56,7 @@ export function includesKey(keys: readonly SshKey[], { bytes }: SshKey): boolean
   return keys.some((each) => each.bytes.equals(bytes));
 }
 
-/** Without its certificate, if it has one. */
+/** Formats the bare key, without any certificate. */
 function keyText({ type, bytes }: SshKey): string {
   return `${type} ${bytes.toString('base64')}`;
 }

@@ -30,41 +30,49 @@ import {
 
 export const changeFlags = {
   ...toFlag,
-  overwrite: bool('Also replace files that differ from that of this agent in other lines.', false),
-  path: text('PATH', "The file's path for config-push, if its option 'root' makes it another."),
-  yes: bool('Do not ask in a terminal.', false),
+  overwrite: bool(
+    'Also replace files that have other differences from the file on this agent.',
+    false,
+  ),
+  path: text('PATH', "The file's path for config-push, if the plugin's 'root' option changes it."),
+  yes: bool('Do not prompt for confirmation.', false),
   ...signerFlags,
 } satisfies FlagTable;
 
 type Context = AgentContext<typeof changeFlags>;
 
-/** What the nodes say that they have. It is not signed. */
+/** The trust files as reported by the nodes. The reports are not signed. */
 export interface CurrentFiles {
   readonly client: RpcClient;
-  /** Those of the agent that the command is connected to. */
+  /** The connected agent's paths and file contents. */
   readonly paths: TrustFiles;
   readonly texts: TrustFiles;
   /** The selected live nodes whose files can be read. */
   readonly nodes: readonly { readonly node: string; readonly texts: TrustFiles }[];
 }
 
-/** An edit of one of the files. */
+/** An edit to one of the trust files. */
 export interface Change {
   readonly file: keyof TrustFiles;
   edit(text: string): string;
 }
 
-/** No failure of one node, which any member can claim, keeps a removal from the others. The push still exits with 1. */
+/**
+ * Any member can claim a failure, so failures must not stop a removal from reaching the other
+ * nodes. The push still exits with 1.
+ */
 const bestEffort = ['-canary=0', '-batch=100%', '-max-failures=65536'];
 
-/** How many differences an error names. */
+/** Maximum number of differences listed in an error. */
 const differencesLimit = 10;
 
 /** @throws {CommandError} If the connected agent has no operators, or cannot read them. */
 export async function askFiles({ flags }: Context, client: RpcClient): Promise<CurrentFiles> {
   const own = await askOperators(client);
   if (own?.texts === undefined)
-    throw new CommandError(own?.problem ?? "the agent has no setting 'operators': use another");
+    throw new CommandError(
+      own?.problem ?? "the agent has no 'operators' setting: connect to another agent",
+    );
   const problem = problemOf(own.texts, own.files);
   if (problem !== undefined) throw new CommandError(problem);
   const { names } = await findTargets(client, flags.to);
@@ -77,7 +85,8 @@ export async function askFiles({ flags }: Context, client: RpcClient): Promise<C
 }
 
 /**
- * Edits the file of the connected agent, shows the result, and has the command `push` sign and send it. Resolves to the exit code.
+ * Edits the connected agent's file, shows the result, and runs the `push` command to sign and send
+ * it. Resolves to the exit code.
  *
  * @throws {CommandError} If the result is invalid, or would change more than the edit on some node.
  */
@@ -89,7 +98,7 @@ export async function pushChange(
 ): Promise<number> {
   const { flags, io } = context;
   const path = current.paths[file];
-  if (!path) throw new CommandError("the agent has no setting 'revoked_keys'");
+  if (!path) throw new CommandError("the agent has no 'revoked_keys' setting");
   const next = edit(current.texts[file] ?? '');
   const problem = problemOf({ operators: '', [file]: next });
   if (problem !== undefined) throw new CommandError(problem);
@@ -102,11 +111,12 @@ export async function pushChange(
     for (const line of differences.slice(0, differencesLimit))
       printLine(io.stderr, showValue(line));
     throw new CommandError(
-      'the nodes have different files, so nothing was changed (use the agent that has the right one, and give -overwrite; or select nodes with -to)',
+      'the nodes have different files, so nothing was changed (use the agent that has the right one, and add -overwrite; or select nodes with -to)',
     );
   }
 
-  // The agent could have added a key of its own, and only the admin can tell.
+  // Show the whole file: a compromised agent could have added its own key, and only the admin can
+  // spot that.
   for (const line of [`The new ${path}:`, ...rules.map((rule) => `  ${rule}`)])
     printLine(io.stderr, showValue(line));
   if (io.onKey && !(await isConfirmed(io, 'Sign it?', flags.yes)))
@@ -124,7 +134,8 @@ async function runPush(
   { path, content }: { readonly path: string; readonly content: string },
 ) {
   const { flags, io } = context;
-  // A second connection through SSH could ask for another touch, so the push connects anew only if this one breaks.
+  // A second SSH connection could require another touch of a hardware key, so the push reconnects
+  // only if this one breaks.
   const unused = [client];
   const connect = async () => unused.pop() ?? context.connect(rpcTarget(flags, io.env));
   const dir = await mkdtemp(join(tmpdir(), 'tserf-operators-'));
@@ -137,7 +148,7 @@ async function runPush(
       ),
       ...Object.entries(flags.to).map(([key, pattern]) => `-to=${key}=${pattern}`),
     ];
-    // Edits by hand need no further protection: the files of the live nodes have just been compared.
+    // -overwrite is safe here, because the live nodes' files were just compared for manual edits.
     const args = [file, `-path=${path}`, '-overwrite', ...bestEffort, ...forwarded];
     return await push.run(args, { io, connect });
   } finally {
@@ -145,7 +156,7 @@ async function runPush(
   }
 }
 
-/** One line for each line of a file that has an effect. */
+/** Describes each effective line of a file, skipping comments. */
 function rulesOf(file: keyof TrustFiles, content: string): string[] {
   const { signers, revoked } = parseTrust({ operators: '', [file]: content });
   const grants = signers.map(({ principals, namespaces, key, ...signer }) => {

@@ -1,6 +1,6 @@
-/** What `tserf plugin new` generates. */
+/** The parameters of the package that `tserf plugin new` generates. */
 export interface Scaffold {
-  /** Of the plugin, and of its command. */
+  /** The name of the plugin and its command. */
   readonly name: string;
   readonly hasCommand: boolean;
   readonly isTypeScript: boolean;
@@ -44,7 +44,8 @@ function manifest({ name, hasCommand, isTypeScript, version, sourceOf }: Scaffol
     scripts: isTypeScript
       ? { build: 'tsc', prepack: 'tsc', test: 'tsc && cd dist && node --test' }
       : { test: 'node --test' },
-    // Optional, so that npm installs no second agent with the plugin: the running tserf provides these packages.
+    // Optional, so that npm doesn't install a second agent with the plugin. The running tserf
+    // provides these packages.
     peerDependencies: forPeers(() => `^${version}`),
     peerDependenciesMeta: forPeers(() => ({ optional: true })),
     devDependencies: {
@@ -57,7 +58,7 @@ function manifest({ name, hasCommand, isTypeScript, version, sourceOf }: Scaffol
 function protocolText(name: string): string {
   return `import { defineProtocol, z } from '@tserf/agent/plugin';
 
-// What the plugin can be asked. The plugin and its clients import the same schemas.
+// The queries that the plugin responds to. The plugin and its clients import the same schemas.
 export const protocol = defineProtocol({
   plugin: '${name}',
   queries: {
@@ -74,9 +75,9 @@ import { protocol } from './protocol.js';
 export default defineHandler({
   name: '${name}',
   protocol,
-  // The events that it gets, unless the configuration selects others.
+  // The events that it receives, unless the configuration overrides them.
   on: ['member-join', 'user:${name}'],
-  // What the configuration may contain under \`with:\`.
+  // The schema of the options under \`with:\`.
   options: z.strictObject({
     greeting: z.string().default('Hello'),
   }),
@@ -92,7 +93,7 @@ export default defineHandler({
         log.info(\`received: \${text}\`);
       },
       queries: { count: () => ({ greeted }) },
-      // Close here what setup has opened.
+      // Release anything that setup opened.
       stop() {},
     };
   },
@@ -125,8 +126,8 @@ export const command = defineAgentCommand({
   usage: '${name} [options]',
   description: 'Shows how many members each node has greeted.',
   flags: { ...toFlag, ...signerFlags },
-  examples: [['tserf ${name} -to role=web', 'Ask the web servers only.']],
-  failure: 'Error asking the nodes',
+  examples: [['tserf ${name} -to role=web', 'Query only the web servers.']],
+  failure: 'Error querying the nodes',
   async run(context, client) {
     // This also signs the query, if the protocol declares it as \`signed\`.
     const results = await askTargets(context, client, protocol.queries.count, {});

@@ -4,13 +4,13 @@ import type { Forecast, Phase, Plan, Spread, Traffic } from '@tserf/simulator';
 export const phaseNames: Readonly<Record<Phase, string>> = {
   idle: 'idle nodes',
   joining: 'joins',
-  events: 'one event each second',
+  events: 'one event per second',
   failures: 'failures',
 };
 
 const blocks = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
-/** Tables and curves for people. */
+/** Formats a forecast as human-readable tables and sparklines. */
 export function forecastText(plan: Plan, forecast: Forecast): string {
   const { falseFailures, traffic, clusterMs } = forecast;
   const spreads = (
@@ -23,10 +23,10 @@ export function forecastText(plan: Plan, forecast: Forecast): string {
   return [
     title(plan),
     alignColumns([
-      ['Time until it is known to', 'half', '99 %', 'all', 'never by'],
+      ['Time to reach', 'half', '99 %', 'all', 'missed'],
       ...spreads.map(([name, spread]) => [name, ...timesOf(spread), missedBy(spread)]),
     ]),
-    `Share of the nodes that know it, over time\n${alignColumns(
+    `Share of nodes reached over time\n${alignColumns(
       spreads.map(([name, spread]) => [name, `${curveOf(spread)} ${lastTime(spread)}`]),
     )}`,
     alignColumns([
@@ -40,7 +40,7 @@ export function forecastText(plan: Plan, forecast: Forecast): string {
   ].join('\n\n');
 }
 
-/** The same for programs. Times are in milliseconds. */
+/** Formats a forecast as JSON. Times are in milliseconds. */
 export function forecastJson(plan: Plan, forecast: Forecast): JsonValue {
   const { nodes, profile, loss, latencyMs, join: joined, kill: killed, seed } = plan;
   const { joins, events, failures, falseFailures, clusterMs: simulatedMs } = forecast;
@@ -78,7 +78,7 @@ function timesOf({ halfMs, mostMs, allMs }: Spread): string[] {
   return [halfMs, mostMs, allMs].map((ms) => (ms === undefined ? '-' : showDuration(ms)));
 }
 
-/** The share of the nodes that something did not reach. */
+/** The percentage of nodes that were never reached. */
 function missedBy({ missed, expected }: Spread): string {
   return `${Number(((100 * missed) / expected).toPrecision(2))} %`;
 }

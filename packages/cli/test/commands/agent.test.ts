@@ -11,7 +11,7 @@ async function flagsOf(...args: string[]): Promise<unknown> {
   return runAgent.mock.calls[0]?.[0].flags;
 }
 
-test('every flag is handed to the agent under its name, as it was written', async () => {
+test('every flag is passed to the agent verbatim, under its name', async () => {
   const flags = await flagsOf(
     '-node=web-1',
     '-bind',
@@ -85,7 +85,7 @@ test('every flag is handed to the agent under its name, as it was written', asyn
   });
 });
 
-test('a flag that is not given is absent', async () => {
+test('an omitted flag is absent', async () => {
   const flags = await flagsOf('-node=a');
 
   expect(JSON.parse(JSON.stringify(flags))).toEqual({
@@ -98,7 +98,7 @@ test('a flag that is not given is absent', async () => {
   });
 });
 
-test('files and directories are one list, in the order of the command line', async () => {
+test('files and directories form one list, in command-line order', async () => {
   const flags = await flagsOf('-config-file=a', '-config-dir', 'b', '-node=x', '--config-file=c');
 
   expect(flags).toMatchObject({ configPaths: ['a', 'b', 'c'] });
@@ -108,9 +108,9 @@ test.each([
   ['web-1', 'unexpected argument "web-1". Did you mean "-node=web-1"?'],
   ['b.yaml', 'unexpected argument "b.yaml". Did you mean "-config-file=b.yaml"?'],
   ['-replay false', 'unexpected argument "false" (put values with spaces in quotes, '],
-  // It may be a part of the secret.
+  // The argument may be part of the secret.
   ['-rpc-auth= s3cret -bind=x', 'unexpected argument (put values with spaces in quotes, '],
-])('an argument that belongs to no flag is refused: %s', async (line, reason) => {
+])('a stray argument is refused: %s', async (line, reason) => {
   runAgent.mockClear();
 
   const { code, stderr } = await run(['agent', ...line.split(' ')]);

@@ -23,9 +23,9 @@ test.each([
   ['members -rpc-adr=x', 'flag provided but not defined: -rpc-adr. Did you mean "-rpc-addr"?'],
   ['members -format=xml', 'invalid value "xml" for flag -format: choose text, json'],
   ['members -tag web', 'invalid value "web" for flag -tag: expected NAME=VALUE'],
-  ['keys', 'Give -install, -use, -remove or -list.'],
+  ['keys', 'Specify -install, -use, -remove or -list.'],
 ])(
-  'tserf %s is refused without a request, with the reason above a usage line',
+  'tserf %s fails without sending a request, and prints the reason above the usage line',
   async (line, reason) => {
     const agent = fakeAgent();
     const args = line.split(' ');

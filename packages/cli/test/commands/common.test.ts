@@ -6,7 +6,10 @@ import { fakeAgent } from '@tserf/command/testing';
 import { describe, expect, test } from 'vitest';
 import { run } from '../support/terminal.js';
 
-/** Every command that talks to an agent: correct arguments, its first request, and the prefix of its errors. */
+/**
+ * Every command that talks to an agent, with valid arguments, its first request, and its error
+ * prefix.
+ */
 const rpcCommands: [name: string, args: string[], request: string, prefix: string][] = [
   ['event', ['deploy'], 'event', 'Error sending event: '],
   ['force-leave', ['n1'], 'forceLeave', 'Error force leaving: '],
@@ -26,7 +29,7 @@ const rpcCommands: [name: string, args: string[], request: string, prefix: strin
 ];
 
 test.each(rpcCommands)(
-  '%s %j reports a refusal of its request, and closes the connection',
+  '%s %j reports a rejected request, and closes the connection',
   async (name, args, request, prefix) => {
     const agent = fakeAgent({ refuse: { [request]: 'Authentication required' } });
 
@@ -60,13 +63,13 @@ test.each([
   },
 );
 
-test('a bug is not reported as an error of the agent', async () => {
+test('a bug is not reported as an agent error', async () => {
   const { connect } = fakeAgent({ connectError: new TypeError('no such function') });
 
   await expect(run(['members'], { connect })).rejects.toThrow(TypeError);
 });
 
-describe('on a terminal, a failed connection has a remedy', () => {
+describe('on a terminal, a connection failure suggests a fix', () => {
   test.each([
     ['127.0.0.1:1', 'dial tcp 127.0.0.1:1: connect: connection refused', /tserf agent.*-rpc-addr/],
     ['::1', 'dial tcp: address ::1: too many colons in address', /: -rpc-addr=\[::1\]:7373\n$/],
@@ -111,14 +114,14 @@ describe('on a terminal, a failed connection has a remedy', () => {
 
 const size = { columns: 80, rows: 24 };
 
-test('the token may be in a file, which containers have for secrets', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-token-'));
-  const file = join(folder, 'token');
+test('the token can be read from a file, such as a container secret', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-token-'));
+  const file = join(dir, 'token');
   writeFileSync(file, 'from a file\n');
   const agent = fakeAgent();
 
   await run(['members'], { connect: agent.connect, env: { TSERF_RPC_AUTH_FILE: file } });
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
   const missing = await run(['members'], {
     connect: agent.connect,
     env: { TSERF_RPC_AUTH_FILE: file },

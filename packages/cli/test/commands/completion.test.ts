@@ -3,7 +3,7 @@ import { fakeAgent, fakeMember } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
 import { run } from '../support/terminal.js';
 
-/* The suite test/shells runs the scripts in the shells. */
+/* The test/shells suite runs the scripts in real shells. */
 
 const agent = fakeAgent({
   members: [
@@ -47,7 +47,7 @@ test('without an agent, no names are offered, and no error is printed', async ()
   expect(await complete('rtt ', 'fish', { ...agent, connect })).toEqual(['word']);
 });
 
-test('another shell is refused', async () => {
+test('an unknown shell is refused', async () => {
   const { code, stderr } = await run(['completion', 'tcsh']);
 
   expect(code).toBe(1);

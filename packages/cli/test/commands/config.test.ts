@@ -16,7 +16,7 @@ async function write(name: string, text: string): Promise<string> {
 }
 
 describe('config check', () => {
-  test('prints the files without mistakes', async () => {
+  test('lists the valid files', async () => {
     const one = await write('1.yaml', 'bind: 127.0.0.1');
     const two = await write('2.json', '{}');
 
@@ -27,7 +27,7 @@ describe('config check', () => {
     });
   });
 
-  test('prints mistakes on stderr', async () => {
+  test('prints errors on stderr', async () => {
     const good = await write('1.yaml', 'retry_interval: 10ms');
     const bad = await write('2.yaml', 'bind: 5');
 
@@ -40,7 +40,7 @@ describe('config check', () => {
     });
   });
 
-  test('leaves out a temporary copy, which -with puts in place of its target', async () => {
+  test('skips a temporary copy, unless -with substitutes it for its target', async () => {
     const first = await write('1.yaml', 'bind: 127.0.0.1');
     const target = await write('2.yaml', 'bind: 5');
     const last = await write('3.yaml', '{}');
@@ -82,7 +82,7 @@ test('config check -elsewhere exits with 2 when it could not check the options o
 }, 60_000);
 
 describe('config show', () => {
-  test('takes the flags of the agent, and files behind them', async () => {
+  test("accepts the agent's flags, followed by files", async () => {
     const file = await write('a.yaml', 'bind: 127.0.0.1\nrpc_auth: hush');
 
     const shown = await run(['config', 'show', '-tag', 'role=web', '-profile=wan', file]);
@@ -128,7 +128,7 @@ describe('config show', () => {
     expect(await run(['config', 'show', ...args])).toEqual({ code: 1, stdout: '', stderr });
   });
 
-  test('tells all that is wrong in a file', async () => {
+  test('reports every error in a file', async () => {
     const file = await write('a.yaml', 'bind: 5\nprofil: lan');
 
     expect(await run(['config', 'show', file])).toEqual({

@@ -21,7 +21,7 @@ test.each([
   [['deploy', 'v1', '-coalesce=false'], bytes('v1'), false],
   [['deploy', '--', '-coalesce=false'], bytes('-coalesce=false'), true],
   [['deploy', '-'], bytes('-'), true],
-])('%j sends the payload as it stands', async (args, payload, coalesce) => {
+])('%j sends the payload verbatim', async (args, payload, coalesce) => {
   const { code, stdout, stderr, call } = await send(args);
 
   expect({ code, stdout, stderr }).toEqual({
@@ -42,7 +42,7 @@ test('an option in place of the payload is refused, and nothing is sent', async 
 describe('arguments that are not UTF-8', () => {
   const typed = Uint8Array.of(0x61, 0xff, 0x62);
 
-  test('are sent as the typed bytes, where the system provides them', async () => {
+  test('are sent as raw bytes if the system provides them', async () => {
     const { call } = await send(['x', 'a\ufffdb'], { lastArgument: typed });
 
     expect(plain(call)?.[2]).toEqual(typed);
@@ -70,15 +70,15 @@ describe('-payload-file', () => {
   });
 
   test('reads a file', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'tserf-payload-'));
+    const dir = mkdtempSync(join(tmpdir(), 'tserf-payload-'));
     try {
-      writeFileSync(join(folder, 'p'), 'line\n');
+      writeFileSync(join(dir, 'p'), 'line\n');
 
-      const { call } = await send([`-payload-file=${join(folder, 'p')}`, 'x']);
+      const { call } = await send([`-payload-file=${join(dir, 'p')}`, 'x']);
 
       expect(plain(call)?.[2]).toEqual(bytes('line\n'));
     } finally {
-      rmSync(folder, { recursive: true });
+      rmSync(dir, { recursive: true });
     }
   });
 
@@ -87,7 +87,7 @@ describe('-payload-file', () => {
   });
 
   test.each([
-    [['-payload-file=-', 'x', 'y'], 'give either a payload or -payload-file, not both'],
+    [['-payload-file=-', 'x', 'y'], 'specify either a payload or -payload-file, not both'],
     [
       ['-payload-file=/nonexistent/p', 'x'],
       "cannot read the payload: ENOENT: no such file or directory, open '/nonexistent/p'",
@@ -102,7 +102,7 @@ describe('-payload-file', () => {
     });
   });
 
-  test('refuses an endless pipe at a limit', async () => {
+  test('stops reading an endless pipe at the limit', async () => {
     const { code, stdout } = await send(['-payload-file=/dev/zero', 'x']);
 
     expect({ code, stdout }).toEqual({
@@ -121,7 +121,7 @@ describe('-to', () => {
     fakeMember({ name: 'web-3', tags: web, status: 'failed' }),
   ];
 
-  /** Sends an event to members of which some answer. */
+  /** Sends an event to members, some of which respond. */
   async function sendTo(flags: readonly string[], receivers: readonly string[]) {
     const agent = fakeAgent({ members });
     for (const from of receivers) agent.updates.push({ type: 'ack', from });
@@ -130,7 +130,7 @@ describe('-to', () => {
     return { ...result, calls: agent.calls.map((call) => plain(call) ?? []) };
   }
 
-  test('asks the members whose whole tags match, and shows who received the event', async () => {
+  test('targets the members whose tags match in full, and shows who received the event', async () => {
     const { code, stdout, calls } = await sendTo(['-to', 'role=web|api'], ['web-2', 'web-1']);
 
     expect(stdout).toBe("Event 'deploy' dispatched\nReceived by 'web-2'\nReceived by 'web-1'\n");
@@ -150,11 +150,11 @@ describe('-to', () => {
     ]);
   });
 
-  test('shows members that did not answer', async () => {
+  test('lists members that did not respond', async () => {
     const text = await sendTo(['-to=role=web'], ['web-1']);
     const json = await sendTo(['-to=role=web', '-format=json'], ['web-1']);
 
-    expect(text.stdout).toContain("Not received by 'web-2': it runs Serf or did not answer\n");
+    expect(text.stdout).toContain("Not received by 'web-2': it runs Serf or did not respond\n");
     expect(text.code).toBe(0);
     expect(JSON.parse(json.stdout)).toEqual({
       name: 'deploy',
@@ -163,7 +163,7 @@ describe('-to', () => {
     });
   });
 
-  test('selects members by their names, which Serf’s filters have only as a list', async () => {
+  test('selects members by name, which Serf’s filters only support as a list', async () => {
     const { calls, stdout } = await sendTo(['-to=name=.*-[12]', '-to=role=web'], ['web-2']);
 
     expect(stdout).toContain("Not received by 'web-1'");
@@ -208,7 +208,7 @@ describe('-wait', () => {
     return { ...result, calls: agent.calls.map((call) => plain(call) ?? []) };
   }
 
-  test('asks the members before the event is sent, and shows what their handlers did', async () => {
+  test("subscribes before sending the event, and shows the handlers' results", async () => {
     const { code, stdout, calls } = await sendAndWait({
       'web-1': [{ handler: './x.sh', outcome: 'succeeded' }],
       'web-2': [{ handler: './x.sh', outcome: 'failed', error: 'exit status\x1b[2J 3' }],
@@ -218,7 +218,7 @@ describe('-wait', () => {
     expect(stdout.split('\n').sort()).toEqual([
       '',
       "Event 'deploy' dispatched",
-      'old: no result, it runs Serf or did not answer',
+      'old: no result, it runs Serf or did not respond',
       'web-1: ./x.sh succeeded',
       'web-2: ./x.sh failed: exit status\\x1b[2J 3',
     ]);
@@ -262,7 +262,7 @@ describe('-wait', () => {
     });
   });
 
-  test('refuses a report that is not one', async () => {
+  test('rejects a malformed report', async () => {
     const { code, stdout } = await sendAndWait({ 'web-1': [{ handler: 5 }] });
 
     expect(code).toBe(1);

@@ -31,7 +31,7 @@ function handler(changes: Partial<HandlerRecord>): HandlerRecord {
 
 const ago = (seconds: number) => Date.now() - seconds * 1_000;
 
-test('it shows state, problem, queue, last result and last error of each handler', async () => {
+test("it shows each handler's state, problem, queue, last result and last error", async () => {
   const handlers = [
     handler({
       state: 'setup failed',
@@ -75,7 +75,7 @@ dump (plugin): inactive: role=web does not match db
 `);
 });
 
-test('as JSON, absent values are left out and times are ISO times', async () => {
+test('JSON omits absent values and uses ISO timestamps', async () => {
   const lastResultAt = Date.UTC(2030, 0, 2);
   const { connect } = fakeAgent({ handlers: [handler({ lastResult: 'succeeded', lastResultAt })] });
 
@@ -146,7 +146,7 @@ web-2: no handlers
 `);
 });
 
-test('-all as JSON has the reason for a missing list', async () => {
+test('-all as JSON gives the reason for a missing list', async () => {
   const { stdout } = await run(['handlers', '-all', '-format=json'], {
     connect: cluster().connect,
   });
@@ -167,11 +167,11 @@ test('-all as JSON has the reason for a missing list', async () => {
 test.each([
   [[], { handlers: 'Unsupported command' }],
   [['-all'], { query: "Queries cannot contain the '_serf_' prefix" }],
-])('%j: an agent of Serf is named as the reason', async (flags, refuse) => {
+])('%j explains that the agent runs Serf', async (flags, refuse) => {
   const { connect } = fakeAgent({ refuse });
 
   const { code, stderr } = await run(['handlers', ...flags], { connect });
 
   expect(code).toBe(1);
-  expect(stderr).toMatch(/^this is an agent of Serf, which cannot list its handlers/);
+  expect(stderr).toMatch(/^this is a Serf agent, which cannot list its handlers/);
 });

@@ -15,17 +15,16 @@ fs.mkdirSync(join(home, '.ssh'));
 const ada = TestKey.make(join(home, '.ssh'), 'ada');
 const bob = TestKey.make(home, 'bob');
 
-const init = (folder: string, args: string[] = [], input = '', HOME = home) =>
-  run(['init', `-config-dir=${join(home, folder)}`, ...args], {
+const init = (dir: string, args: string[] = [], input = '', HOME = home) =>
+  run(['init', `-config-dir=${join(home, dir)}`, ...args], {
     env: { HOME },
     input: Buffer.from(input),
   });
-const invitationOf = async (folder: string) =>
-  /echo (\S+)/.exec((await init(folder)).stdout)?.[1] ?? '';
+const invitationOf = async (dir: string) => /echo (\S+)/.exec((await init(dir)).stdout)?.[1] ?? '';
 const read = (path: string) => fs.readFileSync(join(home, path), 'utf8');
-const configOf = (folder: string) => resolveConfig({ configPaths: [join(home, folder)] }, () => {});
+const configOf = (dir: string) => resolveConfig({ configPaths: [join(home, dir)] }, () => {});
 
-test('the next machine gets the key, the address, and the present operators of the first', async () => {
+test('the second machine gets the key, address and current operators of the first', async () => {
   await init('first', ['-trust-domain=2030', '-bind=127.0.0.1:7001']);
   fs.appendFileSync(join(home, 'first/revoked_keys'), bob.line);
 
@@ -50,28 +49,31 @@ test.for([
   ['provider=./revoked_keys', 1],
   ['a=b provider="/etc/tserf/revoked_keys"', 1],
   ['provider=dns name=seeds.example.com', 0],
-] as const)('an invitation may name providers, but no file as one: %s', async ([seed, code]) => {
-  const invitation = { ...decodeInvitation(await invitationOf('first')), join: [seed] };
+] as const)(
+  'an invitation may name providers, but not provider files: %s',
+  async ([seed, code]) => {
+    const invitation = { ...decodeInvitation(await invitationOf('first')), join: [seed] };
 
-  const result = await init('provided', ['-join', '-dry-run'], encodeInvitation(invitation));
+    const result = await init('provided', ['-join', '-dry-run'], encodeInvitation(invitation));
 
-  expect(result.code).toBe(code);
-});
+    expect(result.code).toBe(code);
+  },
+);
 
-test('after a rotation, an invitation has the new key, which a member takes only on request', async () => {
+test('after a rotation, the invitation has the new key, which a member adopts only on request', async () => {
   const before = await invitationOf('rotated');
   await init('behind', ['-join'], before);
   const keyring = JSON.stringify([randomBytes(32).toString('base64')]);
   fs.writeFileSync(join(home, 'rotated/keyring'), keyring);
   const after = await invitationOf('rotated');
 
-  expect((await init('rotated', ['-join'], before)).stdout).toContain('has another key');
+  expect((await init('rotated', ['-join'], before)).stdout).toContain('key differs from');
   expect(read('rotated/keyring')).toBe(keyring);
   expect((await init('behind', ['-join', '-replace-key'], after)).code).toBe(0);
   expect(read('behind/keyring')).toBe(keyring);
 });
 
-test('creating an invitation warns of operators that differ from the last signed file', async () => {
+test('creating an invitation warns if the operators differ from the last signed file', async () => {
   const warningAfter = async (name: string, text: string) => {
     fs.writeFileSync(join(home, 'signed', name), text);
     return (await init('signed')).stderr;
@@ -102,7 +104,7 @@ test('-join shows who gets which roles before it writes, and -dry-run stops ther
   expect(stdout.split('Wrote')[0]).toMatch(grants);
 });
 
-test('an invitation may be used again, but not on a member of another cluster', async () => {
+test('an invitation can be reused, but not on a member of another cluster', async () => {
   const own = await invitationOf('own');
   const other = await invitationOf('other');
   const before = read('own/agent.yaml');
@@ -112,16 +114,18 @@ test('an invitation may be used again, but not on a member of another cluster', 
   expect(read('own/agent.yaml')).toBe(before);
 });
 
-test('a file that somebody has written stays, and no other is added', async () => {
+test('an edited file is kept, and nothing else is written', async () => {
   fs.mkdirSync(join(home, 'edited'));
   fs.writeFileSync(join(home, 'edited/agent.yaml'), 'node_name: mine');
 
-  expect((await init('edited')).stdout).toContain('agent.yaml has contents of its own');
+  expect((await init('edited')).stdout).toContain(
+    'agent.yaml already exists with different contents',
+  );
   expect(read('edited/agent.yaml')).toBe('node_name: mine');
   expect(fs.readdirSync(join(home, 'edited'))).toEqual(['agent.yaml']);
 });
 
-test('handlers that need operators may be in another file, also before', async () => {
+test('handlers that need operators may be in another file, even one that predates init', async () => {
   fs.mkdirSync(join(home, 'web'));
   const handlers = 'handlers: [{ script: id, on: user, signed: true }]';
   fs.writeFileSync(join(home, 'web/web.yaml'), handlers);
@@ -130,7 +134,7 @@ test('handlers that need operators may be in another file, also before', async (
   expect(await run(['config', 'check', join(home, 'web')])).toMatchObject({ code: 0 });
 });
 
-test('an entry for config-push that is there already does not get a second one', async () => {
+test('an existing config-push entry is not duplicated', async () => {
   fs.mkdirSync(join(home, 'push'));
   const handlers = 'handlers: [{ use: "@tserf/handlers/config-push" }]';
   fs.writeFileSync(join(home, 'push/web.yaml'), handlers);
@@ -139,10 +143,12 @@ test('an entry for config-push that is there already does not get a second one',
   expect((await configOf('push')).handlers).toHaveLength(1);
 });
 
-test('mistakes are explained, and leave no files', async () => {
+test('errors are explained, and leave no files behind', async () => {
   const cut = (await invitationOf('whole')).slice(0, -3);
 
-  expect((await init('none', ['-join'], cut)).stdout).toContain('no complete invitation');
+  expect((await init('none', ['-join'], cut)).stdout).toContain(
+    'not contain a complete invitation',
+  );
   expect((await init('none', [], '', join(home, 'empty'))).stdout).toContain(
     'ssh-keygen -t ed25519',
   );

@@ -11,7 +11,7 @@ interface Member {
   status: 'alive' | 'failed' | 'left';
   /** The primary key first. */
   keys: string[];
-  /** Its reply to `keyringQuery`. Members that run Serf have none. */
+  /** Its reply to `keyringQuery`. Serf members don't reply. */
   readonly file: string | undefined;
   isSilent: boolean;
 }
@@ -22,7 +22,7 @@ function member(name: string, fields: Partial<Member> = {}): Member {
 
 type Step = 'list' | 'install' | 'use' | 'remove';
 
-/** Changes the keys of a member, or returns why it refuses. */
+/** Changes a member's keys, or returns why it refuses. */
 function apply(target: Member, step: Step, key: string): string | undefined {
   const others = target.keys.filter((each) => each !== key);
   const hasKey = target.keys.includes(key);
@@ -34,7 +34,9 @@ function apply(target: Member, step: Step, key: string): string | undefined {
   return undefined;
 }
 
-/** Rotates in an imitated cluster. `before` is called ahead of each request, to inject faults. */
+/**
+ * Runs a rotation against a fake cluster. `before` is called before each request, to inject faults.
+ */
 function rotate(members: Member[], args: string[] = [], before = (_step: Step) => {}) {
   const alive = () => members.filter(({ status }) => status === 'alive');
   const reachable = () => alive().filter(({ isSilent }) => !isSilent);
@@ -121,7 +123,7 @@ test('a read-only keyring file prevents even a forced rotation', async () => {
   expect(a.keys).toEqual(['old']);
 });
 
-test('members that have left or run Serf are named, but are no obstacle', async () => {
+test('members that have left or run Serf are named, but do not block the rotation', async () => {
   const members = [member('a', { file: undefined }), member('b', { status: 'left' })];
 
   const { code, stderr } = await rotate(members);
@@ -144,7 +146,7 @@ test.each(steps.flatMap((step) => faults.map((fault) => [step, fault] as const))
     });
 
     expect(code).toBe(1);
-    expect(stdout).toMatch(/^ {2}b: no (answer|longer alive)$/m);
+    expect(stdout).toMatch(/^ {2}b: no (response|longer alive)$/m);
     expect(a.keys).toContain(b.keys[0]);
     expect(b.keys).toContain(a.keys[0]);
 

@@ -48,7 +48,7 @@ describe('-list', () => {
     });
   });
 
-  test('prints messages of the members on stderr', async () => {
+  test("prints the members' messages on stderr", async () => {
     const messages = { n1: 'truncated key list response, showing first 17 of 20 keys' };
 
     const { code, stdout, stderr } = await keys(['-list'], {
@@ -62,7 +62,7 @@ describe('-list', () => {
 });
 
 describe('a failure', () => {
-  test('lists the errors of the members', async () => {
+  test("lists the members' errors", async () => {
     const keyReport = {
       messages: { p10: 'requested key is not in the keyring', p1: 'Keyring \x1b[2J' },
     };
@@ -78,7 +78,7 @@ describe('a failure', () => {
     );
   });
 
-  test('without errors of members has no rows', async () => {
+  test('prints no rows if no member reported an error', async () => {
     const refuse = { listKeys: '2/3 nodes reported success' };
 
     expect((await keys(['-list'], { refuse })).stdout).toBe(

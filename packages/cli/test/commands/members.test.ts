@@ -41,7 +41,7 @@ test('-detailed adds the protocol versions', async () => {
   );
 });
 
-test('names and tags with control characters are escaped and keep the columns', async () => {
+test('control characters in names and tags are escaped without breaking the columns', async () => {
   const members = [
     fakeMember({ name: 'ä', address: '::1', port: 1 }),
     fakeMember({ name: 'b\tc\n\x1b[2J', port: 2, tags: { p: 'x| y ' } }),
@@ -127,7 +127,7 @@ test('the agent gets the filters unchanged', async () => {
   expect(agent.calls).toEqual([['membersFiltered', filter]]);
 });
 
-test('-role is a filter for the tag, wins over -tag, and prints a warning', async () => {
+test('-role filters by the role tag, overrides -tag, and prints a warning', async () => {
   const agent = fakeAgent();
   const warning = "Deprecation warning: 'Role' has been replaced with 'Tags'\n";
 

@@ -15,7 +15,10 @@ const load = { type: 'query', id: 1, name: 'load', respond: async () => {} } as 
 const REMOTE_ENDED =
   '\nRemote side ended the monitor! This usually means that the\nremote side has exited or crashed.\n';
 
-/** Runs the command until it watches. (In an object: an async function would wait for a promise.) */
+/**
+ * Runs the command until it is streaming. The promise is wrapped in an object, so that `await` does
+ * not wait for it.
+ */
 async function startMonitor(agent: FakeAgent, terminal: Recording, ...flags: string[]) {
   const code = main(['monitor', ...flags], terminal.io, { connect: agent.connect });
   await vi.waitFor(() => expect(agent.calls).toHaveLength(2));
@@ -56,7 +59,7 @@ test('log lines and events are printed live until Ctrl-C, which exits with 0', a
   ]);
 });
 
-test('a second Ctrl-C is not handled, so that it ends the process', async () => {
+test('a second Ctrl-C is not handled, so it kills the process', async () => {
   const agent = fakeAgent();
   const terminal = recordIo();
   const running = await startMonitor(agent, terminal);
@@ -66,7 +69,7 @@ test('a second Ctrl-C is not handled, so that it ends the process', async () => 
   expect(await running.code).toBe(0);
 });
 
-test('a lost agent is an error, after all that it sent was printed', async () => {
+test('losing the agent is an error, reported after everything it sent is printed', async () => {
   const agent = fakeAgent();
   const terminal = recordIo();
   const running = await startMonitor(agent, terminal);
@@ -81,7 +84,7 @@ test('a lost agent is an error, after all that it sent was printed', async () =>
   );
 });
 
-test('members are printed with the field names of the protocol', async () => {
+test("members are printed with the protocol's field names", async () => {
   const agent = fakeAgent();
   const terminal = recordIo();
   const running = await startMonitor(agent, terminal);

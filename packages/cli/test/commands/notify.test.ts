@@ -2,7 +2,7 @@ import { fakeAgent } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
 import { run } from '../support/terminal.js';
 
-test('a test of notifications shows each channel, and fails when one refuses the message', async () => {
+test('notify test shows each channel, and fails if one rejects the message', async () => {
   const ok = { channel: 'slack (hooks.slack.com)' };
   const refused = { channel: 'mail (x)', problem: 'wrong password' };
   const answering = (...results: object[]) => fakeAgent({ call: () => results });

@@ -40,7 +40,7 @@ test('it creates a plugin that an agent accepts, with a test that can pass and f
   expect(await run(['config', 'check', config])).toMatchObject({ code: 0 });
   await runTests('index.test.js');
 
-  // A test that fails must finish, too, although the plugin keeps the process alive.
+  // A failing test must also exit, even though the plugin keeps the process alive.
   const module = join(dir, 'index.js');
   const source = readFileSync(module, 'utf8')
     .replace('options.greeting', '0')
@@ -63,12 +63,12 @@ test('with -command, the package declares a command, and installs no second agen
   await runTests('commands.test.js');
 });
 
-test('it replaces no files', async () => {
+test('it never overwrites files', async () => {
   await run(['plugin', 'new', dir, '-typescript']);
 
   const second = await run(['plugin', 'new', dir]);
 
-  expect(second).toEqual({ code: 1, stdout: '', stderr: `Error: ${dir} exists already\n` });
+  expect(second).toEqual({ code: 1, stdout: '', stderr: `Error: ${dir} already exists\n` });
   expect(readdirSync(dir)).toEqual([
     'index.test.ts',
     'index.ts',
@@ -78,11 +78,11 @@ test('it replaces no files', async () => {
   ]);
 });
 
-test('it creates no command that tserf would ignore', async () => {
+test('it refuses a command name that tserf would ignore', async () => {
   const { code, stderr } = await run(['plugin', 'new', '-command', join(home, 'deploy')]);
 
   expect(code).toBe(1);
-  expect(stderr).toContain('"tserf deploy" exists already');
+  expect(stderr).toContain('"tserf deploy" already exists');
 });
 
 test.each([[[]], [['Greeter']], [['../']], [["x'y"]], [['a', 'b']]])(

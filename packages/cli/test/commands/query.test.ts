@@ -23,7 +23,7 @@ const updates: readonly QueryUpdate[] = [
   { type: 'response', from: 'n3', ...fakePayload(undefined) },
 ];
 
-/** Runs a query that ends after these updates. */
+/** Runs a query that finishes after these updates. */
 async function ask(
   args: readonly string[],
   what: readonly QueryUpdate[] = updates,
@@ -36,7 +36,7 @@ async function ask(
   return { ...result, calls: agent.calls };
 }
 
-test('acks and responses are printed at once, without their last newline, and then the totals', async () => {
+test('acks and responses are printed as they arrive, without a trailing newline, followed by the totals', async () => {
   const { code, stdout, stderr } = await ask(['load']);
 
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
@@ -109,7 +109,7 @@ test('-to selects members by whole values, and cannot be used with Serf’s flag
   expect(mixed).toMatchObject({ code: 1, calls: [] });
 });
 
-test('without flags, all members are asked, with acks, until the timeout', async () => {
+test('by default, all members are queried, with acks, until the timeout', async () => {
   const { calls } = await ask(['load']);
 
   expect(calls).toEqual([
@@ -194,7 +194,10 @@ test.each(['256', '-1'])('the relay factor %s is refused', async (factor) => {
   expect({ code, calls }).toEqual({ code: 1, calls: [] });
 });
 
-/** Runs the command until the query is sent. The exit code is in an object, so that `await` does not wait for it. */
+/**
+ * Runs the command until the query is sent. The exit code is in an object, so that `await` does not
+ * wait for it.
+ */
 async function startQuery(agent: FakeAgent, terminal: Recording, ...args: string[]) {
   const code = main(['query', ...args], terminal.io, { connect: agent.connect });
   await vi.waitFor(() => expect(agent.calls).toHaveLength(1));
@@ -205,7 +208,7 @@ async function startQuery(agent: FakeAgent, terminal: Recording, ...args: string
 test.each([
   [[], "Query 'x' dispatched\nAck from 'n1'\n"],
   [['-format=json'], ''],
-])('Ctrl-C ends the command without totals: %j', async (flags, stdout) => {
+])('Ctrl-C stops the command without totals: %j', async (flags, stdout) => {
   const agent = fakeAgent();
   const terminal = recordIo();
   const running = await startQuery(agent, terminal, ...flags, 'x');
@@ -220,7 +223,7 @@ test.each([
   expect(agent.isClosed()).toBe(true);
 });
 
-test('Ctrl-C also ends the command before the agent accepts the query', async () => {
+test('Ctrl-C also stops the command before the agent accepts the query', async () => {
   const agent = fakeAgent();
   const terminal = recordIo();
   let refuse = (_: Error) => {};
@@ -237,7 +240,7 @@ test('Ctrl-C also ends the command before the agent accepts the query', async ()
   expect(terminal.stdout()).toBe('');
 });
 
-test('a lost connection ends the query like its timeout', async () => {
+test('a lost connection finishes the query as a timeout would', async () => {
   const agent = fakeAgent();
   const terminal = recordIo();
   const running = await startQuery(agent, terminal, 'x');
@@ -250,7 +253,7 @@ test('a lost connection ends the query like its timeout', async () => {
   );
 });
 
-test('an agent that stops answering is an error', async () => {
+test('an agent that stops responding is an error', async () => {
   const agent = fakeAgent();
   const terminal = recordIo();
   const running = await startQuery(agent, terminal, 'x');

@@ -65,7 +65,7 @@ test('a duplicate name is a failure, even when the numbers match', async () => {
   );
 });
 
-test('-verbose prints each response and the times', async () => {
+test('-verbose prints each response and the timings', async () => {
   const { stdout } = await testWith(['n1', 'n3', 'n2'], '-verbose');
 
   expect(stdout).toMatch(
@@ -88,7 +88,7 @@ test('with -format=json, it prints one document', async () => {
   });
 });
 
-test('-early ends the test with the last live member', async () => {
+test('-early finishes when the last live member responds', async () => {
   const agent = fakeAgent({ members });
   for (const from of ['n1', 'n2', 'n3']) agent.updates.push({ type: 'ack', from });
 
@@ -110,7 +110,7 @@ test('Ctrl-C interrupts the test', async () => {
   expect(terminal.stdout()).toBe(`${HEAD}Test interrupted\n`);
 });
 
-test('after a lost connection, the responses so far count', async () => {
+test('after a lost connection, the responses received so far are used', async () => {
   const agent = fakeAgent({ members });
   for (const from of ['n1', 'n2', 'n3']) agent.updates.push({ type: 'ack', from });
   agent.updates.lose();

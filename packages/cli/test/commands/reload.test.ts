@@ -26,7 +26,7 @@ test('-format=json prints the whole report', async () => {
   });
 });
 
-test('for an agent of Serf, it says to send SIGHUP', async () => {
+test('for a Serf agent, it suggests SIGHUP', async () => {
   const { connect } = fakeAgent({ refuse: { reload: 'Unsupported command' } });
 
   const { code, stdout, stderr } = await run(['reload'], { connect });

@@ -25,7 +25,7 @@ async function rtt(args: readonly string[], options: FakeAgentOptions = {}) {
   return { ...result, calls: agent.calls };
 }
 
-test('the round trip is the distance of the coordinates', async () => {
+test('the round-trip time is the distance between the coordinates', async () => {
   expect(await rtt(['n1', 'n2'])).toEqual({
     code: 0,
     stdout: 'Estimated n1 <-> n2 rtt: 0.449 ms\n',

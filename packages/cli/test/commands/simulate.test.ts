@@ -3,7 +3,7 @@ import { run } from '../support/terminal.js';
 
 const size = { columns: 120, rows: 40 };
 
-test('shows times, curves and traffic of a cluster', async () => {
+test("shows a cluster's timings, curves and traffic", async () => {
   const { code, stdout, stderr } = await run(['simulate', '-nodes=10', '-events=2', '-kill=1']);
 
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
@@ -54,7 +54,7 @@ test.each([
 });
 
 test.each([[['-nodes=1000000']], [['-nodes=20000', '-join=10000']]])(
-  'a cluster that needs too much memory is refused at once: %j',
+  'a cluster that needs too much memory is refused immediately: %j',
   async (args) => {
     const { code, stderr } = await run(['simulate', ...args]);
 

@@ -53,7 +53,7 @@ const troubled = () =>
     },
   );
 
-test('a healthy cluster has a line for each service, and the exit code 0', async () => {
+test('a healthy cluster shows one line per service, and exits with 0', async () => {
   const agent = agentWith({ inventory: [web('web-1'), web('web-2'), db] });
 
   expect(await run(['status'], agent)).toMatchObject({
@@ -62,7 +62,7 @@ test('a healthy cluster has a line for each service, and the exit code 0', async
   });
 });
 
-test('services come first, then nodes with the command that helps, then rollouts', async () => {
+test('services come first, then nodes with a suggested command, then rollouts', async () => {
   const { code, stdout } = await run(['status'], troubled());
 
   expect(code).toBe(1);
@@ -80,7 +80,7 @@ test('services come first, then nodes with the command that helps, then rollouts
   ]);
 });
 
-test('an outage has the exit code 2, and says how to clear it if its nodes were ephemeral', async () => {
+test('an outage exits with 2, and says how to clear it if its nodes were ephemeral', async () => {
   const agent = agentWith({ inventory: [db, { ...web('a b'), isEphemeral: true, absence }] });
 
   const { code, stdout } = await run(['status'], agent);
@@ -114,7 +114,7 @@ test('-format=json has the services, the nodes and the rollouts', async () => {
   });
 });
 
-test('a Serf agent knows failed members, and is sent nothing that would close the connection', async () => {
+test('a Serf agent reports failed members, and is sent nothing that would close the connection', async () => {
   const agent = fakeAgent({
     members: [fakeMember({ name: 'a' }), fakeMember({ name: 'b', status: 'failed' })],
     stats: { runtime: { version: 'go1.22' } },
@@ -127,7 +127,7 @@ test('a Serf agent knows failed members, and is sent nothing that would close th
   expect(agent.calls.map(([request]) => request)).toEqual(['stats', 'members']);
 });
 
-test('-watch shows the status on the whole terminal until q', async () => {
+test('-watch shows the status full-screen until q is pressed', async () => {
   const { io, press, stdout } = recordIo({ size: { columns: 60, rows: 20 } });
 
   const running = main(['status', '-watch'], io, troubled());

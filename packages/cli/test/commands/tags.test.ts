@@ -30,7 +30,7 @@ test('JSON lists the tags that were set and deleted', async () => {
   expect(JSON.parse(stdout)).toEqual({ set: { a: '1' }, deleted: ['b'] });
 });
 
-test('draining a node by hand points to maintenance', async () => {
+test('draining a node manually suggests maintenance', async () => {
   expect(await tags('-set', 'drain=true')).toMatchObject({
     code: 0,
     stderr: expect.stringContaining('use "tserf maintenance NODE -for=1h"'),

@@ -41,7 +41,7 @@ function agentKnowing(facts: Partial<StatusFacts>, ...answers: ReturnType<typeof
   });
 }
 
-test('services that are down come first, and make the exit code 1', async () => {
+test('services that are down come first, and set the exit code to 1', async () => {
   const nodes = [{ name: 'a' }, { name: 'b', tags: { down: 'shop,redis' } }];
   const agent = agentWith(nodes, answer('a', web), answer('b', web, redis));
 
@@ -51,14 +51,14 @@ test('services that are down come first, and make the exit code 1', async () => 
   expect(stdout.split('\n').map((line) => line.split(/ {2,}/))).toEqual([
     ['NODE', 'SERVICE', 'STATE', 'FOR', 'DAY', 'WEEK', 'MONTH', 'LAST FAILURE'],
     ['b', 'redis', 'down', '40 s', '50 %', '-', '-', 'status 503\\x1b[2J'],
-    ['b', 'shop', 'down', '-', '-', '-', '-', 'the node names it in its tag "down"'],
+    ['b', 'shop', 'down', '-', '-', '-', '-', 'the node lists it in its "down" tag'],
     ['a', 'web', 'up', '2.3 d', '100 %', '99.99 %', '-', '-'],
     ['b', 'web', 'up', '2.3 d', '100 %', '99.99 %', '-', '-'],
     [''],
   ]);
 });
 
-test('warnings follow the services, and leave the exit code 0', async () => {
+test('warnings follow the services, and do not affect the exit code', async () => {
   const nodes = [
     { name: 'a', tags: { warn: 'disk' } },
     { name: 'b', tags: { warn: 'shop' } },
@@ -77,7 +77,7 @@ test('warnings follow the services, and leave the exit code 0', async () => {
     [''],
     ['NODE', 'WARNING', 'FOR', 'DETAILS'],
     ['a', 'disk', '2.3 d', '93 % full'],
-    ['b', 'shop', '-', 'the node names it in its tag "warn"'],
+    ['b', 'shop', '-', 'the node lists it in its "warn" tag'],
     [''],
   ]);
 });
@@ -106,7 +106,7 @@ test('the services of a node that has shut down are down', async () => {
   expect(stdout).toMatch(/\nb +web +down +60 s .* the node has shut down\n$/);
 });
 
-test('nodes in maintenance are shown as such, and leave the exit code 0', async () => {
+test('nodes in maintenance are shown as such, and do not affect the exit code', async () => {
   const inMaintenance = { type: 'maintenance', by: 'ada', atMs: 0, untilMs: 200_000 } as const;
   const facts = {
     members: [
@@ -119,28 +119,25 @@ test('nodes in maintenance are shown as such, and leave the exit code 0', async 
   const { code, stdout } = await run(['uptime'], agentKnowing(facts, answer('a', redis)));
 
   expect(code).toBe(0);
-  expect(stdout).toMatch(/^a +redis +maintenance .*\nb +- +maintenance .* the node is off$/m);
+  expect(stdout).toMatch(/^a +redis +maintenance .*\nb +- +maintenance .* the node is offline$/m);
 });
 
-test.each([100, 60, 30])(
-  'the table fits into %i columns, and no word is broken',
-  async (columns) => {
-    const reason = 'http://127.0.0.1:80/up: the response has status 503, but 2xx was expected';
-    const agent = agentWith(
-      [{ name: 'frankfurt-web-1' }],
-      answer('frankfurt-web-1', { ...redis, reason }),
-    );
+test.each([100, 60, 30])('the table fits in %i columns without breaking words', async (columns) => {
+  const reason = 'http://127.0.0.1:80/up: the response has status 503, but 2xx was expected';
+  const agent = agentWith(
+    [{ name: 'frankfurt-web-1' }],
+    answer('frankfurt-web-1', { ...redis, reason }),
+  );
 
-    const { stdout } = await run(['uptime'], {
-      ...agent,
-      size: { columns, rows: 24 },
-      env: { NO_COLOR: '1' },
-    });
+  const { stdout } = await run(['uptime'], {
+    ...agent,
+    size: { columns, rows: 24 },
+    env: { NO_COLOR: '1' },
+  });
 
-    expect(stdout.split('\n').filter(({ length }) => length > columns)).toEqual([]);
-    expect(stdout.replace(/\s+/g, ' ')).toContain(reason);
-  },
-);
+  expect(stdout.split('\n').filter(({ length }) => length > columns)).toEqual([]);
+  expect(stdout.replace(/\s+/g, ' ')).toContain(reason);
+});
 
 test('a service that several plugins check has one row', async () => {
   const agent = agentWith([{ name: 'a' }], answer('a', redis, { ...web, name: 'redis' }));
@@ -150,7 +147,7 @@ test('a service that several plugins check has one row', async () => {
   expect(JSON.parse(stdout)).toMatchObject([{ service: 'redis', state: 'down' }]);
 });
 
-test('an answer that cannot be read does not hide others', async () => {
+test('a malformed response does not hide the others', async () => {
   const agent = agentWith(
     [{ name: 'a' }, { name: 'b' }],
     answer('b', { name: 7 }),
@@ -163,18 +160,18 @@ test('an answer that cannot be read does not hide others', async () => {
   });
 });
 
-test('asks only the nodes that are named, which must exist', async () => {
+test('queries only the named nodes, which must exist', async () => {
   const agent = agentWith([{ name: 'a' }, { name: 'b', tags: { down: 'x' } }], answer('a', web));
 
   expect(await run(['uptime', 'a'], agent)).toMatchObject({ code: 0 });
   expect(agent.calls).toContainEqual(['ask', 'tserf', 'services', {}, ['a']]);
   expect(await run(['uptime', 'c'], agent)).toMatchObject({
     code: 1,
-    stdout: 'Error asking for services: there is no member "c"\n',
+    stdout: 'Error retrieving services: there is no member "c"\n',
   });
 });
 
-test('an agent of Serf knows what the tags say', async () => {
+test('a Serf agent reports what the tags say', async () => {
   const { connect } = fakeAgent({
     members: [fakeMember({ name: 'a', tags: { down: 'web' } })],
     isSerf: true,
@@ -184,7 +181,7 @@ test('an agent of Serf knows what the tags say', async () => {
   expect((await run(['uptime'], { connect })).stdout).toMatch(/\na +web +down/);
 });
 
-test('-watch shows the table on the whole terminal until q', async () => {
+test('-watch shows the table full-screen until q is pressed', async () => {
   const agent = agentWith([{ name: 'a' }], answer('a', web));
   const { io, press, stdout } = recordIo({ size: { columns: 30, rows: 10 } });
 

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { startInProcess } from '../../src/dev/cluster.js';
 
-test('an agent loads its plugin again when the file changes, and when it restarts', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'tserf-dev-'));
-  const file = join(folder, 'greeter.mjs');
+test('an agent reloads its plugin when the file changes, and when it restarts', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-dev-'));
+  const file = join(dir, 'greeter.mjs');
   const write = (version: string) =>
     writeFileSync(
       file,
@@ -20,7 +20,7 @@ test('an agent loads its plugin again when the file changes, and when it restart
   const spec = { name: 'dev-1', ...ports, tags: {}, profile: 'local', join: [] } as const;
   const onLog = (text: string) => {
     log.push(text);
-    // The first change comes while the agent still starts.
+    // The first change happens while the agent is still starting.
     if (text === 'greeter: one') writeFileSync(file, 'nothing();');
   };
   const start = () => startInProcess(file)(spec, { onEvent() {}, onLog });
@@ -36,6 +36,6 @@ test('an agent loads its plugin again when the file changes, and when it restart
     await logged('greeter: two');
   } finally {
     await agent.shutdown();
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });

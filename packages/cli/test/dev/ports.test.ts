@@ -2,7 +2,7 @@ import { createServer } from 'node:net';
 import { expect, test } from 'vitest';
 import { findPorts } from '../../src/dev/ports.js';
 
-test('a row with a port in use moves up by ten', async () => {
+test('a range with a port in use shifts up by ten', async () => {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const address = server.address();
@@ -15,6 +15,8 @@ test('a row with a port in use moves up by ten', async () => {
   expect((found - port + 1) % 10).toBe(0);
 });
 
-test('it fails when there is no room up to the last port', async () => {
-  await expect(findPorts(65_530, 9)).rejects.toThrow('no 9 free ports in a row from 65530');
+test('it fails when no range fits below the highest port', async () => {
+  await expect(findPorts(65_530, 9)).rejects.toThrow(
+    'cannot find 9 consecutive free ports from 65530',
+  );
 });

@@ -51,7 +51,7 @@ test('the screen shows members, stopped agents, the newest events, commands to t
     ' tserf agent -node=mine -bind=127.0.0.1:7949 \\',
     '   -rpc-addr=127.0.0.1:7376 -join=127.0.0.1:7946  add a member',
     '',
-    ' Press 1-3 to crash an agent or to start it again, q to quit',
+    ' Press 1-3 to crash or restart an agent, q to quit',
   ]);
 });
 

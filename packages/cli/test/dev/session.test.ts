@@ -45,7 +45,7 @@ class FakeCluster {
     };
   };
 
-  /** All agents get an event. */
+  /** Delivers an event to all agents. */
   send(event: ClusterEvent): void {
     for (const { onEvent } of this.#running.values()) onEvent(event);
   }
@@ -65,7 +65,7 @@ class FakeCluster {
 
 const screen = { size: { columns: 100, rows: 30 } };
 
-test('the agents start in order, and each joins those before it', async () => {
+test('the agents start in order, and each joins the earlier ones', async () => {
   const cluster = new FakeCluster();
   const { terminal, code } = cluster.run();
   await vi.waitFor(() => expect(terminal.stdout()).toContain('Events, until Ctrl-C:'));
@@ -104,7 +104,7 @@ test('a pipe gets plain lines, with commands to try', async () => {
   expect(terminal.stderr()).toBe('');
 });
 
-test('a terminal gets a screen, and is restored at the end', async () => {
+test('a terminal gets the full-screen view, and is restored on exit', async () => {
   const cluster = new FakeCluster();
   const { terminal, code } = cluster.run(screen);
   await vi.waitFor(() => expect(terminal.stdout()).toContain('\x1b[32malive'));
@@ -130,7 +130,7 @@ test.each([[{ NO_COLOR: '1' }], [{ TERM: 'dumb' }]])(
   },
 );
 
-test('a key crashes an agent and starts it again, and another agent reports the events meanwhile', async () => {
+test('a key crashes and restarts an agent, and another agent reports events in the meantime', async () => {
   const cluster = new FakeCluster();
   const { terminal, code } = cluster.run(screen);
   await vi.waitFor(() => expect(terminal.stdout()).toContain('3 of 3 agents running'));
@@ -152,7 +152,7 @@ test('a key crashes an agent and starts it again, and another agent reports the 
   });
 });
 
-test('when an agent cannot start, all end, with the reason on stderr', async () => {
+test('if an agent cannot start, all are stopped, with the reason on stderr', async () => {
   const cluster = new FakeCluster();
   cluster.failing = 'dev-2';
   const { terminal, code } = cluster.run(screen);
@@ -163,7 +163,7 @@ test('when an agent cannot start, all end, with the reason on stderr', async () 
   expect(cluster.log).toEqual(['dev-1 leaves', 'dev-1 ends']);
 });
 
-test('without a keyboard, it ends with the last agent', async () => {
+test('without a keyboard, it exits when the last agent stops', async () => {
   const cluster = new FakeCluster();
   const { terminal, code } = cluster.run();
   await vi.waitFor(() => expect(terminal.stdout()).toContain('Events, until Ctrl-C:'));

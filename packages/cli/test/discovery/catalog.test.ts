@@ -15,7 +15,7 @@ const catalogOf = (cliDir: string) => new Catalog(cliDir, [members]);
 const namesOf = (catalog: Catalog) => catalog.list().commands.map(({ name }) => name);
 const always = ['members', 'aws', 'docker'];
 
-describe('commands are found beside tserf', () => {
+describe('commands are found alongside tserf', () => {
   test('in a project or a Linux package, where npm hoists dependencies', () => {
     const cliDir = disk.addCli('node_modules/tserf');
     disk.addPackage('node_modules/@tserf/handlers', ['deploy']);
@@ -38,7 +38,7 @@ describe('commands are found beside tserf', () => {
     expect(catalog.list().problems).toEqual([]);
   });
 
-  test.each(['node_modules/.pnpm', '.pnpm'])('with the store of pnpm in %s', (store) => {
+  test.each(['node_modules/.pnpm', '.pnpm'])('with the pnpm store in %s', (store) => {
     const cliDir = disk.addCli(`${store}/tserf@1/node_modules/tserf`);
     disk.addPackage(`${store}/tserf@1/node_modules/@tserf/handlers`, ['deploy']);
     disk.addPackage(`${store}/backup@1/node_modules/backup`, ['backup']);
@@ -57,7 +57,7 @@ describe('commands are found beside tserf', () => {
     expect(namesOf(catalogOf(cliDir))).toEqual([...always, 'backup']);
   });
 
-  test('but not further up, even if somebody links to tserf there', () => {
+  test('but not further up, even if someone links to tserf there', () => {
     const cliDir = disk.addCli('project/node_modules/tserf');
     disk.link('node_modules/tserf', 'project/node_modules/tserf');
     disk.addPackage('node_modules/planted', ['planted']);
@@ -82,7 +82,7 @@ test.each(['members', 'deploy', 'docker', 'help'])('a package cannot replace %s'
   ]);
 });
 
-test('a command that two packages declare runs in neither, and their other commands stay', async () => {
+test('a command that two packages declare is disabled, and their other commands still work', async () => {
   const catalog = catalogOf(disk.addCli('node_modules/tserf'));
   disk.addPackage('node_modules/one', ['backup', 'restore']);
   disk.addPackage('node_modules/two', ['backup']);

@@ -5,7 +5,10 @@ import { build } from 'esbuild';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Installation } from './installation.js';
 
-/* The CLI runs as a process in a global installation, because only then does Node.js resolve modules as it does for users. */
+/*
+ * The CLI runs as a process in a global installation, because only then does Node.js resolve
+ * modules the way it does for users.
+ */
 
 const disk = new Installation();
 const modules = 'lib/node_modules';
@@ -91,7 +94,7 @@ test('it has help and completion', () => {
   expect(complete('throws\n-')).toBe('flag\n');
 });
 
-test('the list has it, warns about a replaced command, and ignores the working directory', () => {
+test('the command list includes it, warns about a shadowed command, and ignores the working directory', () => {
   const { stderr } = tserf(['-h']);
 
   expect(stderr).toMatch(/\n {4}backup +Runs backup\n/);

@@ -23,7 +23,7 @@ test.each([
   expect(formatGoValue(value)).toBe(text);
 });
 
-test('a list of members has Serf’s exact text', () => {
+test('a member list matches Serf’s output exactly', () => {
   const member = {
     Addr: bytes(127, 0, 0, 1),
     DelegateCur: 5,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { formatColumns, trimSpace } from '../../src/format/serf-columns.js';
 
-test('all fields except the last are padded and followed by two blanks', () => {
+test('all fields except the last are padded and followed by two spaces', () => {
   const lines = ['n1|127.0.0.1:28946|alive|role=web', 'node-3|127.0.0.1:2|failed|'];
 
   expect(formatColumns(lines)).toBe(
@@ -9,7 +9,7 @@ test('all fields except the last are padded and followed by two blanks', () => {
   );
 });
 
-test('a huge field of a member does not widen its column', () => {
+test('a huge field does not widen its column', () => {
   expect(formatColumns(['a|1', `${'x'.repeat(5_000)}|2`])).toMatch(/^a {2}1\nx+ {2}2$/);
 });
 
@@ -26,7 +26,7 @@ test('lines may have different numbers of fields', () => {
   expect(formatColumns([])).toBe('');
 });
 
-test('white space is defined as in Go', () => {
+test('whitespace is defined as in Go', () => {
   expect(trimSpace('\u0085\u00a0 \tx y\u3000\r\n')).toBe('x y');
   expect(trimSpace('\ufeffx')).toBe('\ufeffx');
 });

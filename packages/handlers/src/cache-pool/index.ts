@@ -52,7 +52,21 @@ const options = z
 
 type Options = z.output<typeof options>;
 
-/** Keeps the servers of a cache pool up to date with the members that have certain tags. */
+/**
+ * Keeps a cache pool's server list in sync with the members that match a set of tags. Writes a
+ * twemproxy configuration, a JSON list, or both.
+ *
+ * @example
+ * ```yaml
+ * handlers:
+ *   - use: "@tserf/handlers/cache-pool"
+ *     with:
+ *       select: { role: cache }
+ *       port: 11211
+ *       file: /etc/nutcracker/nutcracker.yml
+ *       reload: tserf unit restart nutcracker
+ * ```
+ */
 const handler: HandlerDefinition<typeof options> = defineHandler({
   name: 'cache-pool',
   options,
@@ -73,22 +87,23 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
 export default handler;
 
 /**
- * The configuration of twemproxy. Ketama assigns keys by the names of the servers, so a key moves only when its own server comes or goes,
- * and not when a server gets another address.
+ * Renders the twemproxy configuration. Ketama hashes server names, so a key moves only when its own
+ * server is added or removed, and not when a server's address changes.
  */
 function twemproxyFile(
   { pool, listen, redis, settings }: Options,
   backEnds: readonly BackEnd[],
 ): string {
-  // twemproxy's default hash, fnv1a_64, puts keys that differ only in their last characters on the same server.
+  // twemproxy's default hash, fnv1a_64, puts keys that differ only in their last characters on the
+  // same server.
   const all = { listen, redis, hash: 'murmur', distribution: 'ketama', ...settings };
   const lines = Object.entries(all).map(([name, value]) => `  ${name}: ${JSON.stringify(value)}\n`);
-  // With quotes and without brackets, because of IPv6 addresses.
+  // twemproxy wants IPv6 addresses without brackets, so the entries must be quoted.
   const servers = backEnds.map(
     ({ name, host, port, weight }) =>
       `    - "${host}:${port}:${weight} ${encodeURIComponent(name)}"\n`,
   );
-  const comment = '# Written by tserf. It replaces this file when members change.\n';
+  const comment = '# Written by tserf. This file is replaced when membership changes.\n';
   return `${comment}${pool}:\n${lines.join('')}  servers:\n${servers.join('')}`;
 }
 

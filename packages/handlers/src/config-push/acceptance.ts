@@ -1,4 +1,4 @@
-// Which pushes a node accepts.
+// Decides which pushes a node accepts.
 
 import { basename } from 'node:path';
 import type { HandlerContext } from '@tserf/agent/plugin';
@@ -14,14 +14,14 @@ type Context = Pick<HandlerContext<Options>, 'dir' | 'operators' | 'options'>;
 /** A resource that this node accepts. */
 export interface Accepted {
   readonly destination: Destination;
-  /** Those of its files; for a directory, all that could apply to a file in it. */
+  /** The rules for its files. For a directory, every rule that could apply to a file in it. */
   readonly rules: readonly Rule[];
   readonly service: string | undefined;
   /** The rule for one of its files, or the reason why this node does not accept that file. */
   ruleOf(path: string): Rule | string;
 }
 
-/** Returns the reason if this node does not accept the resource. */
+/** Returns the accepted resource, or the reason why this node refuses it. */
 export function accept(resource: string, context: Context): Accepted | string {
   const destination = parseDestination(resource);
   if (typeof destination === 'string') return destination;
@@ -42,7 +42,7 @@ export function accept(resource: string, context: Context): Accepted | string {
   const rules = [...new Set(found as Rule[])];
   const services = [...new Set(rules.flatMap(({ service }) => service ?? []))];
   if (services.length > 1)
-    return `${resource} has files of several services (${services.join(', ')}): push those of each service separately`;
+    return `${resource} contains files for several services (${services.join(', ')}): push each service's files separately`;
   return {
     destination,
     rules,
@@ -52,18 +52,18 @@ export function accept(resource: string, context: Context): Accepted | string {
 }
 
 function ruleOrRefusal(path: string, context: Context): Rule | string {
-  // These files are never rolled back, and an admin must be able to change them at any time.
+  // Trust files are never rolled back, and an admin must be able to change them at any time.
   if (trustFileAt(path, context))
     return `${path} cannot be pushed with other files: list it in .tserfignore, and change it with "tserf operators"`;
   return pathProblem(path) ?? ruleFor(path, context.options) ?? notAllowed(path, context);
 }
 
-/** Why a rule does not allow the commands that a spec brings; undefined if it does. */
+/** Returns why a rule forbids the commands in a spec, or undefined if it allows them. */
 export function commandRefusal(content: FileContent, rule: Rule): string | undefined {
   for (const name of ['validate', 'reload'] as const) {
     const command = content[name];
     if (command === undefined || command === rule[name] || rule.allow_commands) continue;
-    const remedy = `add it as '${name}' to ${rule.path} in the option 'files', or set 'allow_commands'`;
+    const remedy = `add it as '${name}' to ${rule.path} in the 'files' option, or set 'allow_commands'`;
     return `this node does not accept the command '${command}' (${remedy})`;
   }
   return undefined;
@@ -81,7 +81,8 @@ export async function requireRoles(
   const own = await operators.verify(text, expected);
   const { refusal, signerExpiry } = await operators.verify(text, { ...expected, alsoFor: paths });
   if (refusal !== undefined) throw new Error(refusal);
-  // The engine judges the expiry of the directory's role. That of a file must not have ended sooner.
+  // The engine checks when the directory's role expires, so a file's role must not have expired
+  // earlier.
   const limitMs = Math.min(Date.now(), own.signerExpiry?.atMs ?? Number.POSITIVE_INFINITY);
   if (signerExpiry !== undefined && signerExpiry.atMs < limitMs)
     throw new Error(signerExpiry.message);
@@ -94,5 +95,5 @@ function notAllowed(path: string, context: Context): string {
     operators && basename(operators) === basename(path)
       ? `; its operators are in ${operators}`
       : '';
-  return `this node does not accept ${path} (its option 'files' allows: ${allowed}${hint})`;
+  return `this node does not accept ${path} (its 'files' option allows: ${allowed}${hint})`;
 }

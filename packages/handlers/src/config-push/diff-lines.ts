@@ -2,7 +2,10 @@ import { structuredPatch } from 'diff';
 
 const options = { context: 2, maxEditLength: 2_000, timeout: 2_000 };
 
-/** The hunks of a unified diff; undefined if the texts differ too much. Runs in a job thread (`runJob`). */
+/**
+ * Returns the hunks of a unified diff, or undefined if the inputs differ too much. Runs in a worker
+ * thread (`runJob`).
+ */
 export function diffLines(input: {
   readonly before: string;
   readonly after: string;

@@ -25,28 +25,39 @@ import { unlessMissing } from '../shared/unless-missing.js';
 
 export interface NewContent {
   readonly content: Uint8Array;
-  /** Undefined: as before. */
+  /** If undefined, the existing mode is kept. */
   readonly mode?: number | undefined;
-  /** The mode of a new file if there is no `mode`. Default: 644. */
+  /** The mode for a new file when `mode` is not set. Default: 644. */
   readonly newFileMode?: number | undefined;
-  /** `haproxy`, `haproxy:adm`, `:adm`, or numbers. Undefined: as before. A new file gets the user of this agent. */
+  /**
+   * `haproxy`, `haproxy:adm`, `:adm`, or numeric IDs. If undefined, the existing owner is kept, and
+   * a new file belongs to the agent's user.
+   */
   readonly owner?: string | undefined;
-  /** The content is never in a file that others could have opened before. Needs `mode`. */
+  /**
+   * Never write the content to a file that another user could already have open. Requires `mode`.
+   */
   readonly isSecret?: boolean | undefined;
 }
 
-/** `dir` belongs to this agent alone. It is for drafts where the agent may not create files. */
+/**
+ * `dir` is private to this agent. Drafts go there if the agent cannot create files next to the
+ * target.
+ */
 export interface DraftHost extends Pick<HandlerContext, 'dir' | 'signal'> {
-  /** Drafts of the same file with different purposes can exist at the same time. */
+  /** Drafts of the same file can coexist if they have different purposes. */
   readonly purpose?: string;
-  /** Whether the directory of the target may still be missing. */
+  /** Whether the target's directory is allowed to be missing. */
   readonly createsDirs?: boolean;
 }
 
-/** For commands that only set attributes. */
+/** Timeout for the commands that set file attributes. */
 const commandLimitMs = 30_000;
 
-/** The new content of a file, in a hidden file until it has been validated. Call `discard` in the end. */
+/**
+ * A file's new content, held in a hidden file until it has been validated. Always call `discard`
+ * when done.
+ */
 export class Draft {
   readonly path: string;
   readonly #target: string;
@@ -54,11 +65,12 @@ export class Draft {
   readonly #host: DraftHost;
 
   /**
-   * Writes a draft into the directory of the target, where relative paths in it mean the same. Its name begins with a dot, so that programs
-   * that read the whole directory leave it out, and has the ending of the target, by which programs know what it contains.
-   * A symbolic link stays a link: the file that it points to is replaced.
+   * Writes a draft next to the target, so that relative paths in it resolve the same way. Its name
+   * starts with a dot, so that tools that read the whole directory skip it, and keeps the target's
+   * extension, which tools use to detect the format. If the target is a symbolic link, the link is
+   * kept and the file it points to is replaced.
    *
-   * @throws {Error} when the target is not a file, or a link to a file that does not exist
+   * @throws {Error} If the target is not a regular file, or is a dangling link.
    */
   static async write(target: string, content: NewContent, host: DraftHost): Promise<Draft> {
     const file = await realpath(target).catch(() => refuseBrokenLink(target));
@@ -72,7 +84,10 @@ export class Draft {
     });
   }
 
-  /** Deletes a draft of this target that a crash has left behind. Never rejects, because a draft does no harm. */
+  /**
+   * Deletes a draft of this target left behind by a crash. Never rejects, because a leftover draft
+   * is harmless.
+   */
   static async discardLeftover(target: string, host: DraftHost): Promise<void> {
     const discard = async () => {
       const file = await realpath(target).catch(() => target);
@@ -90,8 +105,8 @@ export class Draft {
   }
 
   /**
-   * Replaces the target atomically, so that no program reads half a file. A target that cannot be replaced by renaming is written in
-   * place.
+   * Replaces the target atomically, so that no reader sees a partial file. Falls back to writing in
+   * place if the target cannot be renamed over.
    */
   async replaceTarget(): Promise<void> {
     const draft = await stat(this.path);
@@ -100,7 +115,7 @@ export class Draft {
     const hasSameOwner = draft.uid === existing?.uid && draft.gid === existing.gid;
     const isOwned = existing === undefined || owner !== undefined || hasSameOwner;
     try {
-      // Only root may give files away.
+      // Renaming must not change the owner, and only root can chown the draft to another user.
       if (isOwned) {
         await rename(this.path, this.#target);
         return await syncDir(dirname(this.#target));
@@ -129,7 +144,10 @@ export class Draft {
     }
   }
 
-  /** The disk may have died while the draft was validated. Then the next draft replaces it. */
+  /**
+   * Deletes the draft, unless the disk hung during validation. In that case the next draft
+   * overwrites it.
+   */
   async discard(): Promise<void> {
     await fromDisk(this.path).then(
       () => rm(this.path, { force: true }),
@@ -137,7 +155,7 @@ export class Draft {
     );
   }
 
-  /** The system's errors name no file, and a push may have many. */
+  /** Adds the target to system errors, which name no file although a push may contain many. */
   #writingTo(dir: string, work: Promise<void>): Promise<void> {
     const nameTarget = (cause: unknown) => {
       const error = new Error(`cannot write ${this.#target}: ${systemErrorText(cause)}`, { cause });
@@ -149,14 +167,15 @@ export class Draft {
   async #write(): Promise<this> {
     const existing = await statOf(this.#target);
     if (existing?.isFile() === false) throw new Error(`${this.#target} is not a file`);
-    // A draft that a crash left behind may belong to somebody else, or be a link.
+    // A draft left behind by a crash may belong to another user, or be a link.
     await rm(this.path, { force: true });
     const file = await open(this.path, 'wx', 0o600).catch((cause) => {
       if (errorCode(cause) !== 'ENOENT') throw cause;
       throw new Error(`there is no directory ${dirname(this.path)}`);
     });
     try {
-      // Before the content is written: only those who may read the target can read it.
+      // Set the attributes before writing, so that only users who may read the target can read the
+      // content.
       await this.#setAttributes(file, existing);
       await this.#writingTo(dirname(this.path), file.writeFile(this.#new.content));
       await file.sync();
@@ -177,9 +196,10 @@ export class Draft {
       isSecret,
     } = this.#new;
     if (existing !== undefined) {
-      // Only GNU's `cp` can copy the access control list. Without it, the file loses the list.
+      // Only GNU `cp` can copy the ACL. On other systems, the file loses it.
       const copy = 'cp --attributes-only --preserve=mode,ownership "$TARGET" {}';
-      // It also copies the old mode, and a user who opens the draft in that moment can read the content later.
+      // `cp` also copies the old mode, and a user who opens the draft in that window could read the
+      // content later.
       const hasFewerReaders = isSecret || (existing.mode & ~mode & 0o044) !== 0;
       if (!hasFewerReaders) await this.#run(copy, { TARGET: this.#target }).catch(() => undefined);
       const hasNewUser = owner !== undefined && !owner.startsWith(':');
@@ -195,14 +215,17 @@ export class Draft {
   }
 }
 
-/** Several agents may share a directory. An agent never reads `.tmp-ID.NAME` as configuration (docs/reference/configuration.md). */
+/**
+ * Includes a hash, because several agents may share a directory. Agents never load `.tmp-ID.NAME`
+ * as configuration (docs/reference/configuration.md).
+ */
 function draftName(file: string, { dir, purpose = '' }: DraftHost): string {
   return `.tmp-${sha256Of(JSON.stringify([dir, purpose, file])).slice(0, 8)}.${basename(file)}`;
 }
 
 const statOf = (path: string) => unlessMissing(stat(path));
 
-/** The file grows first, so that a full disk leaves its old content. */
+/** Grows the file first, so that the old content survives if the disk is full. */
 async function overwrite(path: string, file: FileHandle, content: Uint8Array): Promise<void> {
   const { size } = await file.stat();
   try {
@@ -215,17 +238,20 @@ async function overwrite(path: string, file: FileHandle, content: Uint8Array): P
   await file.truncate(content.length);
 }
 
-/** A file keeps its owner, and there any user could create it first, or a link in its place. */
+/**
+ * Replaced files keep their owner, and in a world-writable directory any user could create the
+ * file, or a link, first.
+ */
 async function refusePublicDir(dir: string): Promise<void> {
   if (((await statOf(dir))?.mode ?? 0) & 0o002)
-    throw new Error(`all users may create files in ${dir} (choose another directory for a secret)`);
+    throw new Error(`${dir} is world-writable (choose another directory for a secret)`);
 }
 
-/** Resolves to the path if there is no link. */
+/** Rejects if the path is a dangling link, and otherwise resolves to it. */
 async function refuseBrokenLink(path: string): Promise<string> {
-  const end = await readlink(path).catch(() => undefined);
-  if (end === undefined) return path;
+  const target = await readlink(path).catch(() => undefined);
+  if (target === undefined) return path;
   throw new Error(
-    `${path} is a link to ${end}, which does not exist (create that file, or remove the link)`,
+    `${path} is a link to ${target}, which does not exist (create that file, or remove the link)`,
   );
 }

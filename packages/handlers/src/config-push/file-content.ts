@@ -8,15 +8,18 @@ const command = z.string().min(1).max(1_024);
 
 const user = String.raw`([A-Za-z_][\w.-]*|\d+)`;
 
-/** What a spec says about its files: their contents, attributes and commands. */
+/** The content of a push spec: the files, their attributes and their commands. */
 export const fileContentSchema = z.strictObject({
-  /** Its paths are relative to the directory of the resource. */
+  /** Paths in the manifest are relative to the resource's directory. */
   manifest: sha256Schema,
-  /** Liquid, rendered on each node from the list of members. */
+  /** The files are Liquid templates, rendered on each node from the member list. */
   isTemplate: z.boolean(),
-  /** Present if the files are encrypted: hints at the keys of their recipients. */
+  /** Hints that identify the recipients' keys. Present only if the files are encrypted. */
   secretFor: z.string().optional(),
-  /** Octal digits. Default: 600 for a secret, else the mode of the existing file, or that in the manifest. */
+  /**
+   * Octal digits. Default: 600 for a secret, otherwise the mode of the existing file or the one in
+   * the manifest.
+   */
   mode: z
     .string()
     .regex(/^0?[0-7]{3}$/, 'must be three octal digits, such as 644')
@@ -26,16 +29,16 @@ export const fileContentSchema = z.strictObject({
     .string()
     .regex(new RegExp(`^(${user}(:${user})?|:${user})$`), 'must be USER, USER:GROUP or :GROUP')
     .optional(),
-  /** Commands in place of those that the configuration of the node has for this path. */
+  /** These override the commands that the node has configured for this path. */
   validate: command.optional(),
   reload: command.optional(),
-  /** Whether it also replaces a file that was changed by hand. */
+  /** Whether to replace files that were edited by hand. */
   overwrites: z.boolean(),
 });
 
 export type FileContent = Readonly<z.output<typeof fileContentSchema>>;
 
-/** Describes in one line how a value differs from its schema. */
+/** Formats schema validation errors as one line. */
 export function problemsOf({ issues }: z.ZodError): string {
   return issues.map(({ path, message }) => `${path.join('.')} ${message}`.trim()).join('; ');
 }

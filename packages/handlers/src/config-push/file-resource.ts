@@ -36,15 +36,19 @@ export interface FileResourceHost extends Pick<Rollouts, 'files' | 'specs'> {
 
 type Step = Pick<StepContext, 'fetchFiles' | 'signal' | 'enter'>;
 
-/** The file, the files or the directory with this name, or the reason why this node does not accept it. */
+/**
+ * Returns the resource for a file, a set of files or a directory, or the reason why this node
+ * refuses it.
+ */
 export function fileResource(resource: string, host: FileResourceHost): FileResource | string {
   const accepted = accept(resource, host.context);
   return typeof accepted === 'string' ? accepted : new FileResource(resource, accepted, host);
 }
 
 /**
- * The files of one push. All are validated, then all are replaced before one reload, and all are put back if their service does not accept
- * them. The state is in `PushStates`, so there can be several objects for one resource.
+ * The files of one push. They are all validated, then all replaced before a single reload, and all
+ * restored if their service fails. State lives in `PushStates`, so several instances can exist for
+ * one resource.
  */
 class FileResource implements Resource {
   readonly service: Resource['service'];
@@ -60,7 +64,8 @@ class FileResource implements Resource {
     const { context, states } = host;
     const { dir, signal, options } = context;
     const { destination } = accepted;
-    // The directory of a single file must exist, because a missing one is more likely a mistake in the path.
+    // A single file's directory must already exist, because a missing one probably means a typo in
+    // the path.
     const createsDirs = destination.type === 'directory' || destination.paths.length > 1;
     const drains = accepted.rules.flatMap(({ drain }) => drain ?? []);
     this.service = accepted.service;
@@ -95,7 +100,7 @@ class FileResource implements Resource {
   async prepare(spec: Spec, step: StepContext): Promise<void> {
     const writes = await this.#writes(spec, step);
     await this.#authorize(spec, writes);
-    await this.#protect(spec, writes, step);
+    await this.#refuseToLoseEdits(spec, writes, step);
     await this.#files.check(writes);
   }
 
@@ -104,7 +109,7 @@ class FileResource implements Resource {
     await this.#authorize(spec, writes);
     const changes = await previewChanges(this.#files, writes, step.signal);
     try {
-      await this.#protect(spec, writes, step);
+      await this.#refuseToLoseEdits(spec, writes, step);
       await this.#files.check(writes, 'dry run');
       return { changes, isValidated: writes.some(({ validate }) => validate !== undefined) };
     } catch (problem) {
@@ -120,20 +125,20 @@ class FileResource implements Resource {
     if (step.isRollingBack) {
       const hasChanged = Object.keys(journal?.backups ?? {}).length > 0;
       const wouldChange = spec === undefined ? hasChanged : applied?.key !== key;
-      // Any member can make a rollout fail, and would so bring back the keys that it removes.
+      // Any member can make a rollout fail, and could thereby restore the keys that it removes.
       if (wouldChange && this.#isTrustFile)
         throw new Error(
           'this file is never rolled back automatically (push the one that you want)',
         );
-      if (step.isReconciling) await this.#protect(undefined, [], step);
-      // The backups are preferred, because a template may have another result by now.
-      if (spec === undefined || (journal && journal.previous?.key === key)) return files.putBack();
+      if (step.isReconciling) await this.#refuseToLoseEdits(undefined, [], step);
+      // Prefer the backups, because a template may render differently by now.
+      if (spec === undefined || (journal && journal.previous?.key === key)) return files.undo();
       if (applied?.key === key && journal?.isComplete !== false) return;
     }
-    if (spec === undefined || key === undefined) return files.putBack();
+    if (spec === undefined || key === undefined) return files.undo();
     if (!step.isResuming) await files.begin();
     const writes = await this.#writes(spec, step);
-    await this.#protect(spec, writes, step);
+    await this.#refuseToLoseEdits(spec, writes, step);
     await files.replace({ key, writes, reload: contentOf(spec).reload });
   }
 
@@ -141,7 +146,7 @@ class FileResource implements Resource {
     await this.#service.findChecks();
     const { journal } = this.#files.state;
     const changed = Object.keys(journal?.backups ?? {});
-    // Nothing was put back.
+    // Nothing was restored, so there is nothing to reload.
     if ((spec === undefined || isRollingBack) && changed.length === 0) return;
     const override = spec === undefined ? journal?.reload : contentOf(spec).reload;
     await this.#service.reload(changed.length > 0 ? changed : this.#paths, override, enter);
@@ -155,7 +160,7 @@ class FileResource implements Resource {
   async difference(): Promise<string | undefined> {
     if (this.#files.state.journal?.isComplete === false)
       return 'the last change is incomplete: push again';
-    const changes = (await this.#files.handChanges()).map(({ path, isDeleted }) => {
+    const changes = (await this.#files.manualEdits()).map(({ path, isDeleted }) => {
       const name = path === this.#name ? '' : `${this.#relative(path)} `;
       return `${name}${isDeleted ? 'deleted' : 'changed'} by hand`;
     });
@@ -164,7 +169,7 @@ class FileResource implements Resource {
 
   async isStale(spec: Spec): Promise<boolean> {
     const { isTemplate, manifest } = contentOf(spec);
-    if (!isTemplate || (await this.#files.handChanges()).length > 0) return false;
+    if (!isTemplate || (await this.#files.manualEdits()).length > 0) return false;
     const { signal } = this.#host.context;
     const fetchFiles = async () => {
       const files = this.#host.files(manifest);
@@ -174,7 +179,7 @@ class FileResource implements Resource {
     return this.#files.isNew(await this.#writes(spec, { signal, fetchFiles, enter: () => {} }));
   }
 
-  /** The files that are managed now. */
+  /** The paths that are currently managed. */
   get #paths(): readonly string[] {
     const { destination } = this.#accepted;
     if (destination.type === 'files') return destination.paths;
@@ -188,18 +193,22 @@ class FileResource implements Resource {
   async #refusesSecret({ secretFor, isTemplate, mode }: FileContent) {
     if (secretFor === undefined) return undefined;
     const { context, key } = this.#host;
-    // Otherwise, any member could roll out the same secret with another owner, or other commands.
+    // Otherwise any member could roll out the same secret with a different owner or different
+    // commands.
     if (context.options.unsigned || context.operators?.policy.signatures !== 'require')
-      return "this node takes no secrets, because it accepts unsigned commands (set 'signatures: require')";
+      return "this node refuses secrets because it accepts unsigned commands (set 'signatures: require')";
     if (isTemplate) return 'a secret cannot be a template';
     if (this.#isTrustFile) return `${this.#name} cannot be a secret`;
     if (mode?.endsWith('0') === false)
-      return `the mode ${mode} opens the secret to all users (use 600 or 640)`;
+      return `the mode ${mode} would expose the secret to all users (use 600 or 640)`;
     if (hasHint(secretFor, (await key()).publicKey)) return undefined;
     return 'the secret is not encrypted for this node (push it again with -secret, and confirm its key)';
   }
 
-  /** The engine has checked the role for the resource. A directory also needs that for each file that is written or removed. */
+  /**
+   * The engine has already checked the role for the resource. A directory also requires the role
+   * for each file that is written or removed.
+   */
   async #authorize(spec: Spec, writes: readonly FileWrite[]): Promise<void> {
     this.#files.refuseForeign(writes);
     const { context } = this.#host;
@@ -208,22 +217,31 @@ class FileResource implements Resource {
     if (this.#accepted.destination.type === 'directory') await requireRoles(spec, paths, context);
   }
 
-  /** Rejects if changes by hand would be lost. `-overwrite` covers only those that exist during its rollout. */
-  async #protect(spec: Spec | undefined, writes: readonly FileWrite[], step: StepContext) {
+  /**
+   * Rejects if manual edits would be lost. `-overwrite` only covers edits that exist during its own
+   * rollout.
+   */
+  async #refuseToLoseEdits(
+    spec: Spec | undefined,
+    writes: readonly FileWrite[],
+    step: StepContext,
+  ) {
     if (spec !== undefined && contentOf(spec).overwrites && !step.isReconciling) return;
     const removals = this.#files.removals(writes);
-    for (const { path, isDeleted } of await this.#files.handChanges()) {
+    for (const { path, isDeleted } of await this.#files.manualEdits()) {
       const write = writes.find((each) => each.path === path);
       const isTouched = spec === undefined || write !== undefined || removals.includes(path);
       if (isDeleted || !isTouched) continue;
-      // The change has found its way into the pushed version.
+      // The pushed version already includes the manual edit.
       if (write && (await this.#files.read(path))?.content.equals(write.content)) continue;
       const name = path === this.#name ? 'the file' : path;
       throw new Error(`${name} was changed by hand (to replace it, push with -overwrite)`);
     }
   }
 
-  /** Fetches the files of a spec, checks that this node accepts each, and works out their contents. */
+  /**
+   * Fetches a spec's files, checks that this node accepts each one, and computes their contents.
+   */
   async #writes(spec: Spec, step: Step): Promise<FileWrite[]> {
     const content = contentOf(spec);
     const { destination } = this.#accepted;
@@ -251,7 +269,7 @@ class FileResource implements Resource {
       });
     }
     if (destination.type === 'files' && writes.length < destination.paths.length)
-      throw new Error(`the spec lacks some files of ${this.#name}`);
+      throw new Error(`the spec is missing some files of ${this.#name}`);
     return writes;
   }
 
@@ -284,7 +302,7 @@ class FileResource implements Resource {
   }
 }
 
-/** The same for all specs that lead to the same files. */
+/** Returns a key that is equal for all specs that produce the same files. */
 function keyOf(spec: Spec): string {
   return sha256Of(JSON.stringify(contentOf(spec)));
 }

@@ -22,7 +22,7 @@ export interface FileServiceHost extends Pick<Rollouts, 'specs'> {
 export class FileService {
   readonly #accepted: Accepted;
   readonly #host: FileServiceHost;
-  /** Whether `findChecks` has found none, so that there is nothing to wait for. */
+  /** Set when `findChecks` found no checks, so there is nothing to wait for. */
   #isUnchecked = false;
 
   constructor(accepted: Accepted, host: FileServiceHost) {
@@ -30,7 +30,10 @@ export class FileService {
     this.#host = host;
   }
 
-  /** The checks of the rules for these files, or else those that others have for the service. */
+  /**
+   * Returns the health checks from these files' rules, or else those that other rules and plugins
+   * define for the service.
+   */
   healthFor(paths: readonly string[]): ResourceHealth | undefined {
     const own = [...this.#byRule(paths)].flatMap(
       ([rule, [path = '']]) => healthOf(rule, async () => ({ file: this.#locate(path) })) ?? [],
@@ -39,24 +42,24 @@ export class FileService {
     return health && hideOutput(health, () => this.#seesSecrets);
   }
 
-  /** Finds out whether anything checks the service. Call it before a change is judged. */
+  /** Determines whether the service has any checks. Call it before evaluating a change. */
   async findChecks(): Promise<void> {
     const { service, rules } = this.#accepted;
     if (service !== undefined && rules.every(({ health }) => health === undefined))
       this.#isUnchecked = (await this.#host.context.services.check(service)) === undefined;
   }
 
-  /** Runs each distinct `reload` of these files once, or for each file if it contains `{}`. */
+  /** Runs each distinct `reload` command once, or once per file if it contains `{}`. */
   async reload(
     paths: readonly string[],
     override: string | undefined,
     enter: (phase: string) => void,
   ): Promise<void> {
     const done = new Set<string>();
-    for (const [rule, ofRule] of this.#byRule(paths)) {
+    for (const [rule, rulePaths] of this.#byRule(paths)) {
       const command = override ?? rule.reload;
       if (command === undefined) continue;
-      for (const path of ofRule) {
+      for (const path of rulePaths) {
         if (done.has(command) && !command.includes('{}')) break;
         done.add(command);
         enter('reloading');
@@ -86,7 +89,7 @@ export class FileService {
     });
   }
 
-  /** Whether the commands may read a secret. All files of a rule have the same commands. */
+  /** Whether the commands might read a secret. All files under one rule share the same commands. */
   get #seesSecrets(): boolean {
     const { context, specs } = this.#host;
     const sharesRule = ({ resource }: Spec) => {
@@ -97,7 +100,10 @@ export class FileService {
     return specs().some((spec) => spec.content?.['secretFor'] !== undefined && sharesRule(spec));
   }
 
-  /** The checks that other rules and plugins have for the service. Their owners watch them, so there is no `watch`. */
+  /**
+   * The checks that other rules and plugins define for the service. Their owners already monitor
+   * them, so there is no `watch`.
+   */
   #borrowedHealth(path: string): ResourceHealth | undefined {
     const { service, rules } = this.#accepted;
     const rule = rules.find((each) => each.service === service);
@@ -127,7 +133,7 @@ export class FileService {
   }
 }
 
-/** One check that passes if all of them do. */
+/** Combines checks into one that passes only if all of them do. */
 function allOf(checks: readonly ResourceHealth[]): ResourceHealth | undefined {
   const [first, second] = checks;
   if (first === undefined || second === undefined) return first;

@@ -2,12 +2,17 @@ import { type ResourceHealth, StepError, stepError } from '@tserf/rollout';
 
 const hidden = 'The output is hidden, because it may contain a secret.';
 
-/** Programs quote the lines that they cannot read, in any encoding. So all their output is dropped. */
+/**
+ * Drops all output from an error, because tools quote lines that they cannot parse, in any
+ * encoding.
+ */
 export function withoutOutput(error: unknown): StepError {
   return new StepError(stepError(error).message, hidden);
 }
 
-/** The same check, which shows no output and runs no `log` command while `isHidden`. */
+/**
+ * Wraps a check so that it shows no output and runs no `log` command while `isHidden` returns true.
+ */
 export function hideOutput(health: ResourceHealth, isHidden: () => boolean): ResourceHealth {
   return {
     ...health,

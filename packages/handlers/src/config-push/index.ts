@@ -13,11 +13,26 @@ import { renderTemplate } from './template.js';
 import { TemplateMembers } from './template-members.js';
 import { isSensitive, recordInitialFiles, trustFileAt } from './trust-file.js';
 
-/** Writes the files that `tserf push` sends, and keeps templates current when members change. */
+/**
+ * Writes the files that `tserf push` sends, and re-renders templates when membership changes. A
+ * node accepts only the paths listed in its `files` option, and a push is limited to 1,000 entries
+ * and 16 MiB. Not available on Windows.
+ *
+ * @example
+ * ```yaml
+ * handlers:
+ *   - use: "@tserf/handlers/config-push"
+ *     with:
+ *       files:
+ *         - path: /etc/haproxy/haproxy.cfg
+ *           validate: haproxy -c -f {}
+ *           reload: tserf unit reload haproxy
+ * ```
+ */
 export default defineRolloutPlugin({
   kind,
   protocol,
-  // Files are named by POSIX paths, and their modes and owners protect secrets.
+  // The plugin uses POSIX paths, and relies on modes and owners to protect secrets.
   platforms: ['!win32'],
   options,
   files: pushLimits,
@@ -54,7 +69,10 @@ export default defineRolloutPlugin({
   },
 });
 
-/** @throws {Error} If the update is invalid, or would replace a secret with a plain file by accident. */
+/**
+ * @throws {Error} If the update is invalid, or would replace a secret with a plain file by
+ *   accident.
+ */
 function checkedSettings({ resource, content, params }: ProposedUpdate, rollouts: Rollouts) {
   const { data, error } = fileContentSchema.safeParse(content);
   if (error !== undefined) throw new Error(problemsOf(error));
@@ -62,6 +80,6 @@ function checkedSettings({ resource, content, params }: ProposedUpdate, rollouts
     .specs()
     .some((spec) => spec.resource === resource && spec.content?.['secretFor'] !== undefined);
   if (wasSecret && data.secretFor === undefined && params['isPlain'] !== true)
-    throw new Error(`${resource} was a secret before: give -secret, or -secret=false`);
+    throw new Error(`${resource} was previously a secret: specify -secret or -secret=false`);
   return data;
 }

@@ -8,18 +8,18 @@ import type { Applied, Journal, PushState, PushStates } from './push-states.js';
 
 /** The new content of one file. */
 export interface FileWrite extends NewContent {
-  /** Absolute, without the option `root`. */
+  /** An absolute path, not including the `root` option. */
   readonly path: string;
-  /** Rejects if the file at `draft` is wrong. */
+  /** Rejects if the file at `draft` is invalid. */
   readonly validate?: ((draft: string) => Promise<unknown>) | undefined;
 }
 
-/** What a version of a push consists of on this node. */
+/** One version of a push, as it applies to this node. */
 export interface Change {
   /** Identifies the content of the spec. */
   readonly key: string;
   readonly writes: readonly FileWrite[];
-  /** The `reload` that came with the spec. */
+  /** The `reload` command from the spec. */
   readonly reload: string | undefined;
 }
 
@@ -32,13 +32,16 @@ export interface FileOnDisk {
 
 export interface ManagedFilesHost extends DraftHost {
   readonly states: PushStates;
-  /** The directory in which paths begin. */
+  /** The directory that paths are resolved against. */
   readonly root: string;
   /** Whether missing directories are created. */
   readonly createsDirs: boolean;
 }
 
-/** The files of one resource. They change as a whole: a journal and backups allow completing or undoing a change, also after a crash. */
+/**
+ * The files of one resource, which change as a unit. A journal and backups make it possible to
+ * complete or undo a change, even after a crash.
+ */
 export class ManagedFiles {
   readonly #resource: string;
   readonly #host: ManagedFilesHost;
@@ -52,7 +55,7 @@ export class ManagedFiles {
     return this.#host.states.get(this.#resource);
   }
 
-  /** Where a path is on this machine. */
+  /** Maps a pushed path to its location on this machine. */
   locate(path: string): string {
     return join(this.#host.root, path);
   }
@@ -68,8 +71,8 @@ export class ManagedFiles {
     );
   }
 
-  /** The files that someone else has changed or deleted since this plugin wrote them. */
-  async handChanges(): Promise<{ readonly path: string; readonly isDeleted: boolean }[]> {
+  /** Returns the files that were edited or deleted since this plugin wrote them. */
+  async manualEdits(): Promise<{ readonly path: string; readonly isDeleted: boolean }[]> {
     const { applied, journal } = this.state;
     const changes = [];
     for (const [path, { sha256 }] of Object.entries(applied?.files ?? {})) {
@@ -81,7 +84,7 @@ export class ManagedFiles {
     return changes;
   }
 
-  /** The files that an earlier version has created, and that this one no longer has. */
+  /** Returns the files that an earlier version created and this one no longer contains. */
   removals(writes: readonly Pick<FileWrite, 'path'>[]): string[] {
     const { applied, journal } = this.state;
     const created = Object.entries(applied?.files ?? {}).filter(([, file]) => file.isCreated);
@@ -91,7 +94,7 @@ export class ManagedFiles {
     return [...new Set(paths.map(([path]) => path))].filter((path) => !kept.has(path));
   }
 
-  /** Whether the files neither have these contents nor have refused them last. */
+  /** Whether these contents are neither applied already nor the ones most recently refused. */
   isNew(writes: readonly FileWrite[]): boolean {
     const { applied, refused } = this.state;
     const isApplied = ({ path, content }: FileWrite) =>
@@ -99,14 +102,20 @@ export class ManagedFiles {
     return !writes.every(isApplied) && refused !== fingerprintOf(filesOf(writes));
   }
 
-  /** Validates new contents without changing anything. `purpose` keeps the drafts of a dry run apart from those of a step. */
+  /**
+   * Validates new contents without changing anything. `purpose` separates a dry run's drafts from
+   * those of a real step.
+   */
   async check(writes: readonly FileWrite[], purpose = ''): Promise<void> {
     await this.#withDrafts(writes, purpose, async () => {});
   }
 
-  /** Begins a change: until `replace`, there is nothing to put back. */
+  /**
+   * Starts a change by discarding the previous journal, so there is nothing to undo until `replace`
+   * runs.
+   */
   async begin(): Promise<void> {
-    if (this.state.journal?.isComplete) await this.#remember({ journal: undefined });
+    if (this.state.journal?.isComplete) await this.#updateState({ journal: undefined });
   }
 
   /** Validates all files, and then replaces them. */
@@ -114,51 +123,54 @@ export class ManagedFiles {
     const paths = change.writes.map(({ path }) => path);
     const createdDirs = await this.#missingDirs(paths);
     try {
-      await this.#remember({ staging: { paths, dirs: createdDirs } });
+      await this.#updateState({ staging: { paths, dirs: createdDirs } });
       await this.#createDirs(createdDirs);
       await this.#withDrafts(change.writes, '', (drafts) =>
         this.#commit(change, drafts, createdDirs),
       );
     } catch (error) {
       const refused = fingerprintOf(filesOf(change.writes));
-      if (!this.#host.signal.aborted) await this.#remember({ refused });
+      if (!this.#host.signal.aborted) await this.#updateState({ refused });
       throw error;
     } finally {
       await this.sweep();
     }
   }
 
-  /** Deletes the drafts and the empty directories that `replace` has left, also if it has crashed. */
+  /** Deletes the drafts and empty directories that `replace` left behind, even if it crashed. */
   async sweep(): Promise<void> {
     const { staging } = this.state;
     if (staging === undefined) return;
     for (const path of staging.paths)
       await Draft.discardLeftover(this.locate(path), this.#draftHost(''));
     await this.#removeDirs(staging.dirs);
-    await this.#remember({ staging: undefined });
+    await this.#updateState({ staging: undefined });
   }
 
-  /** Undoes the last change: replaced and removed files come back, and new ones are removed. */
-  async putBack(): Promise<void> {
+  /** Undoes the last change by restoring replaced and removed files and deleting new ones. */
+  async undo(): Promise<void> {
     const { journal, applied, refused } = this.state;
     if (journal === undefined || journal.isUndone) return;
-    await this.#remember({ journal: { ...journal, isComplete: false } });
+    await this.#updateState({ journal: { ...journal, isComplete: false } });
     for (const [path, backup] of Object.entries(journal.backups))
       await (backup === null ? this.#remove(path) : this.#restore(path, backup, journal));
     await this.#removeDirs(journal.createdDirs);
-    await this.#remember({
+    await this.#updateState({
       applied: journal.previous,
       journal: { ...journal, isComplete: true, isUndone: true },
       refused: journal.isComplete ? fingerprintOf(applied?.files ?? {}) : refused,
     });
   }
 
-  /** The files stay as they are, and belong to others from now on. */
+  /** Stops managing the files, and leaves them as they are. */
   forget(): Promise<void> {
     return this.#host.states.delete(this.#resource);
   }
 
-  /** Writes and validates the drafts, and passes on those that differ from the disk, by path. */
+  /**
+   * Writes and validates the drafts, then calls `use` with those that differ from the disk, keyed
+   * by path.
+   */
   async #withDrafts(
     writes: readonly FileWrite[],
     purpose: string,
@@ -189,7 +201,7 @@ export class ManagedFiles {
   async #commit(change: Change, drafts: ReadonlyMap<string, Draft>, createdDirs: string[]) {
     const { applied: old, journal: last } = this.state;
     const removals = this.removals(change.writes);
-    // The agent has crashed right after this very change, and its journal must stay.
+    // The agent crashed right after completing this same change, so keep its journal.
     if (last?.isComplete && old?.key === change.key && drafts.size + removals.length === 0) return;
     const journal = await this.#writeJournal([...drafts.keys(), ...removals], change, createdDirs);
     for (const draft of drafts.values()) await draft.replaceTarget();
@@ -205,13 +217,16 @@ export class ManagedFiles {
       change.writes,
       (path) => old?.files[path]?.isCreated ?? journal.backups[path] === null,
     );
-    await this.#remember({
+    await this.#updateState({
       applied: { key: change.key, files, dirs },
       journal: { ...journal, isComplete: true },
     });
   }
 
-  /** Saves what is at these paths. An interrupted change keeps its journal, which has the state from before it. */
+  /**
+   * Backs up these paths. After an interrupted change, the existing journal is extended, because it
+   * records the original state.
+   */
   async #writeJournal(paths: readonly string[], change: Change, createdDirs: readonly string[]) {
     await this.begin();
     const { applied, journal: interrupted } = this.state;
@@ -234,13 +249,16 @@ export class ManagedFiles {
       createdDirs: [...(interrupted?.createdDirs ?? []), ...createdDirs],
       reload: change.reload,
     };
-    // Nothing is awaited between the check and the claim.
+    // No await between the check and the claim, so they are atomic.
     this.refuseForeign(change.writes);
-    await this.#remember({ journal });
+    await this.#updateState({ journal });
     return journal;
   }
 
-  /** Throws if another resource manages one of these files. Two desired states for one file would overwrite each other in any order. */
+  /**
+   * Throws if another resource manages one of these files. Two desired states for one file would
+   * overwrite each other unpredictably.
+   */
   refuseForeign(writes: readonly Pick<FileWrite, 'path'>[]): void {
     for (const { path } of writes) {
       const owner = this.#host.states.ownerOf(path, this.#resource);
@@ -274,7 +292,10 @@ export class ManagedFiles {
     await unlessMissing(syncDir(dirname(this.locate(path))));
   }
 
-  /** Two resources may prepare the same file before one of them is refused, and must not replace each other's drafts. */
+  /**
+   * Two resources may prepare the same file before one of them is refused, and must not overwrite
+   * each other's drafts.
+   */
   #draftHost(purpose: string): DraftHost {
     return { ...this.#host, purpose: `${purpose} ${this.#resource}` };
   }
@@ -293,7 +314,7 @@ export class ManagedFiles {
     for (const dir of dirs) await createPublicDir(this.locate(dir));
   }
 
-  /** Removes those that are empty, and returns the others. */
+  /** Removes the directories that are empty, and returns the rest. */
   async #removeDirs(dirs: readonly string[]): Promise<string[]> {
     const kept: string[] = [];
     for (const dir of dirs.toSorted().reverse())
@@ -304,7 +325,7 @@ export class ManagedFiles {
     return kept;
   }
 
-  #remember(changes: Partial<PushState>): Promise<void> {
+  #updateState(changes: Partial<PushState>): Promise<void> {
     return this.#host.states.update(this.#resource, changes);
   }
 }

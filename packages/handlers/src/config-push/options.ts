@@ -43,7 +43,7 @@ export const ruleSchema = z
   })
   .refine(({ drain, service }) => drain === undefined || service !== undefined, {
     path: ['drain'],
-    error: "needs to know which service to drain: add 'service: NAME' to this entry",
+    error: "requires a service to drain: add 'service: NAME' to this entry",
   });
 
 export type Rule = z.output<typeof ruleSchema>;
@@ -66,10 +66,10 @@ export const options = z.strictObject({
   ),
 });
 
-/** Every rollout plugin also has the option `unsigned`. */
+/** Every rollout plugin also has the `unsigned` option. */
 export type Options = z.output<typeof options> & { readonly unsigned: boolean };
 
-/** The first rule for a path. */
+/** Returns the first rule that matches a path. */
 export function ruleFor(
   path: string,
   { files }: { readonly files: readonly Rule[] },
@@ -97,16 +97,20 @@ function matches(pattern: string, path: string): boolean {
   return new RegExp(`^${source}$`).test(path);
 }
 
-/** The lists of several configuration files are concatenated, so a wildcard in one could silently disable the `validate` of another. */
+/**
+ * Rule lists from several configuration files are concatenated, so a wildcard in one could silently
+ * disable the `validate` of another.
+ */
 function reportShadowed(files: Rule[], { addIssue }: z.RefinementCtx): void {
   for (const [index, { path }] of files.entries()) {
-    // Only a wildcard matches the character `*`, so a rule that matches these texts matches every path that it stands for.
+    // Only a wildcard matches a literal `*`, so a rule that matches these samples matches every
+    // path that the pattern does.
     const samples = [path.replaceAll('**', '*'), path.replaceAll('**', '*/*')];
     const earlier = files
       .slice(0, index)
       .find((rule) => samples.every((sample) => matches(rule.path, sample)));
     if (earlier === undefined) continue;
-    const remedy = 'put this one first; configuration files are read in the order of their names';
+    const remedy = 'put this one first; configuration files are read in lexical order';
     const message = `never applies, because the earlier entry '${earlier.path}' matches first (${remedy})`;
     addIssue({ code: 'custom', path: [index, 'path'], message });
   }

@@ -10,10 +10,10 @@ type PreviewChange = Preview['changes'][number];
 
 const diffModule = new URL('./diff-lines.js', import.meta.url);
 
-/** A dry run lists no more files than this. */
+/** Maximum number of diffs in a dry run. */
 const diffsLimit = 100;
 
-/** How the files on this node would change. */
+/** Computes how the files on this node would change. */
 export async function previewChanges(
   files: ManagedFiles,
   writes: readonly FileWrite[],
@@ -47,7 +47,10 @@ export async function previewChanges(
   return changes;
 }
 
-/** The role to write a file does not include reading it. So its lines are shown only if anyone may read them, or a push has brought them. */
+/**
+ * Permission to write a file does not imply permission to read it, so a diff is shown only if the
+ * file is world-readable or its content was pushed.
+ */
 async function isPublic(files: ManagedFiles, path: string, { content, mode }: FileOnDisk) {
   const pushed = files.state.applied?.files[path];
   if (pushed?.isSecret) return false;
@@ -55,7 +58,10 @@ async function isPublic(files: ManagedFiles, path: string, { content, mode }: Fi
   return (mode & 0o004) !== 0 && isReachable(files, path);
 }
 
-/** Whether anyone may enter the directories above a file, up to the option `root`. Keys are often protected only by their directory. */
+/**
+ * Whether every directory above a file, up to the `root` option, is world-searchable. Keys are
+ * often protected only by their directory.
+ */
 async function isReachable(files: ManagedFiles, path: string): Promise<boolean> {
   const root = await realpath(files.locate('/'));
   let place = await realpath(files.locate(path));
@@ -67,7 +73,7 @@ async function isReachable(files: ManagedFiles, path: string): Promise<boolean> 
 }
 
 function hiddenReason({ isSecret }: FileWrite): string {
-  return isSecret ? 'secret' : 'not compared, because the present file may be a secret';
+  return isSecret ? 'secret' : 'not compared, because the existing file may be a secret';
 }
 
 function binaryReason(...contents: readonly Uint8Array[]): string | undefined {

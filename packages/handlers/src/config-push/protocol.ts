@@ -5,12 +5,12 @@ import { claimedKeysSchema, claimSchema } from '../shared/secrets/claims.js';
 /** The resource is the path of a file, of several files, or of a directory: see `Destination`. */
 export const kind = defineRolloutKind({ plugin: 'config-push', command: 'push', noun: 'file' });
 
-/** The action for the files that say who the operators are. */
+/** The signed action required to change `operators` and `revoked_keys`. */
 export const adminAction = 'admin';
 
 const { resource, to } = specSchema.shape;
 
-/** What secrets need, in addition to the protocol of all rollouts. */
+/** The calls that secrets add to the common rollout protocol. */
 export const protocol = defineProtocol({
   plugin: kind.plugin,
   requests: {

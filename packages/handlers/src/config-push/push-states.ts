@@ -7,7 +7,10 @@ import { unlessMissing } from '../shared/unless-missing.js';
 const appliedSchema = z.object({
   /** Identifies the content of the spec. */
   key: z.string(),
-  /** What this plugin has left in each file, by path. `isCreated`: the file did not exist before, so a later push may remove it. */
+  /**
+   * The files that this plugin wrote, by path. `isCreated` means that the file did not exist
+   * before, so a later push may remove it.
+   */
   files: z.record(
     z.string(),
     z.object({ sha256: z.string(), isSecret: z.boolean(), isCreated: z.boolean() }),
@@ -19,24 +22,30 @@ const appliedSchema = z.object({
 const journalSchema = z.object({
   /** False while the files may be any mix of old and new. */
   isComplete: z.boolean(),
-  /** The files are as before the change. Undoing it again would destroy what has happened to them since. */
+  /** The change has been undone. Undoing it again would destroy any edits made since. */
   isUndone: z.boolean().optional(),
   previous: appliedSchema.optional(),
-  /** The files that the change writes or removes, by path, with their earlier attributes. Null: there was no file. */
+  /**
+   * The previous attributes of each file that the change writes or removes, by path. Null if the
+   * file did not exist.
+   */
   backups: z.record(z.string(), z.object({ mode: z.int(), uid: z.int(), gid: z.int() }).nullable()),
   createdDirs: z.array(z.string()),
-  /** The `reload` that came with the change, if any. Undoing the first push runs it, too. */
+  /** The change's `reload` command, if any. It also runs when the first push is undone. */
   reload: z.string().optional(),
 });
 
 const stateSchema = z.object({
   resource: z.string(),
   applied: appliedSchema.optional(),
-  /** How to undo the last change. It is on the disk before the first file is touched. */
+  /** Records how to undo the last change. It is persisted before the first file is touched. */
   journal: journalSchema.optional(),
-  /** The files that may have drafts, and the directories that are created for them. Present only during a change, or after a crash. */
+  /**
+   * The files that may have drafts, and the directories created for them. Present only during a
+   * change or after a crash.
+   */
   staging: z.object({ paths: z.array(z.string()), dirs: z.array(z.string()) }).optional(),
-  /** Identifies the last contents that a command or the service has refused. */
+  /** A fingerprint of the contents that a command or the service most recently rejected. */
   refused: z.string().optional(),
 });
 
@@ -44,7 +53,7 @@ export type Applied = Readonly<z.output<typeof appliedSchema>>;
 export type Journal = Readonly<z.output<typeof journalSchema>>;
 export type PushState = Readonly<z.output<typeof stateSchema>>;
 
-/** What the plugin remembers about the files of each resource. Paths do not include the option `root`. */
+/** The persistent state of each resource's files. Paths do not include the `root` option. */
 export class PushStates {
   readonly #dir: string;
   readonly #states = new Map<string, PushState>();
@@ -76,7 +85,7 @@ export class PushStates {
     return undefined;
   }
 
-  /** The change is visible at once. Resolves when it is on the disk. */
+  /** The update is visible immediately. Resolves once it is persisted. */
   async update(resource: string, changes: Partial<PushState>): Promise<void> {
     const state = { ...this.get(resource), ...changes };
     this.#states.set(resource, state);
@@ -92,7 +101,7 @@ export class PushStates {
     await syncDir(this.#dir);
   }
 
-  /** Where the earlier contents of a resource's files are kept. */
+  /** The directory that holds the previous contents of a resource's files. */
   backupDir(resource: string): string {
     return join(this.#dir, sha256Of(resource));
   }

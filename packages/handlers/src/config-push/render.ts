@@ -1,17 +1,20 @@
 import { Liquid } from 'liquidjs';
 
-/** A template comes from another machine. In characters, milliseconds, and resources. */
+/**
+ * Templates come from other machines, so limit their size (characters), render time (milliseconds)
+ * and allocations.
+ */
 const limits = { parseLimit: 1_000_000, renderLimit: 5_000, memoryLimit: 5_000_000 } as const;
 
 const liquid = new Liquid({
   ...limits,
   strictFilters: true,
   ownPropertyOnly: true,
-  // Without it, a template could include files of this machine.
+  // Without this, a template could include local files.
   templates: {},
 });
 
-/** Fills in a Liquid template. Runs in a thread for long computations (`runJob`). */
+/** Renders a Liquid template. Runs in a worker thread (`runJob`). */
 export async function render(input: {
   readonly text: string;
   readonly variables: Readonly<Record<string, unknown>>;
@@ -21,7 +24,7 @@ export async function render(input: {
   for (const name of await liquid.globalVariables(template))
     if (!Object.hasOwn(variables, name))
       throw new Error(
-        `unknown variable '${name}' (there are: ${Object.keys(variables).join(', ')})`,
+        `unknown variable '${name}' (available: ${Object.keys(variables).join(', ')})`,
       );
   return String(await liquid.render(template, variables));
 }

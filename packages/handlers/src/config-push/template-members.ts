@@ -4,40 +4,50 @@ import { DrainWatch } from '../shared/pool/drain.js';
 import { Losses } from '../shared/pool/losses.js';
 import type { Options } from './options.js';
 
-/** When a larger share of the members with the same tag fails at once, they stay. The default of `load-balancer`, too. */
+/**
+ * If more than this fraction of the members with the same tag fail at once, they are kept.
+ * `load-balancer` has the same default.
+ */
 const maxLoss = 0.5;
 
-/** How long an agent that has just started may take to meet another member. */
+/** How long a newly started agent waits to discover another member. */
 const joinMs = 10_000;
 
-/** Templates do not wait longer for members that change all the time. */
-const longestQuietPeriods = 10;
+/** Caps the debounce, so that templates are still rendered under constant churn. */
+const maxQuietPeriods = 10;
 
-/** After a start, members appear one after another. The files are still as they were when all were there, so templates wait longer. */
+/**
+ * After startup, members appear one at a time while the files still reflect the full cluster, so
+ * wait longer before rendering.
+ */
 const startQuietPeriods = 5;
 
 type Context = Pick<HandlerContext<Pick<Options, 'quiet_period'>>, 'members' | 'options'>;
 
 /**
- * The members that templates contain: the live ones. If most of those with the same tag fail at once, they stay, because this node has
- * probably lost its network, and a load balancer without servers would be worse than one with dead servers.
+ * The member list that templates see, which normally holds the live members. If most members with
+ * the same tag fail at once, they are kept: this node has probably lost its network, and a load
+ * balancer with no servers is worse than one with dead servers.
  */
 export class TemplateMembers {
   readonly #context: Context;
   /** Renders the templates again. */
   readonly #refresh: () => void;
   readonly #sinceMs = performance.now();
-  /** By tag, such as `role=web`, and one for all members. */
+  /** Keyed by tag, such as `role=web`, plus one entry for all members. */
   #losses = new Map<string, Losses<SerfMember>>();
   #last: readonly SerfMember[] = [];
   #timer: Timer | undefined;
-  /** When this node met another member. */
-  #metMs: number | undefined;
+  /** When this node first saw another member. */
+  #firstPeerMs: number | undefined;
   #firstChangeMs: number | undefined;
   readonly #drains = new DrainWatch();
   #hasDrainChanged = false;
 
-  /** `refresh` is called when members have changed, and no other change has followed for the `quiet_period`. A drain doesn't wait. */
+  /**
+   * `refresh` is debounced: it is called once membership has been stable for `quiet_period`. A
+   * drain skips the wait.
+   */
   constructor(context: Context, refresh: () => void) {
     this.#context = context;
     this.#refresh = refresh;
@@ -48,13 +58,13 @@ export class TemplateMembers {
     if (this.#isAlone) return;
     const { quiet_period: quietMs } = this.#context.options;
     const nowMs = performance.now();
-    this.#metMs ??= nowMs;
+    this.#firstPeerMs ??= nowMs;
     this.#firstChangeMs ??= nowMs;
     if (this.#drains.hasChanged(this.#context.members())) this.#hasDrainChanged = true;
     const latestMs = this.#hasDrainChanged
       ? nowMs
-      : this.#firstChangeMs + longestQuietPeriods * quietMs;
-    const earliestMs = this.#metMs + startQuietPeriods * quietMs;
+      : this.#firstChangeMs + maxQuietPeriods * quietMs;
+    const earliestMs = this.#firstPeerMs + startQuietPeriods * quietMs;
     const dueMs = Math.max(earliestMs, Math.min(latestMs, nowMs + quietMs));
     this.#timer?.cancel();
     this.#timer = after(dueMs - nowMs, () => {
@@ -68,13 +78,13 @@ export class TemplateMembers {
     this.#timer?.cancel();
   }
 
-  /** Resolves when this node has met another member, or is probably alone. */
+  /** Resolves once this node has seen another member, or is probably alone. */
   async ready(signal: AbortSignal): Promise<void> {
     while (this.#isAlone && performance.now() - this.#sinceMs < joinMs && !signal.aborted)
       await pause(100, signal);
   }
 
-  /** Those that stay are as they were before they failed. */
+  /** Failed members that are kept appear as they were before they failed. */
   current(): readonly SerfMember[] {
     const members = this.#context.members();
     const failed = new Set(
@@ -85,7 +95,7 @@ export class TemplateMembers {
     const losses = new Map<string, Losses<SerfMember>>();
     const current = new Map<string, SerfMember>();
     for (const [tag, group] of all) {
-      // One member is not "most of them".
+      // A single member failing is not a mass failure.
       if (group.length < 2) continue;
       const alive = group.filter(({ status }) => status === 'alive').length;
       const lost = this.#losses.get(tag) ?? new Losses(maxLoss);

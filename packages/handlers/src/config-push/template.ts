@@ -3,17 +3,20 @@ import { errorText, type HandlerContext, runJob } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { render } from './render.js';
 
-/** The template has limits of its own. This one stops a thread that never reaches them. */
+/** Rendering has its own limits. This is a backstop for a thread that never hits them. */
 const timeoutMs = 30_000;
 
-/** With these, a member could end a line, a string or a statement of the file, and add its own. */
+/**
+ * A member could use these characters to terminate a line, string or statement in the file and
+ * inject its own.
+ */
 const syntax = /[\p{Cc}\u2028\u2029"'`;{}<>$&|#\\]/u;
 
 /**
- * Renders a Liquid template in another thread. `members` are the live members by name, `self` is this node; both have `name`, `host`
- * and `tags`.
+ * Renders a Liquid template in a worker thread. `members` is the live members, sorted by name, and
+ * `self` is this node. Each has `name`, `host` and `tags`.
  *
- * @throws {Error} Naming the file, with the line and column of a mistake.
+ * @throws {Error} If the template is invalid. The message gives the file, line and column.
  */
 export async function renderTemplate(
   path: string,

@@ -20,14 +20,20 @@ import type { Options } from './options.js';
 
 type Context = Pick<HandlerContext<Options>, 'dir' | 'options' | 'operators'>;
 
-/** Which of the files that define the operators is at this path; undefined for any other file. Only admins change them. */
+/**
+ * Returns which trust file is at this path, or undefined for any other file. Only admins may change
+ * trust files.
+ */
 export function trustFileAt(path: string, context: Context): keyof TrustFiles | undefined {
   const files = context.operators?.policy.files;
   const names = ['operators', 'revokedKeys'] as const;
   return names.find((name) => files?.[name] === join(context.options.root, path));
 }
 
-/** Whether a spec could give somebody access: it brings commands, or it can change the operators or the agent's configuration. */
+/**
+ * Whether a spec could grant someone access, because it contains commands or can change the
+ * operators or the agent's configuration.
+ */
 export function isSensitive(
   { resource, content }: Pick<Spec, 'resource' | 'content'>,
   context: Context,
@@ -41,8 +47,9 @@ export function isSensitive(
 }
 
 /**
- * Rejects if a symbolic link leads a file of a push to something that its resource hides. Roles, stamps and the rule for expired signers go
- * by that name.
+ * Rejects if a symbolic link redirects a pushed file to a trust file or the agent's configuration.
+ * Roles, stamps and the rule for expired signers all go by the resource name, which would hide
+ * that.
  */
 export async function refuseAliases(
   resource: string,
@@ -53,19 +60,20 @@ export async function refuseAliases(
   const trustFiles = trustPaths(context).map(resolved);
   for (const path of paths) {
     const file = join(context.options.root, path);
-    // `resolved` would block the agent on a dead disk.
+    // Probe the disk first, because `resolved` is synchronous and would block the agent on a hung
+    // disk.
     await fromDisk(file);
     if (trustFiles.includes(resolved(file)))
-      throw new Error(`${path} says who the operators are: change it with "tserf operators"`);
+      throw new Error(`${path} defines the operators: change it with "tserf operators"`);
   }
   if (isSensitive({ resource }, context)) return;
   const places = accessPaths(context);
   const linked = paths.find((path) => touches(path, places, context));
   if (linked !== undefined)
-    throw new Error(`${linked} leads to the configuration of the agent: push it on its own`);
+    throw new Error(`${linked} resolves to the agent's configuration: push it on its own`);
 }
 
-/** Whether a file or directory is inside one of these places, or contains one. */
+/** Whether a file or directory is inside one of these paths, or contains one. */
 function touches(path: string, places: readonly string[], { options }: Context): boolean {
   const file = join(options.root, path);
   const isInside = (inner: string, outer: string) => join(inner, '/').startsWith(join(outer, '/'));
@@ -74,7 +82,7 @@ function touches(path: string, places: readonly string[], { options }: Context):
   );
 }
 
-/** The files and directories that decide who has access, without symbolic links. */
+/** The real paths of the files and directories that control access. */
 function accessPaths(context: Context): string[] {
   const configPaths = context.operators?.policy.configPaths ?? [];
   return [...trustPaths(context), ...configPaths, ...configPaths.flatMap(linksIn)].map(resolved);
@@ -92,7 +100,10 @@ function linksIn(dir: string): string[] {
     .map(({ name }) => join(dir, name));
 }
 
-/** Rejects if the spec replaces such a file by `draft`, and this has a mistake or would lock its sender out. */
+/**
+ * Rejects if the spec replaces a trust file with a `draft` that is invalid or would lock out its
+ * sender.
+ */
 export async function checkTrustFile(spec: Spec, draft: string, context: Context): Promise<void> {
   const name = trustFileAt(spec.resource, context);
   const files = context.operators?.policy.files;
@@ -103,10 +114,12 @@ export async function checkTrustFile(spec: Spec, draft: string, context: Context
 }
 
 /**
- * The bytes to write for pushed ones: they end with the time of the spec. So a copy, such as that in an invitation, knows how new it is.
+ * Appends the spec's timestamp to a pushed trust file, so that any copy, such as the one in an
+ * invitation, records how recent it is.
  *
- * @param file Where the file is on this node.
- * @throws {Error} If that would undo a later change. A new node knows no specs yet, and a member could give it an old one.
+ * @param file The file's location on this node.
+ * @throws {Error} If the push would undo a later change. A new node has no specs yet, so a member
+ *   could replay an old one to it.
  */
 export async function stampTrustFile(
   file: string,
@@ -114,23 +127,26 @@ export async function stampTrustFile(
   { atMs, isKept }: Spec,
   context: Context,
 ): Promise<Buffer> {
-  // The signer of a rollback has not seen the content, so the agent could bring back any key.
+  // The signer of a rollback has not seen the content, so the agent could restore any key.
   if (isKept)
     throw new Error('this file is never rolled back (use "tserf operators add" or "remove")');
   const next = withStamp(`${pushed}`, 'signed', atMs);
-  const present = await unlessMissing(readFile(file, 'utf8'));
-  if (present === undefined || present === next) return Buffer.from(next);
-  if ((await changedMs(file, present, context)) >= atMs)
+  const existing = await unlessMissing(readFile(file, 'utf8'));
+  if (existing === undefined || existing === next) return Buffer.from(next);
+  if ((await changedMs(file, existing, context)) >= atMs)
     throw new Error('the file here is newer than the pushed one (to replace it, push again)');
-  const stamp = readStamp(present);
+  const stamp = readStamp(existing);
   const basisMs = preconditionOf(`${pushed}`) ?? Number.POSITIVE_INFINITY;
   const isConcurrent = stamp?.origin === 'signed' && stamp.atMs > basisMs;
-  if (isConcurrent && withoutStamps(present) !== withoutStamps(next))
-    throw new Error('another admin has changed the file in the meantime (repeat the command)');
+  if (isConcurrent && withoutStamps(existing) !== withoutStamps(next))
+    throw new Error('another admin has changed the file in the meantime (run the command again)');
   return Buffer.from(next);
 }
 
-/** Remembers the files with which this node was set up, so that a later edit can be told from them. */
+/**
+ * Records the hashes of the trust files that this node was set up with, so that later edits can be
+ * detected.
+ */
 export async function recordInitialFiles(context: Context): Promise<void> {
   for (const file of trustPaths(context)) {
     const record = initialRecord(file, context);
@@ -142,8 +158,9 @@ export async function recordInitialFiles(context: Context): Promise<void> {
 }
 
 /**
- * When the content was last changed, in milliseconds since the epoch. A file without a stamp that the node was set up with has no age: its
- * modification time is that of the copy, and must not keep out a removal that was signed after the original.
+ * Returns when the content last changed, in milliseconds since the epoch. An unstamped file from
+ * the initial setup counts as infinitely old: its mtime is only when it was copied, and must not
+ * block a removal that was signed after the original.
  */
 async function changedMs(file: string, text: string, context: Context): Promise<number> {
   const stamp = readStamp(text);
@@ -151,7 +168,7 @@ async function changedMs(file: string, text: string, context: Context): Promise<
   const initial = await unlessMissing(readFile(initialRecord(file, context), 'utf8'));
   if (stamp === undefined && initial === sha256Of(text)) return 0;
   const { mtimeMs } = await stat(file);
-  // A time that a wrong clock has left would block every push.
+  // An mtime in the future, left by a wrong clock, would block every push.
   const isPlausible = mtimeMs < Date.now() + commandLifetimeMs;
   return Math.max(stamp?.atMs ?? 0, isPlausible ? Math.floor(mtimeMs) : 0);
 }
@@ -160,7 +177,9 @@ function initialRecord(file: string, { dir }: Context): string {
   return join(dir, 'initial', sha256Of(file));
 }
 
-/** The path without symbolic links, as far as it exists. On macOS, it also has the case that is on the disk. */
+/**
+ * Resolves symbolic links in the part of the path that exists. On macOS, this also normalizes case.
+ */
 function resolved(path: string): string {
   try {
     return realpathSync.native(path);

@@ -13,17 +13,32 @@ import { secretsProtocol } from './secrets/protocol.js';
 import { Secrets } from './secrets/secrets.js';
 import { SupervisedApp } from './supervised/supervised-app.js';
 
-/** Installs releases of apps on this node, and coordinates the deploys that `tserf deploy` starts on this agent. */
+/**
+ * Installs app releases on this node, and coordinates the deploys that `tserf deploy` starts on
+ * this agent. Each app runs under systemd (`run`), through your own hooks (`dir`), or in a
+ * container (`image`). Not available on Windows.
+ *
+ * @example
+ * ```yaml
+ * handlers:
+ *   - use: "@tserf/handlers/deploy"
+ *     with:
+ *       apps:
+ *         shop:
+ *           run: node server.js
+ *           health: http://127.0.0.1:8080/health
+ * ```
+ */
 export default defineRolloutPlugin({
   kind,
-  // A release is activated by renaming a symbolic link, and keeps the modes of its files.
+  // Releases are activated by renaming a symbolic link, and keep their POSIX file modes.
   platforms: ['!win32'],
   options: optionsSchema,
   review: ({ apps }, place) => reviewApps(apps, place),
   files: ({ limits }) => ({
     maxEntries: limits.max_files,
     maxBytes: limits.max_mib * 1_024 ** 2,
-    hint: "see the option 'limits' of the deploy plugin",
+    hint: "see the 'limits' option of the deploy plugin",
   }),
   protocol: defineProtocol({
     plugin: kind.plugin,
@@ -41,7 +56,7 @@ export default defineRolloutPlugin({
       resource: (name) =>
         apps.get(name) ??
         secrets.resource(name) ??
-        `this node has no app ${name} in its option 'apps'`,
+        `this node has no app ${name} in its 'apps' option`,
       resourceNames: () => [...apps.keys()],
       isSensitive: ({ resource }) => appOf(resource) === agentApp,
       admit({ resource, version }) {
@@ -57,7 +72,7 @@ export default defineRolloutPlugin({
       reconfigure() {
         apps = appsOf(context, secrets);
       },
-      // The agent may have stopped after it stored a secret that it had missed, and before it restarted the app.
+      // The agent may have stopped after storing a missed secret but before restarting the app.
       start: () => rollouts.refresh(),
       stop: () => operations.stop(),
     };

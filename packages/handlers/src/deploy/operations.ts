@@ -12,7 +12,7 @@ import { type Placement, placementProtocol } from './placement/protocol.js';
 import { removalProtocol } from './removal/protocol.js';
 import { removalTask } from './removal/task.js';
 
-/** The queries about apps that are no part of a rollout. */
+/** App queries that are not part of a rollout. */
 export const operationsProtocol = defineProtocol({
   plugin: 'deploy',
   queries: {
@@ -23,7 +23,7 @@ export const operationsProtocol = defineProtocol({
   },
 });
 
-/** The roles that these queries check, besides that of a deploy. */
+/** The roles that these queries check, in addition to the deploy role. */
 export const operationsRoles = ['logs.*', 'delete-data.*'];
 
 interface Operations {
@@ -31,7 +31,7 @@ interface Operations {
   stop(): Promise<void>;
 }
 
-/** Answers `operationsProtocol`. */
+/** Implements `operationsProtocol`. */
 export function startOperations(
   context: RolloutContext,
   rollouts: Rollouts,

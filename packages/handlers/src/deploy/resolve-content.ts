@@ -4,10 +4,13 @@ import type { Content, ProposedUpdate, Rollouts } from '@tserf/rollout';
 import { lookUpTag } from './container/tag-lookups.js';
 import { placementProtocol } from './placement/protocol.js';
 
-/** `to` selects the targets of the deploy. Other nodes may have another registry. */
+/** `to` selects the deploy's targets. Other nodes may use a different registry. */
 const paramsSchema = z.object({ to: z.record(z.string(), z.string()).default({}) });
 
-/** A release is a set of uploaded files, a version that some node has kept, or the image to which a tag leads. */
+/**
+ * Resolves a release's content to the uploaded files, a version that some node has kept, or the
+ * image that a tag points to.
+ */
 export async function resolveContent(
   { resource: app, version, content, params }: ProposedUpdate,
   context: HandlerContext,
@@ -24,14 +27,14 @@ export async function resolveContent(
   if (image !== undefined) return image;
   if (nodes.length > 0)
     throw new Error(
-      `no node has kept ${app} ${version}: name its directory, archive or URL (write a directory with a slash, as in ./build)`,
+      `no node has kept ${app} ${version}: specify its directory, archive or URL (write a directory with a slash, as in ./build)`,
     );
   const known = (await rollouts.status()).map(({ resource }) => resource);
   if (known.includes(app)) throw new Error(`no node that -to selects has the app '${app}'`);
-  throw new Error(`no node has an app '${app}' (there are: ${known.join(', ') || 'none'})`);
+  throw new Error(`no node has an app '${app}' (known apps: ${known.join(', ') || 'none'})`);
 }
 
-/** The status does not list an app that was forgotten or removed, so the members are asked. */
+/** Queries the members directly, because the status omits apps that were forgotten or removed. */
 async function nodesWith(context: HandlerContext, app: string, members: readonly SerfMember[]) {
   const nodes = members.flatMap(({ name, status }) => (status === 'alive' ? name : []));
   if (nodes.length === 0) throw new Error('-to selects no live member');

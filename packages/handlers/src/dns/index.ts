@@ -4,8 +4,16 @@ import { options } from './options.js';
 import { startUpdates } from './update/updates.js';
 
 /**
- * Makes the living members available by DNS: as a DNS server, or with the option `update` as a client that writes their records to an
- * existing server.
+ * Publishes the live members in DNS. By default it runs a DNS server. With the `update` option, it
+ * writes the records to an existing server instead (RFC 2136).
+ *
+ * @example
+ * ```yaml
+ * handlers:
+ *   - use: "@tserf/handlers/dns"
+ *     with:
+ *       zone: cluster.internal
+ * ```
  */
 const handler: HandlerDefinition<typeof options> = defineHandler({
   name: 'dns',

@@ -14,16 +14,19 @@ import { labelOf, recordsOf } from './records.js';
 import { respond } from './respond.js';
 import { listen } from './server.js';
 
-/** Usable without root and rarely taken. */
+/** An unprivileged port that is rarely in use. */
 const defaultPort = 5300;
-/** Problems with names are logged by then, also if no client asks. */
+/** Naming problems are logged after this delay, even if no query arrives. */
 const reportDelayMs = 1_000;
 
-/** Starts a DNS server that answers with the records of the living members. Rejects if the address cannot be used. */
+/**
+ * Starts a DNS server that serves the live members' records. Rejects if it cannot listen on the
+ * address.
+ */
 export async function startNameServer(context: HandlerContext<Options>): Promise<HandlerFunctions> {
   const { listen: host = '127.0.0.1', port = defaultPort, zone } = context.options;
   const address = joinHostPort(host, port);
-  /** Undefined after a change: it is made again for the next query. */
+  /** Invalidated on every membership change, and rebuilt for the next query. */
   let table: RecordTable | undefined;
   let reporting: Timer | undefined;
   const currentTable = () => {
@@ -47,7 +50,7 @@ export async function startNameServer(context: HandlerContext<Options>): Promise
       errorCode(cause) === 'EACCES' ? '; ports below 1024 need root or CAP_NET_BIND_SERVICE' : '';
     throw new Error(`cannot listen on ${address}: ${systemErrorText(cause)}${hint}`, { cause });
   });
-  context.log.info(`answers for ${zone} on ${address}`);
+  context.log.info(`serving ${zone} on ${address}`);
   onMembers();
   return {
     onMembers,
@@ -58,7 +61,7 @@ export async function startNameServer(context: HandlerContext<Options>): Promise
   };
 }
 
-/** Also reports the members and roles that have no name. */
+/** Builds the record table, and reports members and roles that have no DNS name. */
 function tableOf({ options, members, self, problem }: HandlerContext<Options>): RecordTable {
   const { records, problems } = recordsOf(members(), options);
   problem(problemText(problems));

@@ -3,8 +3,10 @@ import { serviceNamePattern, z } from '@tserf/agent/plugin';
 
 const domainPattern =
   /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*$/;
-/** A name has at most 253 characters, and the longest prefix is `LABEL.node.` with a label of 63. */
-const longestDomain = 180;
+/**
+ * A name has at most 253 characters, and the longest prefix is `LABEL.node.` with a label of 63.
+ */
+const maxDomainLength = 180;
 
 const reverseZonePattern = /\.(in-addr|ip6)\.arpa$/;
 
@@ -12,7 +14,7 @@ const domain = (example: string) =>
   z
     .string({ error: `must be a domain such as ${example}` })
     .transform((text) => text.toLowerCase().replace(/\.$/, ''))
-    .refine((text) => text.length <= longestDomain && domainPattern.test(text), {
+    .refine((text) => text.length <= maxDomainLength && domainPattern.test(text), {
       error: `must be a domain such as ${example}`,
     });
 
@@ -45,9 +47,9 @@ const updateOptions = z.strictObject({
           })
           .default('hmac-sha256')
           .describe('The algorithm of the key.'),
-        // The messages never contain the value.
+        // These error messages must never include the secret.
         secret: z
-          .string({ error: 'must be the secret of the key, as text in base64' })
+          .string({ error: 'must be the secret of the key, as a base64 string' })
           .regex(/^([A-Za-z0-9+/]{4})+([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/, {
             error: 'must be the secret of the key in base64, as tsig-keygen prints it',
           })
@@ -60,7 +62,7 @@ const updateOptions = z.strictObject({
   owner: z
     .string()
     .regex(/^[a-z0-9]([a-z0-9-]{0,60}[a-z0-9])?$/, {
-      error: 'must consist of lower-case letters, digits and hyphens',
+      error: 'must consist of lowercase letters, digits and hyphens',
     })
     .default('tserf')
     .describe(
@@ -85,7 +87,7 @@ export const options = z
   .strictObject({
     zone: domain('cluster.internal')
       .refine((text) => !reverseZonePattern.test(text), {
-        error: 'must be a domain for names; reverse zones belong into reverse_zones',
+        error: 'must be a domain for names; reverse zones belong in reverse_zones',
       })
       .describe('The domain of the cluster, such as `cluster.internal`.'),
     reverse_zones: z

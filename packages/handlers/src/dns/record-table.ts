@@ -2,12 +2,12 @@ import type { Answer, SoaAnswer } from 'dns-packet';
 import { answerOf, type ZoneRecord, zoneOf } from './records.js';
 
 export interface TableOptions {
-  /** The zones that the server is responsible for, in lower case. */
+  /** The zones that the server is authoritative for, in lowercase. */
   readonly zones: readonly string[];
   readonly ttl: number;
   /** The name of this server, for the SOA and NS records. */
   readonly serverName: string;
-  /** Seconds since 1970 at the last change. */
+  /** The Unix time of the last change, in seconds. */
   readonly serial: number;
 }
 
@@ -15,11 +15,11 @@ export interface Found {
   /** False if there is no record of any type at this name or below it. */
   readonly nameExists: boolean;
   readonly answers: readonly Answer[];
-  /** Tells resolvers how long to remember that there is no answer (RFC 2308 §3). */
+  /** Tells resolvers how long to cache a negative answer (RFC 2308 §3). */
   readonly soa: SoaAnswer;
 }
 
-/** The records of a server. It is replaced as a whole when members change. */
+/** The server's records. The whole table is replaced when membership changes. */
 export class RecordTable {
   readonly #options: TableOptions;
   /** By name and type. */
@@ -35,15 +35,18 @@ export class RecordTable {
     for (const record of records) this.#add(answerOf(record, ttl));
   }
 
-  /** Looks up a name in any case. Returns undefined for a name that this server is not responsible for. */
+  /**
+   * Looks up a name, ignoring case. Returns undefined if this server is not authoritative for it.
+   */
   find(anyName: string, type: string): Found | undefined {
     const name = anyName.toLowerCase();
     const records = this.#records.get(name);
     const zone = zoneOf(name, this.#options.zones);
-    // Without a configured reverse zone, each address of a member is a zone of its own.
+    // Without a configured reverse zone, each member address is its own zone.
     if (zone === undefined && records === undefined) return undefined;
 
-    // A query for any type gets the records of one type (RFC 8482 §4.1), because attackers use the long answers.
+    // Answer ANY queries with a single type (RFC 8482 §4.1), because attackers use large answers
+    // for amplification.
     const [anyType] = records?.keys() ?? [];
     return {
       nameExists: records !== undefined,
@@ -52,7 +55,7 @@ export class RecordTable {
     };
   }
 
-  /** The addresses of the host that a record names: they save clients another query. */
+  /** Returns the addresses of an SRV record's target, which save clients a second query. */
   addressesFor(record: Answer): readonly Answer[] {
     const types = record.type === 'SRV' ? this.#records.get(record.data.target) : undefined;
     return [...(types?.get('A') ?? []), ...(types?.get('AAAA') ?? [])];
@@ -65,7 +68,10 @@ export class RecordTable {
     else records.push(record);
   }
 
-  /** Names above a record exist, too: resolvers that ask for `node.ZONE` first would otherwise stop there (RFC 8020). */
+  /**
+   * Also creates the empty non-terminals above a record. Otherwise resolvers that query `node.ZONE`
+   * first would stop there (RFC 8020).
+   */
   #typesAt(name: string): Map<string, Answer[]> {
     const known = this.#records.get(name);
     if (known !== undefined) return known;

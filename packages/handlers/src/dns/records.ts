@@ -4,11 +4,11 @@ import type { SerfMember } from '@tserf/core';
 import type { Answer } from 'dns-packet';
 import { drainFilter } from '../shared/pool/drain.js';
 import type { Options } from './options.js';
-import { longestText } from './wire.js';
+import { maxTxtBytes } from './wire.js';
 
-/** A DNS record. Its data is written as in a zone file, but texts have no quotes. */
+/** A DNS record. Its data uses zone file syntax, except that TXT strings are unquoted. */
 export interface ZoneRecord {
-  /** In lower case, without the final dot. */
+  /** Lowercase, without the trailing dot. */
   readonly name: string;
   readonly type: 'A' | 'AAAA' | 'SRV' | 'TXT' | 'PTR';
   readonly data: string;
@@ -16,19 +16,19 @@ export interface ZoneRecord {
 
 export interface ClusterRecords {
   readonly records: readonly ZoneRecord[];
-  /** Members and roles that have no name of their own, and why: for the log. */
+  /** Log messages about members and roles that got no DNS name. */
   readonly problems: readonly string[];
 }
 
 /**
- * The records of all living members:
+ * Builds the records for all live members:
  *
- * - `NODE.node.ZONE`: the address, and one text for each tag
+ * - `NODE.node.ZONE`: the address, and one TXT record per tag
  * - `ROLE.ZONE`: the addresses of all members with this role whose service is up and not drained
- * - `_ROLE._tcp.ZONE`: their names and the ports of their services
- * - the name for each address
+ * - `_ROLE._tcp.ZONE`: SRV records with those members' names and service ports
+ * - a PTR record for each address
  *
- * The result depends only on the members, not on their order, so that all agents agree.
+ * The result doesn't depend on the order of the members, so all agents agree.
  */
 export function recordsOf(
   members: readonly SerfMember[],
@@ -56,7 +56,7 @@ export function recordsOf(
     add(reverseName(address), 'PTR', host);
     for (const [key, value] of Object.entries(tags)) {
       const text = `${key}=${value}`;
-      if (Buffer.byteLength(text) <= longestText) add(host, 'TXT', text);
+      if (Buffer.byteLength(text) <= maxTxtBytes) add(host, 'TXT', text);
     }
     const port = portOf(tags[portTag]);
     if (role !== undefined && port !== undefined)
@@ -71,7 +71,10 @@ export function recordsOf(
   };
 }
 
-/** The members that the name of their role leads to. A role never loses all of them, because resolvers cache that a name is missing. */
+/**
+ * Returns the members that their role's name resolves to. A role is never left empty, because
+ * resolvers cache negative answers.
+ */
 function servingMembers(
   alive: readonly SerfMember[],
   services: Options['services'],
@@ -89,7 +92,7 @@ function servingMembers(
     const undrained = members.filter((member) => !isDrained(member));
     const candidates = undrained.length > 0 ? undrained : members;
     const up = candidates.filter(({ tags }) => !downServices(tags).includes(service ?? role));
-    // When a service is down everywhere, the checks may be wrong.
+    // If a service is down everywhere, the checks themselves may be broken.
     return up.length > 0 ? up : candidates;
   });
   return new Set(serving);
@@ -100,14 +103,14 @@ export function recordText({ name, type, data }: ZoneRecord): string {
   return `${name} ${type} ${data}`;
 }
 
-/** The most specific of the zones that contain a name. */
+/** Returns the most specific zone that contains a name. */
 export function zoneOf(name: string, zones: readonly string[]): string | undefined {
   return zones
     .filter((zone) => name === zone || name.endsWith(`.${zone}`))
     .sort((a, b) => b.length - a.length)[0];
 }
 
-/** The record in the form of the packet library. */
+/** Converts a record to the packet library's format. */
 export function answerOf({ name, type, data }: ZoneRecord, ttl: number): Answer {
   if (type === 'TXT') return { name, type, ttl, data: [Buffer.from(data)] };
   if (type !== 'SRV') return { name, type, ttl, data };
@@ -120,7 +123,7 @@ export function answerOf({ name, type, data }: ZoneRecord, ttl: number): Answer 
   };
 }
 
-/** The reverse of `answerOf`. Returns undefined for records that `recordsOf` never makes. */
+/** The inverse of `answerOf`. Returns undefined for records that `recordsOf` never produces. */
 export function recordOf(answer: Answer): ZoneRecord | undefined {
   const name = answer.name.toLowerCase();
   switch (answer.type) {
@@ -143,8 +146,9 @@ export function recordOf(answer: Answer): ZoneRecord | undefined {
 }
 
 /**
- * The DNS label of each name: in lower case, with `-` instead of characters that host names cannot have, and cut after 63. If several
- * names have the same label, the one that needed no change gets it, or else the first in alphabetical order.
+ * Assigns a DNS label to each name by lowercasing it, replacing invalid characters with `-`, and
+ * truncating to 63 characters. On a collision, the name that needed no change wins, or else the
+ * first in alphabetical order.
  */
 function assignLabels(names: readonly string[]) {
   const labels = new Map<string, string>();
@@ -157,7 +161,7 @@ function assignLabels(names: readonly string[]) {
   for (const { name, label } of [...unchanged, ...changed]) {
     const owner = owners.get(label);
     if (label === '') {
-      problems.push(`'${name}' has no DNS name, because it has no letter from a to z and no digit`);
+      problems.push(`'${name}' has no DNS name, because it contains no ASCII letters or digits`);
     } else if (owner !== undefined) {
       problems.push(
         `'${name}' has no DNS name, because '${owner}' already has the name '${label}'; rename one`,
@@ -170,7 +174,7 @@ function assignLabels(names: readonly string[]) {
   return { labels, problems };
 }
 
-/** Empty if nothing is left. */
+/** Returns an empty string if the name has no usable characters. */
 export function labelOf(name: string): string {
   const label = name.toLowerCase().replaceAll(/[^a-z0-9-]/gu, '-');
   return label.replace(/^-+/, '').slice(0, 63).replace(/-+$/, '');

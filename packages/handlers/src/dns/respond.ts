@@ -12,23 +12,27 @@ import {
 import type { RecordTable } from './record-table.js';
 import { headerBytes, recordBytes } from './wire.js';
 
-/** The size that this server offers for queries. Larger packets may be fragmented, so most clients offer the same for answers. */
+/**
+ * The UDP payload size that this server advertises. Larger packets may be fragmented, so most
+ * clients advertise the same.
+ */
 const unfragmentedBytes = 1_232;
 /**
- * A client that offers more gets it, because some never retry over TCP, such as HAProxy. The limit bounds the traffic that a forged sender
- * address can cause, and is below the largest datagram of macOS.
+ * Clients that advertise a larger size get it, because some, such as HAProxy, never retry over TCP.
+ * This cap bounds amplification from spoofed source addresses, and is below the maximum datagram
+ * size on macOS.
  */
-const longestUdpBytes = 8_192;
+const maxUdpBytes = 8_192;
 /** The limit for clients without EDNS (RFC 1035 §4.2.1). */
-const shortestUdpBytes = 512;
-const longestTcpBytes = 65_535;
+const minUdpBytes = 512;
+const maxTcpBytes = 65_535;
 
 const responseBit = 0x80;
 const opcodeBits = 0x78;
 const recursionDesiredBit = 0x01;
 
 const codes = { formatError: 1, noSuchName: 3, notImplemented: 4, refused: 5 } as const;
-/** The upper bits of the code BADVERS, 16 (RFC 6891 §9). The lower ones are 0. */
+/** The upper bits of the extended code BADVERS, 16 (RFC 6891 §9). The lower bits are 0. */
 const badVersion = 1;
 
 interface Query {
@@ -38,8 +42,8 @@ interface Query {
 }
 
 /**
- * Answers a DNS query. Never throws, whatever the bytes are. Returns undefined if there must be no answer: two servers that answer each
- * other's responses would never end.
+ * Answers a DNS query. Never throws, whatever the input. Returns undefined if no response should be
+ * sent, because two servers that answer each other's responses would loop forever.
  */
 export function respond(
   bytes: Buffer,
@@ -52,16 +56,12 @@ export function respond(
   if (query === undefined) return refusal(bytes, codes.formatError);
 
   const { question, edns } = query;
-  const response = new Response(
-    bytes,
-    query,
-    transport === 'tcp' ? longestTcpBytes : udpLimit(edns),
-  );
+  const response = new Response(bytes, query, transport === 'tcp' ? maxTcpBytes : udpLimit(edns));
   if (edns !== undefined && edns.ednsVersion !== 0) return response.encode(0);
   const found = question.class === 'IN' ? table.find(question.name, question.type) : undefined;
   if (found === undefined) return response.encode(codes.refused);
 
-  const isComplete = response.add('answers', fromAnywhere(found.answers));
+  const isComplete = response.add('answers', rotateRandomly(found.answers));
   if (!isComplete) return response.encode(AUTHORITATIVE_ANSWER | TRUNCATED_RESPONSE);
   if (found.answers.length === 0) response.add('authorities', [found.soa]);
   for (const answer of found.answers)
@@ -69,14 +69,17 @@ export function respond(
   return response.encode(AUTHORITATIVE_ANSWER | (found.nameExists ? 0 : codes.noSuchName));
 }
 
-/** Many clients use the first address only. They spread if the answers begin at random. */
-function* fromAnywhere<T>(items: readonly T[]): Generator<T> {
+/**
+ * Rotates the items to a random start. Many clients use only the first address, so this spreads the
+ * load.
+ */
+function* rotateRandomly<T>(items: readonly T[]): Generator<T> {
   const start = Math.floor(Math.random() * items.length);
   yield* items.slice(start);
   yield* items.slice(0, start);
 }
 
-/** A response that never exceeds its limit. */
+/** Builds a response that never exceeds its size limit. */
 class Response {
   readonly #query: Buffer;
   readonly #question: Question;
@@ -94,7 +97,7 @@ class Response {
     if (edns !== undefined) this.add('additionals', [optRecord(edns.ednsVersion)]);
   }
 
-  /** Adds as many records as there is space for. Returns false if some are left out. */
+  /** Adds as many records as fit. Returns false if some were omitted. */
   add(section: 'answers' | 'authorities' | 'additionals', records: Iterable<Answer>): boolean {
     const asked = this.#question.name.toLowerCase();
     for (const record of records) {
@@ -121,7 +124,10 @@ class Response {
   }
 }
 
-/** Encoding takes most of the time of a response, and the same records are sent again and again. */
+/**
+ * Encoding dominates the cost of a response, and the same records are sent repeatedly, so cache
+ * them.
+ */
 const encoded = new WeakMap<Answer, Buffer>();
 
 function bytesOf(record: Answer): Buffer {
@@ -130,7 +136,10 @@ function bytesOf(record: Answer): Buffer {
   return bytes;
 }
 
-/** Replaces the name of a record by a pointer to the question, which follows the header (RFC 1035 §4.1.4). */
+/**
+ * Replaces a record's name with a compression pointer to the question, which follows the header
+ * (RFC 1035 §4.1.4).
+ */
 function withoutName(bytes: Buffer, name: string): Buffer {
   const pointer = Buffer.of(0xc0, headerBytes);
   return Buffer.concat([pointer, bytes.subarray(name.length + 2)]);
@@ -141,14 +150,16 @@ function readQuery(bytes: Buffer): Query | undefined {
   const [questions, answers, authorities, additionals] = [4, 6, 8, 10].map((at) =>
     bytes.readUInt16BE(at),
   );
-  // Checked first, because the decoder allocates by these numbers. EDNS and a signature are two additional records.
+  // Check the counts first, because the decoder allocates based on them. Two additional records
+  // allow for EDNS and a signature.
   if (questions !== 1 || answers !== 0 || authorities !== 0 || (additionals ?? 0) > 2)
     return undefined;
   try {
     const packet = decode(bytes);
     const question = packet.questions?.[0];
     if (question === undefined) return undefined;
-    // The decoder replaces bytes that are not text. Clients drop a response with another question.
+    // The decoder replaces non-text bytes, and clients drop a response whose question differs from
+    // theirs.
     const encoded = encode({ questions: [question] }).subarray(headerBytes);
     if (!bytes.subarray(headerBytes, headerBytes + encoded.length).equals(encoded))
       return undefined;
@@ -159,7 +170,7 @@ function readQuery(bytes: Buffer): Query | undefined {
 }
 
 function udpLimit(edns: OptAnswer | undefined): number {
-  return Math.min(longestUdpBytes, Math.max(shortestUdpBytes, edns?.udpPayloadSize ?? 0));
+  return Math.min(maxUdpBytes, Math.max(minUdpBytes, edns?.udpPayloadSize ?? 0));
 }
 
 function optRecord(requestedVersion: number): OptAnswer {
@@ -175,7 +186,7 @@ function optRecord(requestedVersion: number): OptAnswer {
   };
 }
 
-/** A response without a question, for queries that cannot be read. */
+/** Builds an error response with no question section, for queries that cannot be parsed. */
 function refusal(query: Buffer, code: number): Buffer {
   const response = Buffer.alloc(headerBytes);
   query.copy(response, 0, 0, 2);

@@ -3,29 +3,30 @@ import { once } from 'node:events';
 import { createServer, isIPv6, type Socket } from 'node:net';
 import { framed, messagesOf } from './wire.js';
 
-/** Clients with a connection that is idle for longer must connect again. */
+/** Idle connections are closed after this time. */
 const idleLimitMs = 10_000;
 const connectionLimit = 128;
-/** Queries have at most some 300 bytes; cookies and padding may make them longer. */
-const longestQueryBytes = 4_096;
+/** A query is at most about 300 bytes, plus any cookies and padding. */
+const maxQueryBytes = 4_096;
 
 export interface ServerOptions {
   readonly host: string;
   readonly port: number;
-  /** Returns undefined to send no answer. Must not throw. */
+  /** Returns undefined to send no response. Must not throw. */
   readonly respond: (query: Buffer, transport: 'udp' | 'tcp') => Buffer | undefined;
-  /** Called for errors of the UDP socket while it runs. */
+  /** Called for socket errors while the server is running. */
   readonly onError: (error: Error) => void;
 }
 
 /**
- * Listens for DNS queries by UDP and TCP. Resolves to the function that stops the server. Rejects with the system's error if the address
- * cannot be used.
+ * Listens for DNS queries over UDP and TCP. Resolves to a function that stops the server. Rejects
+ * with the system error if it cannot listen on the address.
  */
 export async function listen({ host, port, respond, onError }: ServerOptions) {
   const udp = createSocket(isIPv6(host) ? 'udp6' : 'udp4', (query, client) => {
     const response = client.port === 0 ? undefined : respond(query, 'udp');
-    // A client that cannot be reached gets no answer. The callback keeps that from being an error of the socket.
+    // The callback swallows send errors, so that an unreachable client doesn't raise an error on
+    // the socket.
     if (response !== undefined) udp.send(response, client.port, client.address, () => {});
   });
   const connections = new Set<Socket>();
@@ -33,7 +34,7 @@ export async function listen({ host, port, respond, onError }: ServerOptions) {
     connections.add(connection);
     connection.on('close', () => connections.delete(connection));
     connection.setTimeout(idleLimitMs, () => connection.destroy());
-    // Clients may break off at any time.
+    // Clients may disconnect at any time.
     answerAll(connection, respond).catch(() => connection.destroy());
   });
   tcp.maxConnections = connectionLimit;
@@ -53,12 +54,12 @@ export async function listen({ host, port, respond, onError }: ServerOptions) {
   }
 }
 
-/** Answers queries until the connection ends. */
+/** Answers queries until the connection closes. */
 async function answerAll(connection: Socket, respond: ServerOptions['respond']): Promise<void> {
-  for await (const query of messagesOf(connection, longestQueryBytes)) {
+  for await (const query of messagesOf(connection, maxQueryBytes)) {
     const response = respond(query, 'tcp');
     if (response === undefined) continue;
-    // Without waiting, a client that does not read its answers would fill the memory.
+    // Apply backpressure, or a client that never reads its responses could exhaust memory.
     if (!connection.write(framed(response))) await once(connection, 'drain');
   }
 }

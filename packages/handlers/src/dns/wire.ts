@@ -3,8 +3,8 @@ import { type Answer, encode } from 'dns-packet';
 
 export const headerBytes = 12;
 
-/** The longest string in a TXT record. */
-export const longestText = 255;
+/** Maximum length of a string in a TXT record, in bytes. */
+export const maxTxtBytes = 255;
 
 export function recordBytes(record: Answer): Buffer {
   return encode({ answers: [record] }).subarray(headerBytes);
@@ -16,12 +16,15 @@ export function uint(value: number, length: 2 | 4 | 6): Buffer {
   return bytes;
 }
 
-/** Over TCP, each message follows its length in two bytes (RFC 1035 §4.2.2). */
+/** Over TCP, each message is prefixed with its length in two bytes (RFC 1035 §4.2.2). */
 export function framed(message: Buffer): Buffer {
   return Buffer.concat([uint(message.length, 2), message]);
 }
 
-/** The messages of a connection, until it ends. An error closes it. `limitBytes` includes the two bytes of the length. */
+/**
+ * Yields a connection's messages until it closes. An error closes it. `limitBytes` includes the
+ * two-byte length prefix.
+ */
 export async function* messagesOf(connection: Socket, limitBytes = Number.POSITIVE_INFINITY) {
   let received = Buffer.alloc(0);
   for await (const chunk of connection) {

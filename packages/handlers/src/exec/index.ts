@@ -4,7 +4,19 @@ import { optionsSchema } from './options.js';
 import { protocol } from './protocol.js';
 import { execTask } from './task.js';
 
-/** Runs the commands of `tserf exec` on this node, if an operator with the role `exec@tserf` has signed them. */
+/**
+ * Runs `tserf exec` commands on this node, provided that an operator with the role `exec@tserf`
+ * signed them. At most 32 commands run at a time.
+ *
+ * @example
+ * ```yaml
+ * handlers:
+ *   - use: "@tserf/handlers/exec"
+ *     with:
+ *       allow: [uptime, df -h *]
+ *       time_limit: 5m
+ * ```
+ */
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'exec',
   privileged: true,

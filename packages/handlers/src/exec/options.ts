@@ -18,13 +18,16 @@ export const optionsSchema = z.strictObject({
   ),
 });
 
-/** Has no meaning for a shell, is no flag, and leads into no parent directory. */
+/** A word that has no shell metacharacters, is not a flag, and contains no `..`. */
 const plainWord = String.raw`(?!-)(?:[\w/@%+=:,-]|(?<!\.)\.(?!\.))+`;
 
-/** Also: cmd.exe expands `%NAME%`, splits arguments at `,` and `=`, and reads a slash as a flag even within a word: `rd dir/s`. */
+/**
+ * Stricter, because cmd.exe expands `%NAME%`, splits arguments at `,` and `=`, and treats a slash
+ * as a flag even within a word (`rd dir/s`).
+ */
 const plainWindowsWord = String.raw`(?!-)(?:[\w@+:-]|(?<!\.)\.(?!\.))+`;
 
-/** Whether one of the patterns of the option `allow` matches the whole command. */
+/** Whether any pattern in the `allow` option matches the whole command. */
 export function isAllowed(
   command: string | readonly string[],
   allow: readonly string[] | undefined,
@@ -38,7 +41,10 @@ export function isAllowed(
   return allow?.some((pattern) => new RegExp(`^${sourceOf(pattern)}$`).test(line)) ?? true;
 }
 
-/** Spells an argument as a pattern for Windows does: backslashes are plain, and quotes are double. */
+/**
+ * Quotes an argument the way Windows patterns are written, with literal backslashes and double
+ * quotes.
+ */
 function windowsWord(word: string): string {
   return /^[\w./\\@+=:,-]+$/.test(word) ? word : `"${word.replaceAll('"', '""')}"`;
 }

@@ -2,17 +2,23 @@ import { createHash } from 'node:crypto';
 import { defineProtocol, z } from '@tserf/agent/plugin';
 import { pollReplySchema, pollSchema } from '../shared/sessions/protocol.js';
 
-/** What the signed commands of `tserf exec` are about. They need the role `exec@tserf`. */
+/** The subject of signed `tserf exec` commands, which require the role `exec@tserf`. */
 export const subject = { action: 'exec', resource: '' } as const;
 
-/** The fields that a signed command with the action `exec` adds. */
+/** The extra fields of a signed `exec` command. */
 export const termsSchema = z.object({
-  /** A line for the node's shell, or an executable and its arguments. Only the node knows how its shell quotes those. */
+  /**
+   * A shell command line, or an executable and its arguments. The latter stays an array because
+   * only the node knows its shell's quoting rules.
+   */
   commandLine: z.union([z.string(), z.array(z.string()).min(1)]),
   timeoutMs: z.number().positive().optional(),
-  /** `digestOf` the standard input, which is attached to the polls that carry the signed command. */
+  /**
+   * The `digestOf` the standard input. The input itself is attached to the polls that carry the
+   * signed command.
+   */
   stdinSha256: z.string().optional(),
-  /** An Ed25519 public key, in base64url, that the CLI has generated for this command. */
+  /** An Ed25519 public key, in base64url, that the CLI generated for this command. */
   ticketKey: z.string(),
 });
 

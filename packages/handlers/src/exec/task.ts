@@ -5,7 +5,10 @@ import { digestOf, type ExecTerms, subject, termsSchema } from './protocol.js';
 
 type Context = HandlerContext<z.output<typeof optionsSchema>>;
 
-/** Runs the signed command line with this standard input. Stopping the session kills its process group. */
+/**
+ * Runs the signed command line with this standard input. Stopping the session kills its process
+ * group.
+ */
 export function execTask(context: Context, stdin: Uint8Array): SessionTask<ExecTerms> {
   const { options } = context;
   return {
@@ -13,11 +16,11 @@ export function execTask(context: Context, stdin: Uint8Array): SessionTask<ExecT
     termsSchema,
     refusal({ commandLine, stdinSha256 }) {
       if (!isAllowed(commandLine, options.allow))
-        return `the command is not in the option 'allow': ${JSON.stringify(options.allow)}`;
-      if (stdinSha256 !== digestOf(stdin)) return 'the standard input is not the signed one';
-      // An allowed program may take commands from its input, as a database client does.
+        return `the command is not in the 'allow' option: ${JSON.stringify(options.allow)}`;
+      if (stdinSha256 !== digestOf(stdin)) return 'standard input does not match the signed hash';
+      // An allowed executable, such as a database client, may read commands from its input.
       if (stdin.length > 0 && !(options.allow_stdin ?? options.allow === undefined))
-        return "standard input needs the option 'allow_stdin' (to send none, use -stdin=none)";
+        return "standard input requires the 'allow_stdin' option (to send none, use -stdin=none)";
       return undefined;
     },
     async run({ commandLine, timeoutMs = options.time_limit }, io, signer) {

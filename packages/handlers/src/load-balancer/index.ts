@@ -59,7 +59,19 @@ const options = z
     error: "needs 'haproxy', 'nginx' or both",
   });
 
-/** Keeps the servers of HAProxy and nginx up to date with the members that have certain tags. */
+/**
+ * Keeps the server lists of HAProxy and nginx in sync with the members that match a set of tags.
+ *
+ * @example
+ * ```yaml
+ * handlers:
+ *   - use: "@tserf/handlers/load-balancer"
+ *     with:
+ *       select: { role: web }
+ *       port: 8080
+ *       haproxy: { socket: /run/haproxy/admin.sock, backend: web }
+ * ```
+ */
 const handler: HandlerDefinition<typeof options> = defineHandler({
   name: 'load-balancer',
   options,
@@ -76,13 +88,13 @@ const handler: HandlerDefinition<typeof options> = defineHandler({
 });
 export default handler;
 
-/** A file for nginx: an `upstream` block, or only its servers when the block has no name. */
+/** Renders an nginx `upstream` block, or only its `server` lines if there is no name. */
 function upstreamFile(name: string | undefined, backEnds: readonly BackEnd[]): string {
   const servers = backEnds.map((backEnd) => {
     const weight = backEnd.weight === 1 ? '' : ` weight=${backEnd.weight}`;
     return `server ${addressOf(backEnd)}${weight}; # ${printable(backEnd.name)}\n`;
   });
-  const comment = '# Written by tserf. It replaces this file when members change.\n';
+  const comment = '# Written by tserf. This file is replaced when membership changes.\n';
   if (name === undefined) return comment + servers.join('');
   return `${comment}upstream ${name} {\n${servers.map((line) => `  ${line}`).join('')}}\n`;
 }

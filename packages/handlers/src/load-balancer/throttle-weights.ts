@@ -2,8 +2,9 @@ import { addressOf } from '../shared/pool/back-ends.js';
 import type { PoolTarget } from '../shared/pool/pool-keeper.js';
 
 /**
- * Holds back changes of weights until the target's last change is `intervalMs` old, because every reload of nginx leaves workers behind.
- * Adding or removing a server is never delayed. The periodic call of `apply` delivers what was held back.
+ * Throttles weight-only changes to one per `intervalMs`, because every nginx reload leaves old
+ * workers running. Adding or removing a server is never delayed. The periodic `apply` call delivers
+ * throttled changes later.
  */
 export function throttleWeights(target: PoolTarget, intervalMs: number): PoolTarget {
   let lastChange: { readonly servers: string; readonly atMs: number } | undefined;

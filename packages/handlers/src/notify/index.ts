@@ -16,7 +16,18 @@ import { protocol } from './protocol.js';
 import { ledgerFile, SavedLedger } from './senders/saved-ledger.js';
 import { Sender } from './senders/sender.js';
 
-/** Sends messages about services, nodes and events to people. */
+/**
+ * Sends alerts about services and nodes, and notices about events, to chat, email and paging
+ * services. Nodes with the same channel coordinate, so that each message is normally sent once.
+ *
+ * @example
+ * ```yaml
+ * handlers:
+ *   - use: "@tserf/handlers/notify"
+ *     with:
+ *       slack: https://hooks.slack.com/services/T0/B0/xyz
+ * ```
+ */
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'notify',
   on: ['user:deploy-succeeded', 'user:deploy-failed', 'user:push-failed', 'user:secret-failed'],
@@ -71,7 +82,7 @@ async function startSender(
   return new Sender(channel, ledger, {
     context,
     node: context.self.name,
-    // The directory is named after the handler, of which a node may have several.
+    // Include the directory name, which identifies the handler, because a node may run several.
     requestName: `notify/${basename(dir ?? 'notify')}/${channel.type}`,
     periods: {
       collectMs: options.collect,

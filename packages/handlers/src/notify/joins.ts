@@ -3,7 +3,10 @@ import { joinNotice, type Notice } from './alerts/notices.js';
 
 const everyMs = 1_000;
 
-/** Reports each node that is new in the status, until the handler stops. Nodes that are only away stay in the status. */
+/**
+ * Reports each node that first appears in the status, until the handler stops. Offline nodes stay
+ * in the status, so their return is not a join.
+ */
 export async function watchJoins(
   { status, signal }: Pick<HandlerContext, 'status' | 'signal'>,
   add: (notice: Notice) => void,
@@ -13,7 +16,7 @@ export async function watchJoins(
     const nodes = (await status().catch(() => undefined))?.nodes;
     if (nodes === undefined) continue;
     const joined = nodes.filter(({ name, isAlive }) => isAlive && known?.has(name) === false);
-    // To a node that joins a cluster, all others seem to join.
+    // When this node joins a cluster, all the others appear to join, so don't report them.
     const isNewcomer = known?.size === 1 && joined.length > 1;
     if (!isNewcomer) for (const { name } of joined) add(joinNotice(name));
     known = new Set(nodes.map(({ name }) => name));

@@ -1,6 +1,6 @@
 import { errorCode } from '@tserf/agent/plugin';
 
-/** The result of work with a file, or undefined if there is no such file. */
+/** Resolves to the result of a file operation, or to undefined if the file does not exist. */
 export function unlessMissing<Result>(work: Promise<Result>): Promise<Result | undefined> {
   return work.catch((error) => {
     if (errorCode(error) === 'ENOENT') return undefined;

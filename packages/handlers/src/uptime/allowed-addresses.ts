@@ -3,10 +3,13 @@ import { type AddressRefusal, Networks } from '@tserf/agent/plugin';
 
 const loopback = new Networks(['127.0.0.0/8', '::1']);
 
-/** All of IPv4, the global part of IPv6, and its gateway to IPv4. */
+/** All of IPv4, global IPv6 unicast, and the NAT64 prefix. */
 const routed = new Networks(['0.0.0.0/0', '2000::/3', '64:ff9b::/96']);
 
-/** The parts of `routed` that are not public. They include the metadata services of clouds; that of Azure has an address of its own. */
+/**
+ * The non-public parts of `routed`. They include cloud metadata services, and Azure's has its own
+ * address.
+ */
 const internal = new Networks([
   '0.0.0.0/8',
   '127.0.0.0/8',
@@ -21,15 +24,16 @@ const internal = new Networks([
   '198.18.0.0/15',
 ]);
 
-/** Connections to it do not pass the firewall. */
+/** Connections to this machine's own addresses bypass the firewall. */
 function isOwn(address: string): boolean {
   const own = Object.values(networkInterfaces()).flatMap((each = []) => each);
   return new Networks(own.map((each) => each.address)).includes(address);
 }
 
 /**
- * What a node contacts for other members: public addresses of other machines, and `networks`. If it gossips on loopback, all members
- * are on this machine and reach its loopback anyway.
+ * Restricts checks on behalf of other members to `networks` and the public addresses of other
+ * machines. Loopback is allowed if this node gossips on it, because then all members are local and
+ * can reach it anyway.
  */
 export function refusalFor(gossipAddress: string, networks: readonly string[]): AddressRefusal {
   const allowed = new Networks(networks);
@@ -37,11 +41,14 @@ export function refusalFor(gossipAddress: string, networks: readonly string[]): 
     const isPublic = routed.includes(address) && !internal.includes(address);
     const isLocal = loopback.includes(gossipAddress) && loopback.includes(address);
     if (isLocal || allowed.includes(address) || (isPublic && !isOwn(address))) return undefined;
-    return "not a public address of another machine (see the option 'help_others')";
+    return "not a public address of another machine (see the 'help_others' option)";
   };
 }
 
-/** The same for checks that look at the content of a page. `help_others` does not extend them to other networks. */
+/**
+ * Like `refusalFor`, for checks that inspect a page's content. `help_others` does not extend these
+ * to other networks.
+ */
 export function refusalForContent(gossipAddress: string): AddressRefusal {
   const refusal = refusalFor(gossipAddress, []);
   return (address) =>

@@ -14,8 +14,20 @@ import { protocol } from './protocol.js';
 import { ThresholdMonitor, thresholdsOf } from './thresholds.js';
 
 /**
- * Watches services, disks and memory, and answers ordinary queries about this machine: `uptime`, `load`, `memory`, `disk` and `versions` as text, or as JSON
- * when the payload is `json`. `machine` returns all of them as JSON, for `tserf top` on a Serf agent, which sends no declared queries.
+ * Monitors services, disks and memory, and responds to ordinary queries about this machine.
+ * `uptime`, `load`, `memory`, `disk` and `versions` return text, or JSON if the payload is `json`.
+ * `machine` returns all of them as JSON, for `tserf top` connected to a Serf agent, which cannot
+ * send declared queries.
+ *
+ * @example
+ * ```yaml
+ * handlers:
+ *   - use: "@tserf/handlers/uptime"
+ *     with:
+ *       checks:
+ *         web: http://127.0.0.1:8080/health
+ *       thresholds: { disk: 90%, memory: 95% }
+ * ```
  */
 const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
   name: 'uptime',
@@ -43,9 +55,11 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
     watchServices();
 
     const monitor = new ThresholdMonitor(services);
-    const inTurn = oneAtATime();
+    const serialize = oneAtATime();
     const checkThresholds = () =>
-      inTurn(() => monitor.update(thresholdsOf(context.options.thresholds, context.options.disk)));
+      serialize(() =>
+        monitor.update(thresholdsOf(context.options.thresholds, context.options.disk)),
+      );
     async function watchThresholds(): Promise<void> {
       for (;;) {
         await pause(context.options.thresholds.every, context.signal);
@@ -53,7 +67,8 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
         await checkThresholds();
       }
     }
-    // The node joins after `setup`, so its warnings don't look resolved after a restart.
+    // Measure before `setup` returns and the node joins, so that its warnings don't look resolved
+    // after a restart.
     await checkThresholds();
     void watchThresholds();
 
@@ -67,7 +82,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
         check(request, { signal }) {
           const { help_others: helps } = context.options;
           if (!helps)
-            throw new CallError('REFUSED', "this node has the option 'help_others: false'");
+            throw new CallError('REFUSED', "this node is configured with 'help_others: false'");
           return outside.answer(request, helps === true ? [] : helps, signal);
         },
       },

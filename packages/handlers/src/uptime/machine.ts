@@ -3,23 +3,23 @@ import { cpus, loadavg, release, type, uptime } from 'node:os';
 import { diskUsage, memoryUsage, type z } from '@tserf/agent/plugin';
 import type { machineSchema, Usage } from './protocol.js';
 
-/** All packages of tserf share it. */
+/** All tserf packages share one version. */
 const { version: tserf } = JSON.parse(
   readFileSync(new URL('../../package.json', import.meta.url), 'utf8'),
 );
 
 interface Figures {
-  /** As JSON, for the payload `json`. Times are seconds, sizes bytes. */
+  /** Returned when the payload is `json`. Times are in seconds, and sizes in bytes. */
   readonly json: object;
   readonly text: string;
 }
 
 type Measure = (diskPath: string) => Figures | Promise<Figures>;
 
-/** Other queries wait for the disk meanwhile. */
+/** Kept short, because other queries queue behind a slow disk. */
 const diskLimitMs = 1_000;
 
-/** By the name of the query. */
+/** Keyed by query name. */
 export const measures: Readonly<Record<string, Measure>> = {
   uptime() {
     const seconds = Math.floor(uptime());
@@ -40,7 +40,7 @@ export const measures: Readonly<Record<string, Measure>> = {
   },
 };
 
-/** Everything for `tserf top`. A disk that does not answer is left out. */
+/** Collects all figures for `tserf top`. An unresponsive disk is omitted. */
 export async function machine(diskPath: string): Promise<z.input<typeof machineSchema>> {
   const figures = Object.entries(measures).map(async ([name, measure]) => {
     try {
@@ -65,7 +65,7 @@ function gibibytes(bytes: number): string {
   return (bytes / 2 ** 30).toFixed(1);
 }
 
-/** `3 days 4:05`, as the command `uptime` shows it. */
+/** Formats a duration like the `uptime` command, as in `3 days 4:05`. */
 function duration(seconds: number): string {
   const days = Math.floor(seconds / 86_400);
   const hours = Math.floor((seconds % 86_400) / 3_600);

@@ -17,7 +17,7 @@ export const optionsSchema = z.strictObject({
   checks: z
     .record(z.string(), checkSchema)
     .refine((checks) => Object.keys(checks).every((name) => serviceNamePattern.test(name)), {
-      error: 'names of services have 1 to 64 letters, digits, dots, dashes and underscores',
+      error: 'service names must have 1 to 64 letters, digits, dots, dashes or underscores',
     })
     .default({})
     .describe("The health checks of this node's services, by service name."),

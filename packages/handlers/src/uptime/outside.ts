@@ -9,28 +9,31 @@ import {
   type z,
 } from '@tserf/agent/plugin';
 import { refusalFor, refusalForContent } from './allowed-addresses.js';
-import { longestCheckMs, protocol } from './protocol.js';
+import { maxCheckMs, protocol } from './protocol.js';
 
 const checkQuery = protocol.queries.check;
 
-/** What this node does for others. Members that are turned down ask another one. */
+/** Rate limits for checks on behalf of other members. A member that is refused asks another one. */
 const limits = { running: 20, perSecond: 20 };
 
-/** In a cluster with too few helpers, the next search begins after this time, or when members have joined or left. */
+/**
+ * If there are too few helpers, search again after this time, or when the number of members
+ * changes.
+ */
 const searchMs = 60_000;
 
-/** How long an answer may travel. */
+/** Allowance for a response's network delay. */
 const travelMs = 2_000;
 
-/** Checks services from other members, and for them. */
+/** Delegates checks to other members, and runs checks on their behalf. */
 export class OutsideChecks {
   readonly #context: HandlerContext;
-  /** Members that have the plugin, in random order. The first ones are asked. */
+  /** Members that have the plugin, in random order. Checks go to the first few. */
   #helpers: string[] = [];
-  /** The last search: when it was, and how many members were alive. */
+  /** The time of the last search, and the number of live members at that time. */
   #searched = { atMs: Number.NEGATIVE_INFINITY, members: 0 };
   #running = 0;
-  /** When the last checks for others began. */
+  /** The start times of recent checks for other members. */
   readonly #starts: number[] = [];
 
   constructor(context: HandlerContext) {
@@ -38,8 +41,8 @@ export class OutsideChecks {
   }
 
   /**
-   * Has other members check a service. It fails only if all of them agree. Unknown if one of them does not answer: then the next check
-   * asks another one.
+   * Asks other members to check a service. The check fails only if they all agree. If none succeeds
+   * and one does not respond, the result is unknown, and the next check asks a different member.
    */
   async check(check: Check, signal: AbortSignal): Promise<CheckResult | 'unknown'> {
     const { from = 1 } = check;
@@ -62,7 +65,7 @@ export class OutsideChecks {
   /**
    * Checks a service for another member.
    *
-   * @throws {CallError} With the code `BUSY` beyond the limits.
+   * @throws {CallError} With the code `BUSY` if a limit is exceeded.
    */
   async answer(
     request: z.output<typeof checkQuery.input>,
@@ -72,7 +75,7 @@ export class OutsideChecks {
     const nowMs = performance.now();
     while ((this.#starts[0] ?? nowMs) < nowMs - 1_000) this.#starts.shift();
     if (this.#running >= limits.running || this.#starts.length >= limits.perSecond)
-      throw new CallError('BUSY', 'this node runs too many checks for others');
+      throw new CallError('BUSY', 'this node is running too many checks for other members');
     this.#starts.push(nowMs);
     this.#running += 1;
     try {
@@ -100,7 +103,7 @@ export class OutsideChecks {
     this.#helpers = ranked.sort((one, other) => one.rank - other.rank).map(({ name }) => name);
   }
 
-  /** Asks these members, or all. */
+  /** Asks these members, or all members if `names` is undefined. */
   async #ask(
     request: z.input<typeof checkQuery.input>,
     names: readonly string[] | undefined,
@@ -129,6 +132,6 @@ function requestFor(check: Check): z.input<typeof checkQuery.input> {
     insecure: check.insecure,
     certificate_warning_days: check.certificate_warning_days,
     max_response_time: check.max_response_time,
-    timeout: Math.min(check.timeout, longestCheckMs),
+    timeout: Math.min(check.timeout, maxCheckMs),
   };
 }

@@ -1,7 +1,7 @@
 import { checkTargetShape, defineProtocol, usageSchema, z } from '@tserf/agent/plugin';
 
 /** Maximum duration of a check for another member. */
-export const longestCheckMs = 30_000;
+export const maxCheckMs = 30_000;
 
 export type Usage = z.output<typeof usageSchema>;
 
@@ -9,11 +9,11 @@ export type Usage = z.output<typeof usageSchema>;
 export const machineSchema = z.object({
   /** In seconds. */
   uptime: z.number(),
-  /** The load averages of 1, 5 and 15 minutes. */
+  /** The 1, 5 and 15 minute load averages. */
   load: z.array(z.number()).max(3),
   cores: z.number(),
   memory: usageSchema,
-  /** Missing when the disk does not respond. */
+  /** Absent if the disk does not respond. */
   disk: usageSchema.optional(),
   os: z.string().optional(),
   node: z.string().optional(),
@@ -26,14 +26,15 @@ export const protocol = defineProtocol({
     /** For `tserf top`. */
     machine: { permission: 'read', input: z.object({}), output: machineSchema },
     /**
-     * Checks a service for another member. There is no `command`, because members must not make each other run anything. Without an
-     * address, it only finds out who can help.
+     * Checks a service for another member. There is no `command`, because members must not be able
+     * to run commands on each other. A request without an address only discovers which members can
+     * help.
      */
     check: {
       permission: 'member',
       input: z.strictObject({
         ...checkTargetShape,
-        timeout: z.number().min(1).max(longestCheckMs),
+        timeout: z.number().min(1).max(maxCheckMs),
         max_response_time: z.number().positive().optional(),
       }),
       output: z.object({

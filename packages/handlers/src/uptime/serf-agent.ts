@@ -1,6 +1,9 @@
 import { errorCode } from '@tserf/agent/plugin';
 
-/** Whether `client.ask` failed because the client is connected to a Serf agent, which sends no declared queries. */
+/**
+ * Whether `client.ask` failed because the client is connected to a Serf agent, which cannot send
+ * declared queries.
+ */
 export function isSerfAgentRefusal(error: unknown): boolean {
   return errorCode(error) === 'UNSUPPORTED';
 }

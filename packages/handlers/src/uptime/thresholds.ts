@@ -23,11 +23,11 @@ export const thresholdsSchema = z.strictObject({
   every: duration('30s').describe('The interval between measurements.'),
 });
 
-/** Something that can fill up. */
+/** A usage limit for a disk or for memory. */
 export interface Threshold {
   /** The name of its warning. */
   readonly name: string;
-  /** What messages call it. */
+  /** Its name in messages. */
   readonly label: string;
   readonly percent: number;
   measure(): Promise<Usage>;
@@ -60,23 +60,32 @@ export function thresholdsOf(
   return thresholds;
 }
 
-/** A warning is resolved only this many percentage points below its threshold, so that usage near it causes one alert. */
+/**
+ * A warning clears only when usage is this many percentage points below the threshold, so that
+ * hovering near it causes a single alert.
+ */
 const hysteresis = 2;
 
-/** Consecutive measurements that raise a warning, so that a short peak does not. The first measurement of all decides at once. */
+/**
+ * Consecutive bad measurements needed to raise a warning, so that a short spike doesn't. The very
+ * first measurement counts immediately.
+ */
 const measurementsToWarn = 3;
 
 /** Raises a warning for each threshold that is reached. */
 export class ThresholdMonitor {
   readonly #services: Pick<Services, 'warn'>;
-  /** By name: how many measurements in a row were bad. */
+  /** The number of consecutive bad measurements, by name. */
   readonly #badCounts = new Map<string, number>();
 
   constructor(services: Pick<Services, 'warn'>) {
     this.#services = services;
   }
 
-  /** Measures once, and resolves the warnings of thresholds that no longer exist. Calls must not overlap. */
+  /**
+   * Measures once, and clears the warnings of thresholds that no longer exist. Calls must not
+   * overlap.
+   */
   async update(thresholds: readonly Threshold[]): Promise<void> {
     const problems = await Promise.all(thresholds.map((threshold) => this.#problemOf(threshold)));
     for (const name of this.#badCounts.keys()) {

@@ -5,24 +5,24 @@ import { TestHandler, testMember } from '@tserf/agent/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import cachePool from '../../src/cache-pool/index.js';
 
-let folder: string;
+let dir: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-cache-pool-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-cache-pool-'));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(dir, { recursive: true }));
 
-const read = (name: string) => readFileSync(join(folder, name), 'utf8');
+const read = (name: string) => readFileSync(join(dir, name), 'utf8');
 const tags = { role: 'cache' };
 
-test('writes the configuration of twemproxy and a JSON list, sorted by name', async () => {
+test('writes a twemproxy configuration and a JSON list, sorted by name', async () => {
   const handler = await TestHandler.start(cachePool, {
     options: {
       select: tags,
       port: 6379,
       redis: true,
       settings: { timeout: 400 },
-      file: join(folder, 'nutcracker.yml'),
-      json: join(folder, 'caches.json'),
+      file: join(dir, 'nutcracker.yml'),
+      json: join(dir, 'caches.json'),
       check: 'test -s {}',
     },
   });
@@ -35,7 +35,7 @@ test('writes the configuration of twemproxy and a JSON list, sorted by name', as
 
   expect(
     read('nutcracker.yml'),
-  ).toBe(`# Written by tserf. It replaces this file when members change.
+  ).toBe(`# Written by tserf. This file is replaced when membership changes.
 cache:
   listen: "127.0.0.1:22121"
   redis: true

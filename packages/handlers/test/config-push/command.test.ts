@@ -43,8 +43,8 @@ test.for<[string, string, string, Record<string, string>]>([
 test.for([
   ['etc tls.key', '/etc', 'etc is a directory: push it on its own'],
   ['tls.crt etc/tls.crt', '/etc', 'two files are named tls.crt'],
-  ['tls.crt a,b', '/etc', 'a,b has a comma'],
-  ['keys', '/etc', '/etc/server.pem contains a private key: give -secret'],
+  ['tls.crt a,b', '/etc', 'a,b contains a comma'],
+  ['keys', '/etc', '/etc/server.pem contains a private key: specify -secret'],
   ['links', '/etc', 'link is a link'],
   ['spaces', '/etc', "'/etc/a b' is not an absolute path"],
   ['etc', 'etc', "'etc' is not an absolute path"],

@@ -27,7 +27,7 @@ async function push(handler: TestHandler, resource: string, text: string, isTemp
   return rollOut(handler, kind, { type: 'update', ...target, content, to: { name: 'self' } });
 }
 
-test('a template is pushed to a node, and rendered again when a member joins', async () => {
+test('a template is pushed to a node, and re-rendered when a member joins', async () => {
   await using handler = await TestHandler.start(configPush, {
     options: { root, unsigned: true, quiet_period: '20ms', files: [{ path: '/*.conf' }] },
     members: [testMember({ name: 'web-1' })],

@@ -4,7 +4,7 @@ import { beforeEach, expect, test, vi } from 'vitest';
 import { Draft } from '../../src/config-push/draft.js';
 import { specFor, step, testNode } from './test-node.js';
 
-/** The write with the number `failsAt` fails. In a crash, so do all later ones. */
+/** Write number `failsAt` fails. In a crash, so do all later ones. */
 const disk = vi.hoisted(() => ({ writes: 0, failsAt: Number.POSITIVE_INFINITY, isCrash: true }));
 
 vi.mock('node:fs/promises', async (original) => {
@@ -17,7 +17,7 @@ vi.mock('node:fs/promises', async (original) => {
       return run(...args);
     };
   }
-  // Syncing changes nothing that a test could see, and takes most of the time.
+  // Syncing has no effect that a test could observe, and dominates the run time.
   const open = async (...args: Parameters<typeof fs.open>) =>
     Object.assign(await actual.open(...args), { sync: async () => {} });
   return {
@@ -31,7 +31,7 @@ vi.mock('node:fs/promises', async (original) => {
   };
 });
 
-// The commands only copy the attributes of files, and the disk always answers.
+// The commands only copy file attributes, and the disk always responds.
 vi.mock('@tserf/agent/plugin', async (original) => ({
   ...(await original<object>()),
   runCommand: async () => '',
@@ -57,7 +57,9 @@ async function nodeWithFirst(): Promise<Node> {
   return node;
 }
 
-/** Runs `action` with a failure at its write with this number. Resolves to false if it has fewer writes. */
+/**
+ * Runs `action`, failing its write with this number. Resolves to false if it makes fewer writes.
+ */
 async function interrupt(node: Node, number: number, action: () => Promise<void>) {
   disk.failsAt = disk.writes + number;
   await action().catch((error) => expect(`${error}`).toContain('injected failure'));
@@ -113,7 +115,7 @@ test.for([
   expect(mixes.size).toBeGreaterThan(3);
 });
 
-test('after a crash at any write, undoing is completed', async () => {
+test('after a crash at any write, an undo is completed', async () => {
   const node = await nodeWithFirst();
   let number = 0;
 
@@ -128,7 +130,7 @@ test('after a crash at any write, undoing is completed', async () => {
   expect(number).toBeGreaterThan(15);
 });
 
-test('a push after an interrupted one leaves nothing of that', async () => {
+test('a push leaves no trace of an earlier, interrupted one', async () => {
   const { replaceTarget } = Draft.prototype;
   const node = await nodeWithFirst();
   vi.spyOn(Draft.prototype, 'replaceTarget').mockImplementation(async function (this: Draft) {

@@ -64,7 +64,7 @@ async function find(rule: Rule, more = {}) {
   return typeof resource === 'string' ? resource : manageResource(resource, kind, store);
 }
 
-/** The resource as it is after a start of the agent. */
+/** Opens the resource as a freshly started agent would. */
 async function open(rule: Rule = {}) {
   const resource = await find(rule);
   if (typeof resource === 'string') throw new Error(resource);
@@ -92,7 +92,7 @@ async function apply(resource: ManagedResource, desired: Spec): Promise<void> {
 const read = (name = path) => fs.readFile(join(root, name), 'utf8').catch(() => undefined);
 const write = (text: string) => fs.writeFile(join(root, path), text);
 
-test('validates a hidden draft with the ending of the file, and changes nothing', async () => {
+test("validates a hidden draft with the file's extension, and changes nothing", async () => {
   const validate = `basename {} >> ${root}/names; grep good {}`;
   await write('old');
   const resource = await open({ validate });
@@ -105,7 +105,7 @@ test('validates a hidden draft with the ending of the file, and changes nothing'
   expect((await fs.readdir(root)).sort()).toEqual(['app.conf.yaml', 'names']);
 });
 
-test('a file that its service refuses is put back with its mode, and the service reads it again', async () => {
+test('a file that its service rejects is restored with its mode, and the service is reloaded', async () => {
   await write('old');
   await fs.chmod(join(root, path), 0o640);
   const resource = await open({ reload: `cat {} >> ${root}/reloads; ! grep bad {}` });
@@ -120,7 +120,7 @@ test('a file that its service refuses is put back with its mode, and the service
   expect(await read('reloads')).toBe('badold');
 });
 
-test('says so when a full disk has kept the file from rolling back, until the next push', async () => {
+test('reports that a full disk prevented the rollback, until the next push', async () => {
   const good = spec('good');
   await apply(await open(), good);
   await apply(await open(), spec('bad'));
@@ -137,7 +137,7 @@ test('says so when a full disk has kept the file from rolling back, until the ne
   expect([await read(), await (await open()).difference?.(good)]).toEqual(['good', undefined]);
 });
 
-test('a new file that its service refuses is removed, and the service is reloaded without it', async () => {
+test('a new file that its service rejects is removed, and the service is reloaded without it', async () => {
   const resource = await open({ reload: `echo $(cat {}). >> ${root}/reloads; ! grep broken {}` });
 
   await expect(apply(resource, spec('broken'))).rejects.toThrow('failed');
@@ -149,7 +149,7 @@ test('a new file that its service refuses is removed, and the service is reloade
   expect(await read('reloads')).toBe('broken.\n.\nnew.\n');
 });
 
-test('rolls back to the file before the first spec after a crash while it was replaced', async () => {
+test('restores the original file after a crash during the first replacement', async () => {
   await write('old');
   const desired = spec('new');
   vi.mocked(fs.rename).mockImplementation(async (from, to) => {
@@ -167,7 +167,7 @@ test('rolls back to the file before the first spec after a crash while it was re
   expect(await read()).toBe('old');
 });
 
-test('a change that fails before the file was replaced leaves it as it is', async () => {
+test('a change that fails before the file is replaced leaves it untouched', async () => {
   await write('old');
   const resource = await open({ validate: '! grep bad {}', reload: `date >> ${root}/reloads` });
   await resource.activate(spec('good'), step);
@@ -199,7 +199,7 @@ test('replaces a file that was changed by hand only if the spec says so', async 
 
 const memberNames = '{% for member in members %}{{ member.name }} {% endfor %}';
 
-test('rolls back to the spec before a template that was rendered several times', async () => {
+test('rolls back to the spec that preceded a template that was rendered several times', async () => {
   const resource = await open();
   const before = spec('old');
   const desired = spec(memberNames, { isTemplate: true });
@@ -214,7 +214,7 @@ test('rolls back to the spec before a template that was rendered several times',
   expect(await read()).toBe('old');
 });
 
-test('renders a template again when members have changed, but not with a result that was refused', async () => {
+test('re-renders a template when membership changes, but not to a result that was rejected', async () => {
   const resource = await open({ reload: '! grep web-2 {}' });
   const desired = spec(memberNames, { isTemplate: true });
   members.push(testMember({ name: 'web-1' }));
@@ -235,7 +235,7 @@ test('renders a template again when members have changed, but not with a result 
 
 test('does not accept a file that the configuration does not allow', async () => {
   expect(await find({ path: '/etc/*' })).toBe(
-    "this node does not accept /app.conf.yaml (its option 'files' allows: /etc/*)",
+    "this node does not accept /app.conf.yaml (its 'files' option allows: /etc/*)",
   );
 });
 
@@ -248,17 +248,17 @@ test.each<[string, Rule, Partial<FileContent> & { readonly more?: string }]>([
   expect(await (await open(rule)).refuses(spec('', content))).toContain(problem);
 });
 
-test('accepts a command of the spec if the configuration allows it', async () => {
+test("accepts a spec's command if the configuration allows it", async () => {
   const desired = spec('', { reload: 'reboot' });
   expect(await (await open({ allow_commands: true })).refuses(desired)).toBeUndefined();
   expect(await (await open({ reload: 'reboot' })).refuses(desired)).toBeUndefined();
 });
 
 test('refuses secrets where specs need no signature', async () => {
-  expect(await (await open()).refuses(spec('x', { secretFor: '' }))).toContain('takes no secrets');
+  expect(await (await open()).refuses(spec('x', { secretFor: '' }))).toContain('refuses secrets');
 });
 
-test('the operators file neither rolls back, nor is a copy of it replaced by an older spec', async () => {
+test('the operators file is never rolled back, and an older spec cannot replace a copy of it', async () => {
   const ada = TestKey.make(root, 'ada');
   const operators = { policy: { files: { operators: join(root, path) } } };
   const push = async (text: string, atMs: number) => {

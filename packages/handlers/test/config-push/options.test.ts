@@ -10,7 +10,7 @@ test.each([
   ['/etc/shop.conf', '/etc/shop.conf'],
   ['/etc/**', '/etc/nginx/**/*.conf'],
   ['/etc/**/*.conf', '/etc/shop.conf'],
-])('an entry of files that could never apply is an error: %s, then %s', (earlier, later) => {
+])('a files entry that could never apply is an error: %s, then %s', (earlier, later) => {
   expect(issuesOf('/other', earlier, later)).toMatchObject([
     {
       path: ['files', 2, 'path'],
@@ -24,7 +24,7 @@ test.each([
   ['/etc/nginx/*.conf', '/etc/nginx/*'],
   ['/etc/*', '/etc/nginx/shop.conf'],
   ['/etc/*', '/etc/**'],
-])('entries of files may overlap: %s, then %s', (earlier, later) => {
+])('files entries may overlap: %s, then %s', (earlier, later) => {
   expect(issuesOf(earlier, later)).toBeUndefined();
 });
 

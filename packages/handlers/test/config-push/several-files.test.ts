@@ -27,7 +27,7 @@ test('a certificate and its key change together, before one reload', async () =>
   expect(node.log()).toEqual(['22', '34', '22']);
 });
 
-test('the missing directory of several files is created', async () => {
+test('a missing directory is created for a multi-file push', async () => {
   const node = await testNode([everything]);
 
   await node.push(specFor('/etc/tls/{tls.crt,tls.key}', oldPair));
@@ -48,7 +48,7 @@ test('no file is replaced unless all are valid', async () => {
   expect(node.files()).toEqual({ a: 'old' });
 });
 
-test('a reload with {} runs for each changed file, and those of unchanged files do not run', async () => {
+test('a reload with {} runs for each changed file, and not for unchanged ones', async () => {
   const rules = [
     { path: '/etc/*.zone', reload: 'basename {} >> $LOG' },
     { path: '/etc/*', reload: 'echo other >> $LOG' },
@@ -61,7 +61,7 @@ test('a reload with {} runs for each changed file, and those of unchanged files 
 });
 
 describe('a directory', () => {
-  test('loses only the files and directories that its push has created', async () => {
+  test('loses only the files and directories that its push created', async () => {
     const node = await testNode([everything], { existing: 'old', foreign: 'x' });
     const first = specFor('/etc/', { existing: '1', kept: '1', 'a/b/gone': '1', 'used/gone': '1' });
     const second = specFor('/etc/', { kept: '2' });
@@ -125,12 +125,12 @@ test.for<[string, string, string[], object?]>([
   ['does not accept /etc/b/deep/x.txt', '/etc/b/', ['x.conf', 'deep/er/x.conf', 'deep/x.txt']],
   ['does not accept /etc/d/', '/etc/d/', ['x']],
   ['does not accept /etc/b/y', '/etc/b/{x.conf,y}', ['x.conf', 'y']],
-  ['files of several services (a, b)', '/etc/', ['a/x']],
+  ['files for several services (a, b)', '/etc/', ['a/x']],
   ["'/etc/a/$(x)' is not an absolute path", '/etc/a/', ['$(x)']],
   ['is not an absolute path', '/etc/a/{..,x}', ['x']],
   ['is not an absolute path', '/etc/b/../a/', ['x']],
   ['/etc/a/z is not part of', '/etc/a/{x,y}', ['x', 'z']],
-  ['the spec lacks some files', '/etc/a/{x,y}', ['x']],
+  ['the spec is missing some files', '/etc/a/{x,y}', ['x']],
   ["does not accept the command 'true'", '/etc/c/', ['free', 'other'], { reload: 'true' }],
 ])('changes nothing, and says: %s (%s)', async ([message, resource, names, content]) => {
   const node = await testNode([
@@ -145,7 +145,7 @@ test.for<[string, string, string[], object?]>([
   expect(fs.readdirSync(node.etc)).toEqual([]);
 });
 
-test('a file belongs to one push, until that is forgotten', async () => {
+test('a file belongs to one push until that push is forgotten', async () => {
   const node = await testNode([everything]);
   const single = specFor('/etc/tls.key', { 'tls.key': 'single' });
   const directory = specFor('/etc/', oldPair);
@@ -161,7 +161,7 @@ test('a file belongs to one push, until that is forgotten', async () => {
   expect(node.files()).toEqual(oldPair);
 });
 
-test('of two pushes that claim a file at the same time, one fails', async () => {
+test('if two pushes claim a file concurrently, one fails', async () => {
   const node = await testNode([everything]);
   const specs = [specFor('/etc/a', { a: 'single' }), specFor('/etc/', { a: 'directory' })];
 
@@ -221,7 +221,7 @@ bob namespaces="push./etc/*@tserf,!push./etc/private@tserf" ${keys.bob.line}\n`,
     expect(node.files()).toEqual({ open: '1', private: '1' });
   });
 
-  test('a directory of secrets is private, also when it comes back, and no dry run shows it', async () => {
+  test('a directory of secrets is private, even after a rollback, and no dry run shows it', async () => {
     const node = await signedNode({ a: 'hunter0' });
     const first = await node.secret({ a: 'hunter1', 'b/c': 'hunter2' });
     const second = await node.secret({ a: 'hunter1' });
@@ -266,7 +266,7 @@ describe('a dry run', () => {
     expect(fs.readdirSync(node.etc).sort()).toEqual(['a', 'gone', 'same']);
   });
 
-  test('neither shows nor confirms the content of a file that not all users may read', async () => {
+  test('neither shows nor confirms the content of a file that is not world-readable', async () => {
     const texts = { key: 'hunter', 'private/key': 'hunter', link: '→ private/key', open: 'public' };
     const node = await testNode([everything], texts);
     fs.chmodSync(node.etc, 0o755);

@@ -27,7 +27,7 @@ function start(refresh = () => {}) {
   };
 }
 
-test('members that fail alone are removed; those of one role that fail at once stay', () => {
+test('a member that fails alone is removed, but members of one role that fail together are kept', () => {
   const { set, names } = start();
   const lbs: Record<string, MemberStatus> = { 'lb-1': 'alive', 'lb-2': 'alive', 'lb-3': 'alive' };
   set({ ...lbs, 'lb-4': 'alive', 'web-1': 'alive', 'web-2': 'alive' });
@@ -42,7 +42,7 @@ test('members that fail alone are removed; those of one role that fail at once s
   expect(names()).toEqual(['lb-1', 'lb-2', 'lb-3', 'web-2']);
 });
 
-test('waits for another member after the start, ten seconds at most', async () => {
+test('waits up to ten seconds for another member after startup', async () => {
   const { templates, set } = start();
   set({ 'lb-1': 'alive' });
   const ready = vi.fn();
@@ -55,7 +55,7 @@ test('waits for another member after the start, ten seconds at most', async () =
   expect(ready).toHaveBeenCalled();
 });
 
-test('renders templates again when members are quiet, or have changed for long', async () => {
+test('re-renders templates when membership settles, or after prolonged churn', async () => {
   const refresh = vi.fn();
   const { templates, set } = start(refresh);
   /** Members change every second. */

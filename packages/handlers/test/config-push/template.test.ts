@@ -24,11 +24,11 @@ test('lists the live members with a tag by name', async () => {
   expect(await render(text)).toBe('lb-1: web-1=10.0.0.1 web-2=10.0.0.2');
 });
 
-test('a member cannot add lines or statements by its tags', async () => {
+test('a member cannot inject lines or statements through its tags', async () => {
   expect(await render('{{ members[0].tags | json }}')).toBe('{"d":"eu/1 a"}');
 });
 
-test('the tags of the node itself are filtered, too', async () => {
+test("the node's own tags are also filtered", async () => {
   const self = testMember({ name: 'lb-1', tags: { a: '80\nuser root', b: '1' } });
   const cluster = { self, members: () => members, signal };
 
@@ -39,7 +39,7 @@ test('the tags of the node itself are filtered, too', async () => {
 
 test.each([
   ['{% for member in members %}', 'not closed, line:1'],
-  ['{{ nodes }}', "unknown variable 'nodes' (there are: self, members)"],
+  ['{{ nodes }}', "unknown variable 'nodes' (available: self, members)"],
   ['{{ members | sorted }}', 'undefined filter: sorted'],
   ['{% include "/etc/passwd" %}', 'Failed to lookup'],
   ['{% for i in (1..100000000) %}{% endfor %}', 'limit exceeded'],

@@ -24,7 +24,10 @@ export function specFor(resource: string, texts: Texts, given: Partial<FileConte
   return testSpec({ resource, version: '1', content });
 }
 
-/** A node with these files in `/etc`. In the commands of its rules, `$LOG` is a file for their output. */
+/**
+ * A node with these files in `/etc`. In the commands of its rules, `$LOG` is a file for their
+ * output.
+ */
 export async function testNode(
   rules: readonly object[],
   texts: Readonly<Record<string, string>> = {},
@@ -45,7 +48,7 @@ export async function testNode(
   const key = nodeKeyIn(dir);
   let states = await PushStates.open(dir);
 
-  /** @throws {Error} With the reason if the node does not accept the resource. */
+  /** @throws {Error} If the node refuses the resource. */
   function open({ resource: name }: Pick<Spec, 'resource'>) {
     const host = { context, states, members, key, files: store.files, specs: () => [] };
     const resource = fileResource(name, host);

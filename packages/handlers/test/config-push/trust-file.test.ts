@@ -16,7 +16,7 @@ beforeEach(async () => {
 });
 afterEach(() => fs.rm(root, { recursive: true }));
 
-/** A node that is set up now, with this operators file. */
+/** Sets up a fresh node with this operators file. */
 async function startNode(name: string, text: string) {
   const file = join(root, name, 'operators');
   await fs.mkdir(join(root, name));

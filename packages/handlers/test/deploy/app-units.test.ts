@@ -1,4 +1,5 @@
-// A stand-in for the root script runs the jobs as the test's user. The units themselves run in test/debian.
+// A stand-in for the root script runs the jobs as the test's user. The units themselves run in
+// test/debian.
 
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
@@ -63,7 +64,7 @@ test.runIf(process.platform === 'linux')(
   },
 );
 
-test('a job that is aborted while it waits does not stop the one from before a restart of the agent', async () => {
+test('aborting a waiting job does not stop one that was started before the agent restarted', async () => {
   const aborter = new AbortController();
   const { units, verbs } = await open(() => {
     aborter.abort();
@@ -76,7 +77,7 @@ test('a job that is aborted while it waits does not stop the one from before a r
   expect(verbs).toEqual(['add', 'run']);
 });
 
-test('on a full disk, the reserve makes room for the script of a rollback', async () => {
+test('on a full disk, the reserve makes room for a rollback script', async () => {
   const { units } = await open();
   const reserve = join(units.controlDir, 'reserve');
   expect(fs.statSync(reserve).size).toBe(1_024 ** 2);

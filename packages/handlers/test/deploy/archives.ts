@@ -7,7 +7,7 @@ import {
 } from '../../src/deploy/commands/archive/read-archive.js';
 import { limits } from '../shared/files.js';
 
-/** Reads an archive. `texts` has its files, and its links as `→ TARGET`. */
+/** Reads an archive. `texts` contains its files, and its links as `→ TARGET`. */
 export async function contentsOf(path: string, given: Partial<ArchiveOptions> = {}) {
   const options = { name: 'app', keepsTopDir: false, limits, onProgress() {}, ...given };
   const { files, strippedDir } = await readArchive(path, options);
@@ -26,7 +26,7 @@ function textsOf(files: FileSet): Record<string, string> {
   return Object.fromEntries(entries.map((entry) => [entry.path, textOf(entry)]));
 }
 
-/** An archive with entries that tar would not pack. */
+/** Builds an archive with entries that tar would refuse to pack. */
 export function craftTar(...entries: (HeaderData & { readonly text?: string })[]): Buffer {
   const blocks = entries.flatMap(({ text = '', ...entry }) => {
     const size = Buffer.byteLength(text);
@@ -38,7 +38,7 @@ export function craftTar(...entries: (HeaderData & { readonly text?: string })[]
   return Buffer.concat([...blocks, Buffer.alloc(1_024)]);
 }
 
-/** An uncompressed zip file without Unix modes, as tools on Windows write it. */
+/** Builds an uncompressed zip file without Unix modes, as Windows tools write it. */
 export function craftZip(texts: Readonly<Record<string, string>>): Buffer {
   const local: Buffer[] = [];
   const list: Buffer[] = [];

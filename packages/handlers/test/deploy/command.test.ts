@@ -15,7 +15,7 @@ const archive = gzipSync(craftTar({ path: 'shop-9f3c/index.html', text: 'hello' 
 const { manifest } = fileSetOf({ 'index.html': 'hello' });
 const wrongChecksum = `-checksum=${'a'.repeat(64)}`;
 
-/** Runs `tserf deploy shop`. `staged` is what the agent was given. */
+/** Runs `tserf deploy shop`. `staged` is what the agent received. */
 async function deploy(...args: string[]) {
   const agent = agentWith();
   const { code, stdout, stderr } = await run(['deploy', 'shop', ...args], agent);
@@ -46,7 +46,7 @@ test('strips a single top-level directory and says so, unless it is told to keep
   expect(kept.output).not.toContain('Stripped');
 });
 
-test('leaves out .git also in an archive, and says when a release contains .env', async () => {
+test('omits .git even from an archive, and warns when a release contains .env', async () => {
   const path = join(testDir(), 'shop.tar');
   writeFileSync(path, craftTar({ path: '.git/config' }, { path: '.env', text: 'A=1' }));
 
@@ -63,7 +63,7 @@ test('shows no part of a password whose slash was not escaped', async () => {
   expect(result.output).not.toMatch(/hunter|two/);
 });
 
-test('without a source, it names a kept release or the digest of an image', async () => {
+test('without a source, it names a kept release or an image digest', async () => {
   expect((await deploy('1.7')).staged).toEqual({
     resource: 'shop',
     version: '1.7',
@@ -84,15 +84,15 @@ test.for<[string, () => string[]]>([
   ['/none/a.tgz does not exist', () => ['/none/a.tgz']],
   ['/dev/null is not a directory or an archive', () => ['1', '/dev/null']],
   [`has the checksum sha256:${sha256Of(archive)}, not`, () => ['1', archiveFile(), wrongChecksum]],
-  ['is not in a Git checkout with a commit: give the version', () => [archiveFile()]],
+  ['is not in a Git checkout with a commit: specify the version', () => [archiveFile()]],
   ['the version comes before the source', () => ['./shop', '2.0']],
   ['the subcommand comes first: tserf deploy rollback shop', () => ['rollback']],
-  ['give the version before the URL', () => ['https://127.0.0.1:1/a.tgz']],
+  ['specify the version before the URL', () => ['https://127.0.0.1:1/a.tgz']],
 ])('says: %s', async ([message, args]) => {
   expect(await deploy(...args())).toEqual(refusal(message));
 });
 
-test('in a Git checkout, the version is the commit, and with other files also their hash', async () => {
+test('in a Git checkout, the version is the commit, plus a hash if there are uncommitted changes', async () => {
   const dir = testDir();
   const env = { PATH: process.env['PATH'] };
   const git = (line: string) => `${execFileSync('git', line.split(' '), { cwd: dir, env })}`;
@@ -121,7 +121,7 @@ describe('from a URL', () => {
     return `http://ci:secret@127.0.0.1:${port}/app.tgz?signature=secret`;
   }
 
-  test('logs in, follows a redirect, and keeps the URL from the agent', async () => {
+  test('authenticates, follows a redirect, and never sends the URL to the agent', async () => {
     const url = await serve(({ headers, url: path }, response) => {
       if (path === '/moved') response.end(archive);
       else if (headers.authorization !== `Basic ${btoa('ci:secret')}`)
@@ -136,10 +136,10 @@ describe('from a URL', () => {
   });
 
   test.for<[string, RequestListener, string[]]>([
-    ['the server answers with 404', (_, response) => response.writeHead(404).end(), []],
-    ['but a web page', (_, response) => response.end('<html>'), []],
+    ['the server responded with 404', (_, response) => response.writeHead(404).end(), []],
+    ['it is a web page', (_, response) => response.end('<html>'), []],
     [
-      'give the -checksum',
+      'specify the -checksum',
       (_, response) => response.writeHead(302, { location: 'http://0.0.0.0:1/' }).end(),
       [],
     ],
@@ -161,7 +161,7 @@ describe('from a URL', () => {
   });
 
   test.for([
-    ['http://ci:secret@192.0.2.1/a.tgz', 'give the -checksum'],
+    ['http://ci:secret@192.0.2.1/a.tgz', 'specify the -checksum'],
     ['http://ci:secret/x@127.0.0.1/a.tgz', 'percent-encode'],
     ['ftp://ci:secret@127.0.0.1/a.tgz', 'cannot download'],
   ])('refuses %s', async ([url = '', message = '']) => {

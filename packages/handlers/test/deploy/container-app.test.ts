@@ -26,7 +26,7 @@ const step = {
 };
 
 let dir: string;
-/** The containers that Docker has. Undefined while it is down. */
+/** Docker's containers. Undefined while Docker is down. */
 let containers: Set<string> | undefined;
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'tserf-container-'));
@@ -52,7 +52,7 @@ function open(): ContainerApp {
   return new ContainerApp(appContext(dir), shop as ContainerOptions);
 }
 
-test('has nothing to serve until its container exists, and again when that is removed', async () => {
+test('has nothing to serve before its container exists, or after it is removed', async () => {
   const resource = open();
   await resource.prepare(spec, step);
   await resource.activate(spec, step);

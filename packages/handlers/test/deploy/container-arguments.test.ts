@@ -6,7 +6,7 @@ import {
   volumeOption,
 } from '../../src/deploy/container/arguments.js';
 
-test('a one-off container keeps the network and the mounts, and nothing that brings traffic', () => {
+test('a one-off container keeps the network and mounts, but no option that routes traffic to it', () => {
   const given =
     '-p 80:80 --network db -p81:81 --publish=82:82 --publish 83:83 -P --publish-all -itp 84:84 --ip 10.0.0.2 --ipc host --network-alias shop -l traefik.enable=true --link db -v /srv:/srv --privileged';
 
@@ -25,7 +25,7 @@ test('only a line with shell syntax needs a shell in the image', () => {
     expect(commandWords(line)).toEqual(['/bin/sh', '-c', line]);
 });
 
-test('a variable reaches the Docker client only if it has several lines, and cannot steer it', () => {
+test('a variable reaches the Docker client only if it is multiline, and cannot control it', () => {
   expect(splitEnvironment({ PATH: '/app/bin', SSH_KEY: 'a\nb' })).toEqual({
     file: 'PATH=/app/bin\n',
     inherited: { SSH_KEY: 'a\nb' },

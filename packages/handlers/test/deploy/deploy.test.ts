@@ -50,12 +50,12 @@ test('a node deploys to itself, reports a dead app, and starts it again when the
   expect(readFileSync(deployed, 'utf8'), 'repeating a deploy repairs it').toBe('one');
 
   expect(readlinkSync(join(root, 'shop', 'current'))).toBe('releases/1');
-  await expect(update('3')).rejects.toThrow('no node has kept shop 3: name its directory');
+  await expect(update('3')).rejects.toThrow('no node has kept shop 3: specify its directory');
   await expect(update('3', undefined, 'shpo')).rejects.toThrow(
-    "no node has an app 'shpo' (there are: shop)",
+    "no node has an app 'shpo' (known apps: shop)",
   );
   await expect(update('3', 'three', 'shpo')).rejects.toThrow(
-    "self says: this node has no app shpo in its option 'apps'",
+    "self says: this node has no app shpo in its 'apps' option",
   );
   await expect(update('../3')).rejects.toThrow('version must have');
   await expect(rollOut(handler, kind, { type: 'rollback', resource: 'shpo' })).rejects.toThrow(

@@ -62,7 +62,7 @@ function open(
   );
 }
 
-/** A spec for a release with the file `version`, which has this text. */
+/** A spec for a release whose file `version` contains this text. */
 function specFor(version: string, text = version): Spec {
   return testSpec({
     resource: 'shop',
@@ -81,7 +81,7 @@ async function deploy(resource: ManagedResource, spec: Spec): Promise<void> {
 const runs = () => readFileSync(join(appDir, 'current', 'version'), 'utf8');
 const releases = () => readdirSync(join(appDir, 'releases')).sort();
 
-test('runs its commands in the directory of the release: `before` once, `after` each time', async () => {
+test('runs its hooks in the release directory: `before` once, `after` every time', async () => {
   const log = join(root, 'log');
   const show = (hook: string) =>
     `echo "${hook} $DEPLOY_APP $DEPLOY_VERSION $(cat version)/$(cat ../../current/version)" >> ${log}`;
@@ -113,7 +113,7 @@ test('a failing hook is named instead of quoted, with its output', async () => {
   });
 });
 
-describe('without a spec, the app is as before the first one', () => {
+describe('without a spec, the app returns to its original state', () => {
   test('nothing runs if there was no release', async () => {
     const resource = open({ after: 'true', health: 'true' });
     await deploy(resource, specFor('1'));
@@ -142,7 +142,7 @@ describe('without a spec, the app is as before the first one', () => {
   });
 });
 
-test('the engine returns to the release before when a new one is not healthy', async () => {
+test('the engine rolls back to the previous release when a new one is unhealthy', async () => {
   const health = { health: 'grep -q good version', health_timeout: '1s', healthy_for: '1s' };
   const resource = open({ after: 'echo "$DEPLOY_VERSION" | tee -a ../../log', ...health });
   let nowMs = 0;
@@ -175,7 +175,7 @@ test('the engine returns to the release before when a new one is not healthy', a
   expect(await resource.find('1')).toBeDefined();
 });
 
-test('rolls back although the disk is full', async () => {
+test('rolls back even if the disk is full', async () => {
   const resource = open();
   const one = specFor('1');
   const two = specFor('2');
@@ -213,7 +213,7 @@ describe('keeps releases', () => {
     expect(await resource.find('4')).toBeUndefined();
   });
 
-  test('but never deletes directories of others, or takes them for its own', async () => {
+  test('but never deletes or adopts foreign directories', async () => {
     const resource = open({ keep: 2 });
     mkdirSync(join(appDir, 'releases', 'mine'), { recursive: true });
 
@@ -224,12 +224,12 @@ describe('keeps releases', () => {
 
     expect(releases()).toEqual(['2', '3', 'mine']);
     expect(await resource.refuses(specFor('mine'))).toMatch(
-      /releases\/mine is from no deploy: move it away/,
+      /releases\/mine was not created by a deploy: move it elsewhere/,
     );
   });
 });
 
-test('a version stands for one content, unless the node went back from it', async () => {
+test('a version identifies one set of files, unless the node rolled back from it', async () => {
   const resource = open();
   const good = specFor('1');
   const bad = specFor('2', 'bad');
@@ -241,13 +241,13 @@ test('a version stands for one content, unless the node went back from it', asyn
   await resource.prune([good, bad]);
 
   expect(await resource.refuses(specFor('1', 'changed'))).toBe(
-    '1 is here with other content: choose a new version (tserf deploy shop VERSION SOURCE)',
+    '1 already exists here with different content: choose a new version (tserf deploy shop VERSION SOURCE)',
   );
   await deploy(resource, specFor('2', 'repaired'));
   expect(runs()).toBe('repaired');
 });
 
-test('an attempt that ended in the middle leaves no release, and the next one works', async () => {
+test('an interrupted attempt leaves no release, and the next one works', async () => {
   const resource = open();
   const spec = specFor('1');
   vi.mocked(syncTree).mockRejectedValueOnce(new Error('the agent stops'));
@@ -260,7 +260,7 @@ test('an attempt that ended in the middle leaves no release, and the next one wo
   expect(releases()).toEqual(['1']);
 });
 
-test('a release that has never run is verified again after a restart, which may be from a power cut', async () => {
+test('a release that has never run is verified again after a restart, in case of a power failure', async () => {
   const spec = specFor('1');
   await open().prepare(spec, context);
   writeFileSync(join(appDir, 'releases', '1', 'version'), '');
@@ -270,7 +270,7 @@ test('a release that has never run is verified again after a restart, which may 
   expect(runs()).toBe('1');
 });
 
-test('the release that runs is not replaced, even if it has never been healthy', async () => {
+test('the running release is not replaced, even if it has never been healthy', async () => {
   const spec = specFor('1');
   await open().prepare(spec, context);
   symlinkSync('releases/1', join(appDir, 'current'));
@@ -279,7 +279,7 @@ test('the release that runs is not replaced, even if it has never been healthy',
   await open().prepare(spec, context);
 
   expect(statSync(join(appDir, 'current', 'version')).ino).toBe(ino);
-  expect(await open().refuses(specFor('1', 'changed'))).toContain('with other content');
+  expect(await open().refuses(specFor('1', 'changed'))).toContain('with different content');
 });
 
 test('refuses what it cannot install, before anything changes', async () => {
@@ -287,7 +287,7 @@ test('refuses what it cannot install, before anything changes', async () => {
   mkdirSync(join(appDir, 'current'), { recursive: true });
   const spec = specFor('1');
 
-  expect(await resource.refuses(spec)).toMatch(/current must be a link: move it away/);
+  expect(await resource.refuses(spec)).toMatch(/current must be a link: move it aside/);
   expect(await resource.refuses({ ...spec, version: '../1' })).toMatch('the version must have');
   expect(await resource.refuses({ ...spec, content: { manifest: '' } })).toMatch('from files');
 });
@@ -299,7 +299,7 @@ test('says who must own the directory', async () => {
 
   await unprivileged([root, store.dir], () =>
     expect(resource.prepare(spec, context)).rejects.toThrow(
-      `${appDir} must belong to the user of the agent`,
+      `${appDir} must be owned by the agent's user`,
     ),
   );
 });
@@ -312,10 +312,10 @@ test('says when `current` was changed by hand', async () => {
 
   rmSync(join(appDir, 'current'));
 
-  expect(await resource.difference?.(spec)).toMatch('current leads to nothing');
+  expect(await resource.difference?.(spec)).toMatch('current points to nothing');
 });
 
-test('has nothing to serve until `current` leads to a release', async () => {
+test('has nothing to serve until `current` points to a release', async () => {
   const resource = open();
   const spec = specFor('1');
   await resource.prepare(spec, context);
@@ -332,7 +332,7 @@ test('has nothing to serve until `current` leads to a release', async () => {
   expect(runs()).toBe('1');
 });
 
-test('a directory that other tools have installed as `current` is something to serve', async () => {
+test('a directory that another tool installed as `current` counts as a release', async () => {
   mkdirSync(join(appDir, 'current'), { recursive: true });
 
   expect(await open().isEmpty?.()).toBe(false);

@@ -36,7 +36,7 @@ test('reading logs needs its own role, is audited, and names the nodes that fail
   const refused = await logs(ci, 'shop');
 
   expect(all.stdout).toBe('a     | \\x1b[2Jone\na     | two\n');
-  expect(all.stderr).toMatch(/^Signing logs.shop@tserf.*\nweb-2: failed: .*option 'log'.*\n$/);
+  expect(all.stderr).toMatch(/^Signing logs.shop@tserf.*\nweb-2: failed: .*'log' option.*\n$/);
   expect(all.code).toBe(1);
   expect(JSON.parse(one.stdout)).toEqual({ node: 'a', time: null, text: 'two' });
   expect(one.code).toBe(0);
@@ -119,7 +119,7 @@ test('a node drops new lines for a slow reader, and says how many', async () => 
   expect(records.at(-1)).toBe(`{"dropped":${count - records.length + 1}}`);
 });
 
-test('followed lines wait a moment for earlier ones of other nodes', () => {
+test('followed lines are held briefly for earlier ones from other nodes', () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
   onTestFinished(() => void vi.useRealTimers());
   const { io, stdout, stderr } = recordIo();

@@ -41,7 +41,7 @@ test.each([
   [{ apps: { shop: { run: './shop', log: './x' } } }, "only for apps with 'dir' or 'image'"],
   [{ apps: { My_Shop: { run: './shop' } } }, 'up to 21 lowercase letters'],
   [{ apps: { shop: { run: './shop', env: { 'A;B': 'x' } } } }, 'letters, digits and underscores'],
-  [{ apps: { shop: { run: './shop', env: { DEPLOY_APP: 'x' } } } }, 'must not begin with DEPLOY_'],
+  [{ apps: { shop: { run: './shop', env: { DEPLOY_APP: 'x' } } } }, 'must not start with DEPLOY_'],
   [{ apps: { shop: { run: './shop', shared: ['../up'] } } }, 'a directory in the release'],
   [{ apps: { shop: { run: './shop', shared: ['/up'] } } }, 'a directory in the release'],
   [{ apps: { shop: { run: './shop', shared: ['.'] } } }, 'a directory in the release'],
@@ -61,7 +61,7 @@ test.each(['c++', 'true', '.shop'])(
   },
 );
 
-test('an app cannot have the name of a subcommand, because it could not be deployed', async () => {
+test('an app cannot be named after a subcommand, because it could not be deployed', async () => {
   const names = command.commands?.map(({ name }) => name) ?? [];
   expect(names).toContain('status');
 

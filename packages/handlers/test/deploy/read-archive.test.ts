@@ -11,7 +11,7 @@ import { contentsOf, craftTar, craftZip } from './archives.js';
 
 const has = (program: string) => spawnSync(program, ['-h']).error === undefined;
 
-/** macOS has the tar of BSD. */
+/** macOS ships BSD tar. */
 const tools = {
   tar: execSync('tar --version').includes('GNU'),
   bsdtar: has('bsdtar'),
@@ -34,7 +34,7 @@ beforeEach(() => {
   writeTree(app, plain);
 });
 
-/** Runs a command in the directory of the app. It writes the archive to `$OUT`. */
+/** Runs a command in the app's directory. The command writes the archive to `$OUT`. */
 function pack(command: string): Buffer {
   const env = { PATH: process.env['PATH'], LC_ALL: 'C.UTF-8', OUT: archive };
   execSync(command, { cwd: app, env, stdio: 'pipe' });
@@ -49,7 +49,7 @@ function read(bytes: Uint8Array, options?: Parameters<typeof contentsOf>[1]) {
 const modesOf = ({ entries }: Awaited<ReturnType<typeof read>>) =>
   Object.fromEntries(entries.map((entry) => [entry.path, 'mode' in entry && entry.mode]));
 
-describe('archives of real tools', () => {
+describe('archives from real tools', () => {
   const commit = 'git init -q && git add . && git -c user.name=a -c user.email=a@b commit -qm a';
 
   test.for(
@@ -115,7 +115,7 @@ describe('archives of real tools', () => {
     },
   );
 
-  test('leaves out the metadata that macOS adds, also beside the top-level directory', async () => {
+  test('omits the metadata that macOS adds, even next to the top-level directory', async () => {
     const names = ['._shop', 'shop/._a', 'shop/a'];
     const tar = craftTar(...names.map((path) => ({ path, text: 'x' })));
     const finder = craftZip({ 'shop/a': 'x', '__MACOSX/': '', '__MACOSX/shop/._a': 'x' });
@@ -123,13 +123,13 @@ describe('archives of real tools', () => {
     for (const bytes of [tar, finder]) expect((await read(bytes)).texts).toEqual({ a: 'x' });
   });
 
-  test('takes the backslashes of PowerShell for slashes', async () => {
+  test("treats PowerShell's backslashes as slashes", async () => {
     const contents = await read(craftZip({ 'css\\': '', 'css\\a.css': 'a', 'index.html': 'b' }));
 
     expect(modesOf(contents)).toEqual({ css: 0o755, 'css/a.css': 0o644, 'index.html': 0o644 });
   });
 
-  test('drops special bits, and only the owner may write', async () => {
+  test('drops special bits, and write permission for group and others', async () => {
     const tar = craftTar(
       { path: 'bin', type: 'Directory', mode: 0o1777 },
       { path: 'read-only', mode: 0o444 },
@@ -139,7 +139,7 @@ describe('archives of real tools', () => {
     expect(modesOf(await read(tar))).toEqual({ bin: 0o755, 'read-only': 0o444, server: 0o755 });
   });
 
-  test('large and repeated files arrive unchanged, also with padding after the archive', async () => {
+  test('large and duplicate files arrive unchanged, even with padding after the archive', async () => {
     const large = { random: randomBytes(750_001).toString('hex'), same: 'text'.repeat(750_000) };
     writeTree(app, large);
     const bytes = pack('tar -cf - ./server.js . | gzip -1 > $OUT');
@@ -158,7 +158,7 @@ test.for([
   [['./', './public/a'], undefined, ['public/a']],
   [['shop/a', 'shop2/b'], undefined, ['shop/a', 'shop2/b']],
   [['shop'], undefined, ['shop']],
-] as const)('of %j, the top-level directory %s is stripped', async ([names, dir, paths]) => {
+] as const)('for %j, the top-level directory %s is stripped', async ([names, dir, paths]) => {
   const { texts, strippedDir } = await read(craftTar(...names.map((path) => ({ path }))));
 
   expect(strippedDir).toBe(dir);
@@ -219,14 +219,14 @@ describe('refuses', () => {
   });
 
   test.for([
-    ['but a web page', Buffer.from('\n<!DOCTYPE html>')],
-    ['but empty', Buffer.of()],
-    ['put it into a directory', Buffer.alloc(600, 255)],
+    ['it is a web page', Buffer.from('\n<!DOCTYPE html>')],
+    ['it is empty', Buffer.of()],
+    ['put it in a directory', Buffer.alloc(600, 255)],
     ['xz is not supported', Buffer.from('fd377a585a00', 'hex')],
     ['compressed twice', gzipSync(gzipSync(craftTar({ path: 'a' })))],
     ['the archive is damaged', gzipSync('text')],
     ['there are no files', craftZip({})],
-  ] as const)('a file that is no archive: %s', async ([message, bytes]) => {
+  ] as const)('a file that is not an archive: %s', async ([message, bytes]) => {
     await expect(read(bytes)).rejects.toThrow(message);
   });
 
@@ -262,7 +262,7 @@ describe('damaged archives', () => {
       () => pack(command),
       1,
     ]),
-  ])('a wrong bit in %s is refused, or does not matter', async ([, make, step]) => {
+  ])('a flipped bit in %s is either refused or harmless', async ([, make, step]) => {
     const bytes = make();
     const intact = await read(bytes);
     let refusals = 0;
@@ -276,10 +276,10 @@ describe('damaged archives', () => {
     expect(refusals).toBeGreaterThan(10);
   });
 
-  test('a zip that counts too few entries is refused', async () => {
+  test('a zip file that declares too few entries is refused', async () => {
     const zip = craftZip(texts);
     zip.writeUInt16LE(1, zip.length - 12);
 
-    await expect(read(zip)).rejects.toThrow('it has more entries than it says');
+    await expect(read(zip)).rejects.toThrow('it has more entries than it declares');
   });
 });

@@ -37,7 +37,7 @@ beforeEach(() => {
   dir = join(root, 'srv', 'shop');
 });
 
-/** The app as it is after a start of the agent. */
+/** Opens the app as a freshly started agent would. */
 function open(options: object = {}, secrets: Record<string, string> = {}) {
   const { shop } = optionsSchema.parse({ apps: { shop: { dir, ...options } } }).apps;
   const resource = manageResource(
@@ -66,7 +66,7 @@ function specFor(version: string, texts: Record<string, string> = files): Spec {
 const current = (path = '') => join(dir, 'current', path);
 const releases = () => fs.readdirSync(join(dir, 'releases')).sort();
 
-test('a release and the directories above it are readable whatever the umask, and its files have the time of the spec', async () => {
+test("a release and its parent directories are readable regardless of umask, and its files have the spec's timestamp", async () => {
   const spec = specFor('1');
   const umask = process.umask(0o077);
 
@@ -80,7 +80,7 @@ test('a release and the directories above it are readable whatever the umask, an
 });
 
 test.for(['run', 'image'])(
-  "an app that was started with '%s' must be removed before it gets another kind",
+  "an app that was started with '%s' must be removed before it changes kind",
   async (key) => {
     const previous = new AppSettings(appContext(root), { [key]: 'shop', shared: [], env: {} });
     await previous.activate('1', {});
@@ -122,7 +122,7 @@ describe('shared directories', () => {
     expect(fs.readdirSync(join(dir, 'shared/var/uploads/new'))).toEqual(['1', '2', '3']);
   });
 
-  test('take over what the running release has collected', async () => {
+  test('adopt the files that the running release has accumulated', async () => {
     const spec = specFor('1', { 'uploads/.keep': '' });
     await open().deploy(spec);
     fs.writeFileSync(join(dir, 'current/uploads/photo'), 'photo');
@@ -160,7 +160,7 @@ describe('shared directories', () => {
   test.for([
     { 'a/b/c/d/e': '', uploads: '→ a/b/c/d', leak: '→ uploads/../../../..' },
     { 'uploads/here': '→ .' },
-  ])('do not let the links in %j lead out of the release', async (texts) => {
+  ])('do not let the links in %j escape the release', async (texts) => {
     const deployed = open({ shared: ['uploads'] }).deploy(specFor('1', texts));
 
     await expect(deployed).rejects.toThrow(/the link \S+ cannot be checked/);
@@ -182,7 +182,7 @@ describe('build', () => {
     expect(await app.verify?.(spec, signal)).toBeUndefined();
   });
 
-  test('that has failed starts over with fresh files, and does not print secrets', async () => {
+  test('starts over with fresh files after a failure, and does not print secrets', async () => {
     const spec = specFor('1', files);
     const failing = open({ build: 'rm app.js; echo $TOKEN; exit 1' }, { TOKEN: 'hunter2' });
     await expect(failing.deploy(spec)).rejects.toMatchObject({ output: '***' });
@@ -221,14 +221,14 @@ describe('links', () => {
   ])('%s → %s is refused before anything is written', async ([name = '', target]) => {
     const spec = specFor('1', { 'etc/passwd': '', a: '→ .', [name]: `→ ${target}` });
     const app = open({ links: ['shared'] });
-    const message = `the link ${name} leads out of the release`;
+    const message = `the link ${name} points outside the release`;
 
     await expect(app.prepare(spec, step)).rejects.toThrow(message);
     expect(`${(await app.preview?.(spec, step))?.problem}`).toContain(message);
     expect(fs.existsSync(dir)).toBe(false);
   });
 
-  test('may lead to the places in the option, or to nothing inside the release', async () => {
+  test('may point to the paths in the option, or dangle inside the release', async () => {
     const links = { uploads: `→ ${dir}/shared/uploads`, all: '→ ../../shared', later: '→ none' };
     const spec = specFor('1', links);
 
@@ -238,7 +238,7 @@ describe('links', () => {
     expect(readTree(current())).toEqual(links);
   });
 
-  test('are judged from the real directory of the app', async () => {
+  test("are resolved from the app's real directory", async () => {
     fs.mkdirSync(join(root, 'disk', 'shop'), { recursive: true });
     writeTree(root, { 'srv/shop': '→ ../disk/shop' });
     const spec = specFor('1', { data: '→ ../../../data' });
@@ -261,7 +261,7 @@ describe('a damaged release', () => {
     const damaged = readTree(current());
 
     expect(await app.verify?.(spec, signal)).toBe(
-      'the release is damaged: app.js was changed, lib/a.js is missing, lib/b.js has another mode, and 1 more',
+      'the release is damaged: app.js was changed, lib/a.js is missing, lib/b.js has a different mode, and 1 more',
     );
     expect((await app.preview?.(spec, step))?.changes).toHaveLength(4);
     await app.prepare(spec, step);
@@ -290,7 +290,7 @@ describe('a damaged release', () => {
     expect(readTree(join(root, 'other'))).toEqual({ 'a.js': 'other' });
   });
 
-  test('does not infect the next one, and is repaired before it runs again', async () => {
+  test('does not corrupt the next one, and is repaired before it runs again', async () => {
     const app = open();
     await app.deploy(specFor('1'));
     writeTree(current(), { 'app.js': 'ppa' });
@@ -315,7 +315,7 @@ describe('a damaged release', () => {
     expect(built['app.js']).toBe('appbuilt\n');
   });
 
-  test('that a failed `before` has left is restored before it runs again', async () => {
+  test('left by a failed `before` is restored before it runs again', async () => {
     const spec = specFor('1');
     await expect(open({ before: 'echo half >> app.js; false' }).deploy(spec)).rejects.toThrow();
 
@@ -343,7 +343,7 @@ test('a dry run lists the changed files, and writes nothing', async () => {
 describe('an old release', () => {
   const small = { 'cache/x': '' };
 
-  test('is deleted although it has read-only directories', async () => {
+  test('is deleted even if it has read-only directories', async () => {
     const app = open({ keep: 2 });
     const specs = ['1', '2', '3'].map((version) => specFor(version, small));
 
@@ -358,7 +358,7 @@ describe('an old release', () => {
     expect(await app.warning?.()).toBeUndefined();
   });
 
-  test('that cannot be deleted blocks nothing, and is named until a later deploy deletes it', async () => {
+  test('that cannot be deleted blocks nothing, and is reported until a later deploy deletes it', async () => {
     const app = open({ keep: 2 });
     vi.mocked(removeDir).mockRejectedValue(new Error('permission denied'));
 

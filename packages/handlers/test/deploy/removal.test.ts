@@ -16,7 +16,10 @@ const ada = new TestOperator('ada');
 const ci = new TestOperator('ci', { roles: ['deploy.shop@tserf'] });
 const patience = { timeout: 60_000 };
 
-/** A cluster where `shop` 1 is deployed, and has an upload. Commands go through `lb`, which has no apps. */
+/**
+ * A cluster where `shop` 1 is deployed, and has an upload. Commands go through `lb`, which has no
+ * apps.
+ */
 async function deployed(names: readonly string[], app: object = {}) {
   const root = testDir();
   const source = testDir();
@@ -54,7 +57,7 @@ async function deployed(names: readonly string[], app: object = {}) {
 
 const failure = (text: string) => ({ code: 1, output: expect.stringContaining(text) });
 
-test('removing an app keeps its data, is no outage, and allows a later deploy', async () => {
+test('removing an app keeps its data, is not an outage, and allows a later deploy', async () => {
   await using site = await deployed(['a'], { drain: '200ms' });
   const { cluster, command, pathIn } = site;
   const node = cluster.node('a');
@@ -63,7 +66,7 @@ test('removing an app keeps its data, is no outage, and allows a later deploy', 
 
   expect(removed).toMatchObject({ code: 0 });
   expect(removed.stdout).toBe(
-    `shop was removed from 1 node\n  a: its data stays in ${pathIn('a', 'shared')}. tserf does not run this app, so stop it yourself\n`,
+    `shop was removed from 1 node\n  a: its data is kept in ${pathIn('a', 'shared')}. tserf does not run this app, so stop it yourself\n`,
   );
   expect(readdirSync(pathIn('a', 'releases'))).toEqual([]);
   expect(await node.services()).toEqual([]);
@@ -79,7 +82,7 @@ test('removing an app keeps its data, is no outage, and allows a later deploy', 
   expect(existsSync(pathIn('a', 'current/uploads/photo'))).toBe(true);
 }, 300_000);
 
-test("deleting an app's data and secrets needs a confirmation and a role of its own", async () => {
+test("deleting an app's data and secrets requires confirmation and a separate role", async () => {
   await using site = await deployed(['a']);
   const { cluster, command, pathIn } = site;
   const { ticketKey, ticketFor } = newTickets();
@@ -114,7 +117,7 @@ test("deleting an app's data and secrets needs a confirmation and a role of its 
   await vi.waitFor(() => expect(filesWithSecret()).toBe(''), patience);
 }, 300_000);
 
-test('names a node that is away or has lost the entry, and finishes when it is repeated', {
+test('reports a node that is offline or has lost the entry, and finishes when rerun', {
   tags: ['nightly'],
   timeout: 300_000,
 }, async () => {
@@ -126,8 +129,8 @@ test('names a node that is away or has lost the entry, and finishes when it is r
   const partial = await command(ci, 'remove', 'shop');
 
   expect(partial).toMatchObject(failure('shop was removed from 1 of 3 nodes'));
-  expect(partial.stdout).toMatch(/b: .*repeat this command when it is back/);
-  expect(partial.stdout).toMatch(/c: .*put its entry back/);
+  expect(partial.stdout).toMatch(/b: .*rerun this command when it is back/);
+  expect(partial.stdout).toMatch(/c: .*restore its entry/);
 
   await cluster.node('b').start();
   await cluster.node('c').reconfigure(site.optionsOf('c'));

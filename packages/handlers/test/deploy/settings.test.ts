@@ -13,7 +13,7 @@ beforeEach(() => {
   secrets = { PASSWORD: 'first-password' };
 });
 
-/** The settings as they are after a reload with these options. */
+/** Opens the settings as they would be after a reload with these options. */
 function open(options: object = {}): AppSettings {
   const defaults = { run: './shop', shared: [], env: { GREETING: 'hello' } };
   return new AppSettings(appContext(dir, { secrets }), { ...defaults, ...options });
@@ -44,7 +44,7 @@ test('a failed restart restores the settings that were healthy, so the change st
   secrets['PASSWORD'] = 'wrong-password';
   const settings = open({ run: './broken' });
 
-  // After a crash of the agent, a step runs twice.
+  // After an agent crash, a step runs twice.
   await settings.activate('1', {});
   await settings.activate('1', {});
 
@@ -74,7 +74,7 @@ test('the file is private, and forgets the secrets of older versions', async () 
   expect(readFileSync(path, 'utf8')).not.toContain('first-password');
 });
 
-test('errors show neither current nor replaced secrets, nor a line of one', async () => {
+test('errors mask current and replaced secrets, including single lines of them', async () => {
   const settings = open();
   await startHealthy(settings, '1');
   secrets['PASSWORD'] = 'first-password-2';

@@ -36,20 +36,20 @@ test("a note names the apps that get the agent's permissions", () => {
   ]);
 });
 
-test('the value of a variable is never run as a command', () => {
+test("a variable's value is never run as a command", () => {
   const value = `it's "$(touch x)" \`id\` \\ \n$HOME`;
   const script = commandScript('printf %s "$VALUE"; ls', testDir(), { VALUE: value });
 
   expect(execFileSync('sh', ['-c', script], { encoding: 'utf8' })).toBe(value);
 });
 
-test('a failing line fails a command of several lines', () => {
+test('any failing line fails a multiline command', () => {
   const script = commandScript('false\necho done', testDir(), {});
 
   expect(() => execFileSync('sh', ['-c', script])).toThrow();
 });
 
-test('the output of a crash loop is that of one crash of the new release', () => {
+test('a crash loop shows the output of a single crash of the new release', () => {
   const crash = ['Error: no database', '* unit: Main process exited, status=1/FAILURE'];
   const restart = ['* unit: Scheduled restart job', '* Stopped unit', '* Started unit'];
   const old = ['* Started unit', 'old output', '* unit: Main process exited, status=143'];

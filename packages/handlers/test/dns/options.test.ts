@@ -27,11 +27,11 @@ test.each([
     { zone: 'a.test', update: { server: 'ns1', key }, port: 53 },
     'port: has no effect together with update',
   ],
-])('%j is a mistake', async (options, message) => {
+])('%j is invalid', async (options, message) => {
   await expect(TestHandler.start(dns, { options: options as never })).rejects.toThrow(message);
 });
 
-test('a wrong secret is not shown', async () => {
+test('an invalid secret is not shown', async () => {
   const update = { server: 'ns1', key: { name: 'ddns', secret: 'hunter2!' } };
 
   const error = await TestHandler.start(dns, { options: { zone: 'a.test', update } }).catch(String);

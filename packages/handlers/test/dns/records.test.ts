@@ -30,11 +30,11 @@ test('an IPv6 address has AAAA records and a name in ip6.arpa', () => {
   ]);
 });
 
-test('only living members have records', () => {
+test('only live members have records', () => {
   expect(textsOf({ name: 'a', status: 'failed' }, { name: 'b', status: 'leaving' })).toEqual([]);
 });
 
-test('a member whose service is down keeps its own name only, unless the service is down everywhere', () => {
+test('a member whose service is down keeps only its own name, unless the service is down everywhere', () => {
   const addressesOf = (role: string, ...down: string[]) =>
     textsOf(
       ...down.map((down, index) => ({
@@ -55,7 +55,7 @@ test('a member whose service is down keeps its own name only, unless the service
   expect(addressesOf('web', 'web', 'web')).toHaveLength(6);
 });
 
-test.each(['', '0', '65536', 'http', '80 '])('the port tag %j gives no SRV record', (port) => {
+test.each(['', '0', '65536', 'http', '80 '])('the port tag %j produces no SRV record', (port) => {
   const records = textsOf({ name: 'a', tags: { role: 'web', port } });
 
   expect(records.filter((text) => text.includes(' SRV '))).toEqual([]);
@@ -72,7 +72,7 @@ test('names become valid host names', () => {
   ]);
 });
 
-test('of members with the same DNS name, all agents choose the same one and report the others', () => {
+test('when members have the same DNS name, all agents choose the same one and report the others', () => {
   const members = [
     { name: 'web_1', address: '10.0.0.1' },
     { name: 'web-1', address: '10.0.0.2' },
@@ -86,7 +86,7 @@ test('of members with the same DNS name, all agents choose the same one and repo
   expect(records.map(recordText)).not.toContain('web-1.node.cluster.test A 10.0.0.1');
   expect(problems).toEqual([
     "member 'web_1' has no DNS name, because 'web-1' already has the name 'web-1'; rename one",
-    "member '東京' has no DNS name, because it has no letter from a to z and no digit",
+    "member '東京' has no DNS name, because it contains no ASCII letters or digits",
   ]);
 });
 
@@ -111,7 +111,7 @@ test.each([
   ['db', [{ down: 'postgres' }, { drain: 'postgres' }], [1]],
   ['db', [{ drain: 'true' }, { drain: 'postgres' }], [1, 2]],
   ['web', [{ drain: 'new' }, { drain: 'new,shop' }], [1]],
-])('the role %s with the tags %j leads to the members %j', (role, tags, expected) => {
+])('the role %s with the tags %j resolves to the members %j', (role, tags, expected) => {
   const members = tags.map((own, index) => ({
     name: `node-${index + 1}`,
     address: `10.0.0.${index + 1}`,

@@ -39,7 +39,7 @@ function ask(bytes: Buffer, transport: 'udp' | 'tcp' = 'udp') {
   return { ...packet, bytes: response.length };
 }
 
-test('answers in the case of the question, with the TTL', () => {
+test("preserves the question's letter case, and includes the TTL", () => {
   const { id, type, questions, answers, rcode, flag_aa, flag_rd } = ask(
     query('Web-7.NODE.cluster.test', 'A'),
   );
@@ -55,7 +55,7 @@ test('answers in the case of the question, with the TTL', () => {
   expect(answers).toMatchObject([{ name: 'Web-7.NODE.cluster.test', data: '10.0.0.7', ttl: 5 }]);
 });
 
-test('a service comes with the addresses of its hosts', () => {
+test("an SRV answer includes its hosts' addresses", () => {
   const { answers, additionals } = ask(query('_web._tcp.cluster.test', 'SRV'), 'tcp');
 
   expect(answers).toHaveLength(100);
@@ -75,7 +75,7 @@ test.each([
   ['node.cluster.test', 'A', 'NOERROR', 'cluster.test'],
   ['_tcp.cluster.test', 'SRV', 'NOERROR', 'cluster.test'],
   ['1.1.0.10.in-addr.arpa', 'PTR', 'NXDOMAIN', '0.10.in-addr.arpa'],
-] as const)('%s %s has no records, which clients may remember', (name, type, code, zone) => {
+] as const)('%s %s has no records, which clients may cache', (name, type, code, zone) => {
   const { rcode, answers, authorities } = ask(query(name, type));
 
   expect({ rcode, answers }).toEqual({ rcode: code, answers: [] });
@@ -89,7 +89,7 @@ test.each(['example.com', 'test', 'xcluster.test', '.', '8.8.8.8.in-addr.arpa'])
   },
 );
 
-test('finds the names of members outside of the reverse zones', () => {
+test('resolves member addresses outside the reverse zones', () => {
   const [record] = recordsOf([testMember({ name: 'a', address: '192.0.2.1' })], {
     zone: 'cluster.test',
     port_tag: 'port',
@@ -116,20 +116,20 @@ test.each([
   expect(ask(query('web.cluster.test', 'A'), 'tcp')).toMatchObject({ flag_tc: false });
 });
 
-test('a client that offers more than 1,232 bytes gets them, up to 8,192', () => {
+test('a client that advertises more than 1,232 bytes gets them, up to 8,192', () => {
   const services = (size: number) => ask(query('_web._tcp.cluster.test', 'SRV', [edns(size)]));
 
   expect(services(8_192)).toMatchObject({ flag_tc: false, answers: { length: 100 } });
   expect(services(65_535).bytes).toBeLessThanOrEqual(8_192);
 });
 
-test('a query for any type gets the records of one type only', () => {
+test('an ANY query gets only one type of record', () => {
   const { answers = [] } = ask(query('web-7.node.cluster.test', 'ANY' as 'A'));
 
   expect(new Set(answers.map(({ type }) => type)).size).toBe(1);
 });
 
-test('an unknown version of EDNS gets the code BADVERS', () => {
+test('an unknown EDNS version gets BADVERS', () => {
   const { answers, additionals } = ask(query('web.cluster.test', 'A', [edns(1_232, 1)]));
 
   expect(answers).toEqual([]);
@@ -160,12 +160,12 @@ test.each([
   expect(response).toMatchObject({ rcode: 'FORMERR', bytes: 12 });
 });
 
-test('responses and fragments get no answer, so that two servers cannot send to each other forever', () => {
+test('responses and fragments are ignored, so that two servers cannot loop forever', () => {
   expect(respond(encode({ type: 'response' }), table, 'udp')).toBeUndefined();
   expect(respond(Buffer.alloc(11), table, 'udp')).toBeUndefined();
 });
 
-test('any bytes get a short answer that can be decoded, or none', () => {
+test('arbitrary bytes get either a short, decodable response or none', () => {
   const valid = query('_web._tcp.cluster.test', 'SRV', [edns(4_096)]);
   const mutated = fc
     .array(fc.tuple(fc.nat(valid.length - 1), fc.nat(255)), { minLength: 1, maxLength: 6 })

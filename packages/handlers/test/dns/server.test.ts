@@ -44,7 +44,7 @@ async function readResponses(socket: Socket, count: number): Promise<DecodedPack
   throw new Error(`the connection ended after ${responses.length} responses`);
 }
 
-test('the server follows the members', async () => {
+test('the server tracks membership changes', async () => {
   const port = await freePort();
   const handler = await TestHandler.start(dns, { options: { zone: 'cluster.test', port } });
   const name = 'web.cluster.test';
@@ -71,7 +71,7 @@ test('a connection can carry many queries, in pieces of any size', async () => {
   await handler.stop();
 });
 
-test('a connection that sends something else is closed, and others are answered', async () => {
+test('a connection that sends garbage is closed, and others are still served', async () => {
   const port = await freePort();
   const handler = await TestHandler.start(dns, { options: { zone: 'cluster.test', port } });
   const socket = connect(port, '127.0.0.1').resume();
@@ -83,7 +83,7 @@ test('a connection that sends something else is closed, and others are answered'
   await handler.stop();
 });
 
-test('a port that is taken is an error, and free again after the end', async () => {
+test('a port in use is an error, and the port is released on stop', async () => {
   const port = await freePort();
   const options = { zone: 'cluster.test', port };
   const handler = await TestHandler.start(dns, { options });

@@ -7,7 +7,7 @@ import { command } from '../../src/exec/commands/index.js';
 import { readStdin } from '../../src/exec/commands/stdin.js';
 import exec from '../../src/exec/index.js';
 
-test('output of several pages arrives whole, and a node without the plugin is reported', async () => {
+test('multi-page output arrives intact, and a node without the plugin is reported', async () => {
   const ada = new TestOperator('ada');
   await using cluster = await TestCluster.start(exec, {
     nodes: ['a', { name: 'b', hasPlugin: false }],
@@ -20,7 +20,7 @@ test('output of several pages arrives whole, and a node without the plugin is re
   expect(stdout.match(/\d+$/gm)).toEqual(
     Array.from({ length: 60_000 }, (_, line) => `${line + 1}`),
   );
-  expect(stderr).toContain('b: refused: the plugin @tserf/handlers/exec does not run there');
+  expect(stderr).toContain('b: refused: the plugin @tserf/handlers/exec is not running there');
   expect(stderr).toContain('Succeeded on 1 of 2 nodes');
   expect(code).toBe(1);
 }, 60_000);
@@ -54,10 +54,10 @@ test('standard input reaches every node that permits it, and only as it was sign
   const added = await count({ input: Buffer.alloc(0), connect: replacing(input) });
 
   expect(sent.stdout.match(/\b[ab]\b(?=.*\| +32768$)/gm)?.sort()).toEqual(['a', 'b']);
-  expect(sent.stderr).toContain("c: refused: standard input needs the option 'allow_stdin'");
-  expect(tooLarge).toMatchObject({ code: 1, stdout: expect.stringContaining('more than 32 KiB') });
+  expect(sent.stderr).toContain("c: refused: standard input requires the 'allow_stdin' option");
+  expect(tooLarge).toMatchObject({ code: 1, stdout: expect.stringContaining('larger than 32 KiB') });
   for (const { stderr } of [removed, added])
-    expect(stderr).toContain('a, b, c: refused: the standard input is not the signed one');
+    expect(stderr).toContain('a, b, c: refused: standard input does not match the signed hash');
 }, 60_000);
 
 describe('an open and silent standard input', () => {
@@ -67,7 +67,7 @@ describe('an open and silent standard input', () => {
     return { ...recordIo().io, input: new PassThrough() };
   }
 
-  test('is an error that names the ways out', async () => {
+  test('is an error that suggests the alternatives', async () => {
     const reading = readStdin('auto', silentIo());
 
     vi.advanceTimersByTime(5_000);

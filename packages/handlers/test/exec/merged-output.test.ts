@@ -10,7 +10,7 @@ function start(...nodes: string[]) {
   return { stdout, output: new MergedOutput({ io, flags: { format: 'text' } }, nodes) };
 }
 
-test('equal outputs appear once, however they are split, and a silent node delays them by a second', () => {
+test('identical output appears once, however it is split, and a silent node delays it by a second', () => {
   const { output, stdout } = start('a', 'b', 'c', 'silent');
 
   output.add('b', 'one\ntw');
@@ -31,7 +31,7 @@ test('a node cannot control the terminal, or overwrite its label', () => {
   expect(stdout()).toBe('a | \\x1b[2J\\rb | fine\n');
 });
 
-test('a line without end is not kept in memory', () => {
+test('an endless line is not buffered in memory', () => {
   const { output, stdout } = start('a', 'b');
 
   output.add('a', 'x'.repeat(300_000));

@@ -35,7 +35,7 @@ function pretendWindows(): void {
   onTestFinished(() => void Object.defineProperty(process, 'platform', { value: platform }));
 }
 
-test('on Windows, a wildcard stands for no variable, flag or second argument', () => {
+test('on Windows, a wildcard never matches a variable, flag or second argument', () => {
   pretendWindows();
 
   const words = ['cache', '%SECRET%', '/s', 'cache/s/q', 'a,b', 'a=b'];
@@ -43,7 +43,7 @@ test('on Windows, a wildcard stands for no variable, flag or second argument', (
   expect(words.filter((word) => isAllowed(`rd ${word}`, ['rd *']))).toEqual(['cache']);
 });
 
-test('on Windows, an executable with arguments is matched in the quoting of Windows', () => {
+test('on Windows, an executable with arguments is matched using Windows quoting', () => {
   pretendWindows();
 
   expect(isAllowed(['type', 'C:\\logs\\a.log'], ['type C:\\logs\\*'])).toBe(true);

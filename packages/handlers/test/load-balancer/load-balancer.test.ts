@@ -5,16 +5,16 @@ import { TestHandler, testMember } from '@tserf/agent/testing';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import loadBalancer from '../../src/load-balancer/index.js';
 
-let folder: string;
+let dir: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-load-balancer-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-load-balancer-'));
 });
-afterEach(() => rmSync(folder, { recursive: true }));
+afterEach(() => rmSync(dir, { recursive: true }));
 
 const web = (number: number, weight = '1') =>
   testMember({ name: `web-${number}`, address: `10.0.0.${number}`, tags: { role: 'web', weight } });
 
-const read = (name: string) => readFileSync(join(folder, name), 'utf8');
+const read = (name: string) => readFileSync(join(dir, name), 'utf8');
 const eventually = <T>(check: () => T) => vi.waitFor(check, { timeout: 30_000 });
 
 function start(nginx: { readonly upstream?: string; readonly check?: string }) {
@@ -23,23 +23,23 @@ function start(nginx: { readonly upstream?: string; readonly check?: string }) {
     port: 8080,
     weight: 'weight',
     nginx: {
-      file: join(folder, 'web.conf'),
+      file: join(dir, 'web.conf'),
       check: 'true',
-      reload: `echo reload >> ${folder}/reloads`,
+      reload: `echo reload >> ${dir}/reloads`,
       ...nginx,
     },
   };
   return TestHandler.start(loadBalancer, { options });
 }
 
-test('writes an upstream of nginx, with one reload for members that join together', async () => {
+test('writes an nginx upstream, with one reload for members that join together', async () => {
   const handler = await start({ upstream: 'web' });
 
   await handler.join(web(2, '5'));
   await handler.join(web(1));
   await eventually(() => expect(handler.log).toEqual(['INFO nginx: 2 servers (web-1, web-2)']));
 
-  expect(read('web.conf')).toBe(`# Written by tserf. It replaces this file when members change.
+  expect(read('web.conf')).toBe(`# Written by tserf. This file is replaced when membership changes.
 upstream web {
   server 10.0.0.1:8080; # web-1
   server 10.0.0.2:8080 weight=5; # web-2
@@ -61,9 +61,9 @@ test('without an upstream, the file has only servers', async () => {
 });
 
 test('reports a failed check as one problem until it succeeds', async () => {
-  // nginx prints the time and its process id.
+  // nginx prints a timestamp and its process ID.
   const message = `"$(date '+%Y/%m/%d %H:%M:%S') [emerg] $$#$$: unknown directive in web.conf:3"`;
-  const check = `echo try >> ${folder}/tries; test ! -e ${folder}/reloads || { echo ${message}; exit 1; }`;
+  const check = `echo try >> ${dir}/tries; test ! -e ${dir}/reloads || { echo ${message}; exit 1; }`;
   const tries = () => read('tries').match(/try/g)?.length;
   const handler = await start({ check });
   await handler.join(web(1));
@@ -80,7 +80,7 @@ test('reports a failed check as one problem until it succeeds', async () => {
   expect(handler.problem).toMatch(problem);
   await eventually(() => expect(read('web.conf')).not.toContain('web-2'));
 
-  rmSync(join(folder, 'reloads'));
+  rmSync(join(dir, 'reloads'));
   await handler.join(web(5));
   await eventually(() => expect(handler.problem).toBeUndefined());
   expect(read('web.conf')).toContain('web-2');

@@ -7,13 +7,13 @@ import {
 } from '../../src/load-balancer/haproxy/next-commands.js';
 import type { HaproxyServer } from '../../src/load-balancer/haproxy/servers.js';
 
-/** Does with its servers what HAProxy does. */
+/** Models how HAProxy manages its servers. */
 class HaproxyModel {
   servers: HaproxyServer[] = [];
   readonly #size: number;
   /** What the plugin remembers. */
   readonly #held: HeldStates = new Map();
-  /** All commands, one step in each list. */
+  /** All commands, with one list per step. */
   readonly steps: string[][] = [];
 
   constructor(size: number) {
@@ -36,7 +36,7 @@ class HaproxyModel {
   }
 
   /** Applies the plugin's commands until there are none. */
-  become(...hosts: readonly (readonly [host: string, weight: number])[]): void {
+  syncTo(...hosts: readonly (readonly [host: string, weight: number])[]): void {
     const backEnds = hosts.map(([host, weight]) => ({ name: host, host, port: 80, weight }));
     for (let step = 0; step < 10; step += 1) {
       noteHeldStates(this.#held, this.servers);
@@ -74,86 +74,89 @@ class HaproxyModel {
   }
 }
 
-test('back ends get free servers, their weights, and lose them again', () => {
+test('back ends are assigned free slots and weights, and release them again', () => {
   const haproxy = new HaproxyModel(3);
 
-  haproxy.become(['10.0.0.1', 1], ['10.0.0.2', 5]);
+  haproxy.syncTo(['10.0.0.1', 1], ['10.0.0.2', 5]);
   expect(haproxy.inUse).toEqual(['10.0.0.1 1', '10.0.0.2 5']);
 
-  haproxy.become(['10.0.0.2', 7], ['10.0.0.3', 1]);
+  haproxy.syncTo(['10.0.0.2', 7], ['10.0.0.3', 1]);
   expect(haproxy.inUse).toEqual(['10.0.0.2 7', '10.0.0.3 1']);
 
-  haproxy.become(['10.0.0.1', 1], ['10.0.0.2', 7], ['10.0.0.3', 1]);
+  haproxy.syncTo(['10.0.0.1', 1], ['10.0.0.2', 7], ['10.0.0.3', 1]);
   expect(haproxy.inUse).toEqual(['10.0.0.1 1', '10.0.0.2 7', '10.0.0.3 1']);
 });
 
 test('a new server gets requests after its first check, unless it is the only one', () => {
   const haproxy = new HaproxyModel(3);
 
-  haproxy.become(['10.0.0.1', 1]);
-  haproxy.become(['10.0.0.1', 1], ['10.0.0.2', 1]);
+  haproxy.syncTo(['10.0.0.1', 1]);
+  haproxy.syncTo(['10.0.0.1', 1], ['10.0.0.2', 1]);
 
   expect(haproxy.servers.map(({ isUp }) => isUp)).toEqual([true, false, false]);
 });
 
 test('the last old server is removed when a new one is ready', () => {
   const haproxy = new HaproxyModel(3);
-  haproxy.become(['10.0.0.1', 1]);
-  haproxy.become(['10.0.0.1', 1], ['10.0.0.2', 1]);
+  haproxy.syncTo(['10.0.0.1', 1]);
+  haproxy.syncTo(['10.0.0.1', 1], ['10.0.0.2', 1]);
 
-  haproxy.become(['10.0.0.2', 1]);
+  haproxy.syncTo(['10.0.0.2', 1]);
   expect(haproxy.inUse).toEqual(['10.0.0.1 1', '10.0.0.2 1']);
 
   haproxy.run('set server web/s2 health up');
-  haproxy.become(['10.0.0.2', 1]);
+  haproxy.syncTo(['10.0.0.2', 1]);
   expect(haproxy.inUse).toEqual(['10.0.0.2 1']);
 });
 
-test.each(['drain', 'maint'])('a server in the state %s of an operator stays in it', (state) => {
-  const haproxy = new HaproxyModel(3);
-  haproxy.become(['10.0.0.1', 1], ['10.0.0.2', 1]);
-  haproxy.run(`set server web/s1 state ${state}`);
+test.each(['drain', 'maint'])(
+  'a server that an operator set to %s stays in that state',
+  (state) => {
+    const haproxy = new HaproxyModel(3);
+    haproxy.syncTo(['10.0.0.1', 1], ['10.0.0.2', 1]);
+    haproxy.run(`set server web/s1 state ${state}`);
 
-  // Also when its member is away for a while, or gets another weight.
-  haproxy.become(['10.0.0.2', 1]);
-  haproxy.become(['10.0.0.1', 9], ['10.0.0.2', 1]);
-  expect(haproxy.inUse).toEqual(['10.0.0.2 1']);
-
-  // Also when HAProxy has forgotten it.
-  for (const weight of [0, 9]) {
-    haproxy.reload();
-    haproxy.become(['10.0.0.2', 1]);
-    haproxy.become(['10.0.0.1', weight], ['10.0.0.2', 1]);
+    // Even if its member is briefly absent, or its weight changes.
+    haproxy.syncTo(['10.0.0.2', 1]);
+    haproxy.syncTo(['10.0.0.1', 9], ['10.0.0.2', 1]);
     expect(haproxy.inUse).toEqual(['10.0.0.2 1']);
-  }
 
-  const [held] = haproxy.servers.filter(({ host }) => host === '10.0.0.1');
-  haproxy.run(`set server ${held?.name} state ready`);
-  haproxy.become(['10.0.0.1', 9], ['10.0.0.2', 1]);
-  expect(haproxy.inUse.sort()).toEqual(['10.0.0.1 9', '10.0.0.2 1']);
-  haproxy.reload();
-  haproxy.become(['10.0.0.1', 9], ['10.0.0.2', 1]);
-  expect(haproxy.inUse.sort()).toEqual(['10.0.0.1 9', '10.0.0.2 1']);
-});
+    // Even if HAProxy has forgotten the state.
+    for (const weight of [0, 9]) {
+      haproxy.reload();
+      haproxy.syncTo(['10.0.0.2', 1]);
+      haproxy.syncTo(['10.0.0.1', weight], ['10.0.0.2', 1]);
+      expect(haproxy.inUse).toEqual(['10.0.0.2 1']);
+    }
+
+    const [held] = haproxy.servers.filter(({ host }) => host === '10.0.0.1');
+    haproxy.run(`set server ${held?.name} state ready`);
+    haproxy.syncTo(['10.0.0.1', 9], ['10.0.0.2', 1]);
+    expect(haproxy.inUse.sort()).toEqual(['10.0.0.1 9', '10.0.0.2 1']);
+    haproxy.reload();
+    haproxy.syncTo(['10.0.0.1', 9], ['10.0.0.2', 1]);
+    expect(haproxy.inUse.sort()).toEqual(['10.0.0.1 9', '10.0.0.2 1']);
+  },
+);
 
 test('an interrupted change is finished', () => {
   const haproxy = new HaproxyModel(1);
   haproxy.run('set server web/s1 weight 0');
   haproxy.run('set server web/s1 addr 10.0.0.1 port 80');
 
-  haproxy.become(['10.0.0.1', 3]);
+  haproxy.syncTo(['10.0.0.1', 3]);
 
   expect(haproxy.inUse).toEqual(['10.0.0.1 3']);
 });
 
-test('a full backend serves whom it can, and all after a replacement', () => {
+test('a full backend serves the members that fit, and all of them once a slot is freed', () => {
   const haproxy = new HaproxyModel(2);
-  haproxy.become(['10.0.0.1', 1], ['10.0.0.2', 1], ['10.0.0.3', 1]);
+  haproxy.syncTo(['10.0.0.1', 1], ['10.0.0.2', 1], ['10.0.0.3', 1]);
   expect(haproxy.inUse).toEqual(['10.0.0.1 1', '10.0.0.2 1']);
   const third = { name: 'web-3', host: '10.0.0.3', port: 80, weight: 1 };
   expect(unservedBackEnds(haproxy.servers, [third])).toEqual([third]);
 
-  haproxy.become(['10.0.0.3', 1], ['10.0.0.4', 1]);
+  haproxy.syncTo(['10.0.0.3', 1], ['10.0.0.4', 1]);
 
   expect(haproxy.inUse).toEqual(['10.0.0.3 1', '10.0.0.4 1']);
 });

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { throttleWeights } from '../../src/load-balancer/throttle-weights.js';
 
-test('weights wait for the interval, but changes of servers and retries do not', async () => {
+test('weight changes wait for the interval, but server changes and retries do not', async () => {
   vi.useFakeTimers({ toFake: ['performance'] });
   onTestFinished(() => void vi.useRealTimers());
   const apply = vi.fn(async () => true);

@@ -7,7 +7,9 @@ import notify from '../../src/notify/index.js';
 
 const generous = { timeout: 40_000 };
 
-/** A webhook that records the texts that it accepts, and has no route from the nodes in `blocked`. */
+/**
+ * A webhook that records the messages it accepts, and is unreachable from the nodes in `blocked`.
+ */
 async function webhook() {
   const messages: string[] = [];
   const blocked = new Set<string>();

@@ -12,7 +12,7 @@ function beginMaintenance(cluster: VirtualCluster, node: string, forMinutes: num
   cluster.records.push({ type: 'maintenance', node, by: 'ada', atMs, untilMs });
 }
 
-describe('one cause gives one alert and one recovery', () => {
+describe('one cause produces one alert and one recovery', () => {
   test('a database that stops, and the apps that fail and recover after it', async () => {
     const cluster = await start();
     cluster.setTags('db-1', { down: 'db' });
@@ -21,7 +21,7 @@ describe('one cause gives one alert and one recovery', () => {
       cluster.setTags(node, { down: 'notes' });
     }
     await minutes(2);
-    expect(cluster.news()).toEqual([
+    expect(cluster.takeMessages()).toEqual([
       'db is down: 0 of 1 serving (refused)\nnotes is down: 0 of 3 serving (refused)',
     ]);
 
@@ -30,7 +30,7 @@ describe('one cause gives one alert and one recovery', () => {
       await seconds(15);
     }
     await minutes(2);
-    expect(cluster.news()).toEqual([
+    expect(cluster.takeMessages()).toEqual([
       'db is up again: 1 of 1 serving\nnotes is up again: 3 of 3 serving',
     ]);
     expect(cluster.incidents).toEqual(['trigger outage db', 'resolve outage db']);
@@ -40,38 +40,40 @@ describe('one cause gives one alert and one recovery', () => {
     const cluster = await start();
     await cluster.shutDown('web-2');
     await minutes(4.9);
-    expect(cluster.news()).toEqual([]);
+    expect(cluster.takeMessages()).toEqual([]);
     await minutes(2);
-    expect(cluster.news()).toEqual(['web-2 shut down 5 minutes ago; notes: 2 of 3 serving']);
+    expect(cluster.takeMessages()).toEqual([
+      'web-2 shut down 5 minutes ago; notes: 2 of 3 serving',
+    ]);
 
     await cluster.boot('web-2');
     cluster.setStarting('web-2', true);
     await seconds(50);
-    expect(cluster.news()).toEqual([]);
+    expect(cluster.takeMessages()).toEqual([]);
     cluster.setStarting('web-2', false);
     await minutes(2);
-    expect(cluster.news()).toEqual(['web-2 is back; notes: 3 of 3 serving']);
+    expect(cluster.takeMessages()).toEqual(['web-2 is back; notes: 3 of 3 serving']);
   });
 
-  test('the failure of the only node of a service, which is reported at once', async () => {
+  test("the failure of a service's only node, which is reported immediately", async () => {
     const cluster = await start();
     await cluster.kill('db-1');
     await seconds(12);
-    expect(cluster.news()).toEqual([
+    expect(cluster.takeMessages()).toEqual([
       expect.stringMatching(/^db is down: 0 of 1 serving\ndb-1 failed 1\d seconds ago$/),
     ]);
     await minutes(2);
     await cluster.boot('db-1');
     await minutes(2);
-    expect(cluster.news()).toEqual(['db is up again: 1 of 1 serving\ndb-1 is back']);
+    expect(cluster.takeMessages()).toEqual(['db is up again: 1 of 1 serving\ndb-1 is back']);
   });
 
-  test('a shutdown that takes other services down before its grace period is over', async () => {
+  test('a shutdown that takes other services down before its grace period expires', async () => {
     const cluster = await start();
     await cluster.shutDown('db-1');
     for (const node of webServers) cluster.setTags(node, { down: 'notes' });
     await minutes(7);
-    expect(cluster.news()).toEqual([
+    expect(cluster.takeMessages()).toEqual([
       expect.stringMatching(/^db is down: .*\nnotes is down: .*\ndb-1 shut down \d+ seconds ago$/),
     ]);
   });
@@ -90,17 +92,17 @@ describe('nothing is sent for', () => {
     await seconds(55);
     cluster.setStarting('web-2', false);
     await minutes(2);
-    expect(cluster.news()).toEqual([]);
+    expect(cluster.takeMessages()).toEqual([]);
   });
 
-  test('the drain of the only node of a service, until it has lasted for the grace period', async () => {
+  test("draining a service's only node, until the grace period expires", async () => {
     const cluster = await start();
     cluster.setTags('db-1', { drain: 'db' });
     await minutes(4);
-    expect(cluster.news()).toEqual([]);
+    expect(cluster.takeMessages()).toEqual([]);
 
     await minutes(2);
-    expect(cluster.news()).toEqual([expect.stringContaining('db is down: 0 of 1 serving')]);
+    expect(cluster.takeMessages()).toEqual([expect.stringContaining('db is down: 0 of 1 serving')]);
   });
 
   test('ephemeral nodes that shut down, and retired nodes', async () => {
@@ -110,7 +112,7 @@ describe('nothing is sent for', () => {
     cluster.records.push({ type: 'retired', node: 'web-2', by: 'ada', atMs: Date.now() });
     await cluster.kill('web-2');
     await minutes(7);
-    expect(cluster.news()).toEqual([]);
+    expect(cluster.takeMessages()).toEqual([]);
   });
 
   test('a node in maintenance, until that expires while it is still broken', async () => {
@@ -120,9 +122,11 @@ describe('nothing is sent for', () => {
     await minutes(1);
     await cluster.shutDown('web-2');
     await minutes(8.5);
-    expect(cluster.news()).toEqual([]);
+    expect(cluster.takeMessages()).toEqual([]);
     await minutes(1);
-    expect(cluster.news()).toEqual(['web-2 shut down 9 minutes ago; notes: 2 of 3 serving']);
+    expect(cluster.takeMessages()).toEqual([
+      'web-2 shut down 9 minutes ago; notes: 2 of 3 serving',
+    ]);
   });
 });
 
@@ -141,7 +145,7 @@ test('an alert is closed when its node is retired or in maintenance, or its serv
   beginMaintenance(cluster, 'web-1', 60);
   await minutes(1);
 
-  expect(cluster.news()).toEqual([
+  expect(cluster.takeMessages()).toEqual([
     'web-2 failed 1 minute ago; notes: 2 of 3 serving',
     'web-2 was removed',
     'db is down: 0 of 1 serving (refused)',
@@ -157,7 +161,7 @@ test('an alert is closed when its node is retired or in maintenance, or its serv
   );
 });
 
-test('the end of an outage is reported although one node stays down, which keeps an incident open', async () => {
+test('the end of an outage is reported even if one node stays down, which keeps an incident open', async () => {
   const cluster = await start();
   for (const node of webServers) cluster.setTags(node, { down: 'notes' });
   await minutes(1);
@@ -167,7 +171,7 @@ test('the end of an outage is reported although one node stays down, which keeps
   cluster.setTags('web-3', {});
   await minutes(1);
 
-  expect(cluster.news().slice(1)).toEqual([
+  expect(cluster.takeMessages().slice(1)).toEqual([
     'notes is up again: 2 of 3 serving',
     'notes: 3 of 3 serving; up again on web-3',
   ]);
@@ -190,7 +194,7 @@ test('a flapping service sends a few messages, and no other problem waits for it
   cluster.setTags('web-2', { warn: 'disk' });
   await minutes(6);
 
-  expect(cluster.news()).toEqual([
+  expect(cluster.takeMessages()).toEqual([
     'notes: 2 of 3 serving; down on web-1 (refused)',
     'notes: 3 of 3 serving; up again on web-1',
     'notes: 2 of 3 serving; down on web-1 (refused); flapping',
@@ -207,7 +211,7 @@ test('a node that keeps failing briefly is reported', async () => {
     await cluster.boot('web-1');
     await seconds(20);
   }
-  expect(cluster.news()).toEqual([expect.stringMatching(/^web-1 failed .*; flapping$/)]);
+  expect(cluster.takeMessages()).toEqual([expect.stringMatching(/^web-1 failed .*; flapping$/)]);
 });
 
 test('a reboot does not resolve a warning', async () => {
@@ -218,10 +222,10 @@ test('a reboot does not resolve a warning', async () => {
   await minutes(1);
   await cluster.boot('web-1');
   await minutes(1);
-  expect(cluster.news()).toEqual(['warning about disk on web-1 (93 % full)']);
+  expect(cluster.takeMessages()).toEqual(['warning about disk on web-1 (93 % full)']);
   cluster.setTags('web-1', {});
   await minutes(1);
-  expect(cluster.news()).toEqual(['resolved: warning about disk on web-1']);
+  expect(cluster.takeMessages()).toEqual(['resolved: warning about disk on web-1']);
 });
 
 test('an outage that ends while the channel is unreachable is still mentioned', async () => {
@@ -233,7 +237,7 @@ test('an outage that ends while the channel is unreachable is still mentioned', 
   await minutes(1);
   cluster.node('balancer').routeError = undefined;
   await minutes(2);
-  expect(cluster.news()).toEqual([
+  expect(cluster.takeMessages()).toEqual([
     'db is up again: 1 of 1 serving\nThe alert could not be delivered in time.',
   ]);
 });
@@ -246,7 +250,7 @@ test('a repeated event waits for its quiet period, and other events do not', asy
   }
   cluster.broadcast({ id: 'other', topic: 'event deploy', text: 'v1' });
   await minutes(5);
-  expect(cluster.news()).toEqual([
+  expect(cluster.takeMessages()).toEqual([
     'event backup: failed',
     'event deploy: v1',
     'event backup: failed 2 times',

@@ -16,7 +16,7 @@ import {
 } from 'vitest';
 import { mail, mailOptions } from '../../src/notify/channels/mail.js';
 
-/** Where the server appears to be. */
+/** The server's apparent address. */
 const network = vi.hoisted(() => ({ remoteAddress: '127.0.0.1' }));
 
 vi.mock('@tserf/agent/plugin', async (original) => {
@@ -28,7 +28,7 @@ vi.mock('@tserf/agent/plugin', async (original) => {
   return { ...api, connectTcp };
 });
 
-// Like the "snakeoil" certificate of Debian's Postfix, it is self-signed.
+// The certificate is self-signed, like the "snakeoil" certificate of Debian's Postfix.
 const dir = mkdtempSync(join(tmpdir(), 'tserf-mail-'));
 const request = 'req -x509 -newkey rsa:2048 -nodes -keyout key -out cert -subj /CN=localhost';
 execFileSync('openssl', request.split(' '), { cwd: dir, stdio: 'pipe' });
@@ -107,7 +107,7 @@ test('a relay on this machine may have a self-signed certificate', async () => {
 });
 
 test.each(['smtp', 'smtps'])(
-  'with %s, a login goes only to a server that the machine trusts',
+  'with %s, credentials are sent only to a server that the machine trusts',
   async (scheme) => {
     const { address, seen } = await mailServer({ secure: scheme === 'smtps' });
     const server = `${scheme}://ada@example.com:a/b+c@${address}`;

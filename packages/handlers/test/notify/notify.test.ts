@@ -11,7 +11,10 @@ afterEach(async () => {
   for (const close of closing.splice(0)) await close();
 });
 
-/** A server that records what is posted to it. It repeats the address when it refuses a message, as some do. */
+/**
+ * A server that records what is posted to it. Like some real ones, it echoes the URL when it
+ * rejects a message.
+ */
 async function channel(status: (body: string) => number = () => 200) {
   const posts: { readonly type: string | undefined; readonly body: string }[] = [];
   const paths: string[] = [];
@@ -62,7 +65,7 @@ test('an event waits only for one with the same text', async () => {
   expect(posts.at(-1)?.body).toBe('{"text":"event deploy: v2, v3"}');
 });
 
-test('what waits is sent when the agent ends; the body may be any text or JSON', async () => {
+test('pending messages are sent when the agent stops, and the body may be any text or JSON', async () => {
   const { posts, url } = await channel();
   const body = { topic: 'ops', title: '{{ node }}: {{ title | upcase }}', tags: ['{{ text }}', 1] };
   const on = ['user:deploy'];
@@ -85,7 +88,7 @@ test('what waits is sent when the agent ends; the body may be any text or JSON',
   expect(posts[1]).toEqual({ type: 'text/plain', body: 'event deploy: v2' });
 });
 
-test('a message that cannot be sent is a problem until it was sent', async () => {
+test('an undeliverable message is reported as a problem until it is sent', async () => {
   let status = 503;
   const { posts, url } = await channel(() => status);
   const options = { webhook: { url }, collect: '1ms' };
@@ -122,7 +125,7 @@ test('a message that the channel refuses is shortened, then dropped, and never h
   await handler.stop();
 });
 
-test('each service gets the body that it expects, without markup from outside', async () => {
+test('each service gets the body that it expects, with untrusted markup escaped', async () => {
   const { posts, paths, origin, url } = await channel();
   const handler = await TestHandler.start(notify, {
     on: ['*'],
@@ -238,7 +241,7 @@ test.each([
   expect(answer).not.toContain('S3CRET');
 });
 
-test('the login in a webhook URL is sent, and stays secret if the server repeats it', async () => {
+test('the credentials in a webhook URL are sent, and redacted if the server echoes them', async () => {
   const logins: unknown[] = [];
   const server = createServer(({ headers: { authorization } }, response) => {
     logins.push(authorization);
@@ -318,7 +321,7 @@ test('it sends mail', async () => {
 
 test.each([
   [{}, 'needs a channel: slack, discord, telegram, ntfy, pagerduty, webhook or mail'],
-  [{ slack: 'slack.com' }, 'slack: expected an http or https address'],
+  [{ slack: 'slack.com' }, 'slack: expected an http or https URL'],
   [{ webhook: { url: 'http://x', body: ['{{ txt }}'] } }, "webhook.body: unknown variable 'txt'"],
   [{ webhook: { url: 'http://x', body: '{{ text' } }, 'webhook.body: '],
   [

@@ -10,7 +10,7 @@ const event = { id: '1', topic: 'event deploy', text: 'v1' };
 
 const sendersOf = ({ delivered }: VirtualCluster) => delivered.map(({ from }) => from);
 
-test('of many nodes with the same channel, one sends each alert and event', async () => {
+test('when many nodes share a channel, only one sends each alert and event', async () => {
   const web = Array.from({ length: 10 }, (_, index) => [`web-${index}`, []]);
   const cluster = await VirtualCluster.start(undefined, {
     'db-1': ['db'],
@@ -19,7 +19,10 @@ test('of many nodes with the same channel, one sends each alert and event', asyn
   cluster.setTags('db-1', { down: 'db' });
   cluster.broadcast(event);
   await minutes(3);
-  expect(cluster.news().join('\n').split('\n').sort()).toEqual([dbDown, 'event deploy: v1']);
+  expect(cluster.takeMessages().join('\n').split('\n').sort()).toEqual([
+    dbDown,
+    'event deploy: v1',
+  ]);
   expect(new Set(sendersOf(cluster))).toEqual(new Set(['db-1']));
 });
 
@@ -33,23 +36,23 @@ test('nodes with different channels each send their own, and never reveal them',
   expect(new Pairing('secret').share).not.toBe(new Pairing('secret').share);
 });
 
-test('when the sender dies, the next reports it, and the sender does not repeat that', async () => {
+test('when the sender dies, the next node reports it, and the sender does not repeat the alert', async () => {
   const cluster = await VirtualCluster.start();
   await cluster.kill('balancer');
   await minutes(2);
   await cluster.boot('balancer');
   await minutes(3);
-  expect(cluster.news()).toEqual(['balancer failed 1 minute ago', 'balancer is back']);
+  expect(cluster.takeMessages()).toEqual(['balancer failed 1 minute ago', 'balancer is back']);
 });
 
-test('what the sender had not delivered when it died is sent by the next', async () => {
+test('the next sender delivers what the previous one had not when it died', async () => {
   const cluster = await VirtualCluster.start();
   cluster.setTags('db-1', { down: 'db' });
   cluster.broadcast(event);
   await seconds(7);
   await cluster.kill('balancer');
   await seconds(5);
-  expect(cluster.news()).toEqual([
+  expect(cluster.takeMessages()).toEqual([
     expect.stringMatching(/^db is down.*\nbalancer failed.*\nevent deploy: v1$/),
   ]);
 });
@@ -61,7 +64,7 @@ test('the next sender reports the recovery from an alert of the previous one', a
   await cluster.shutDown('balancer');
   cluster.setTags('db-1', {});
   await minutes(1);
-  expect(cluster.news()).toEqual([dbDown, dbUp]);
+  expect(cluster.takeMessages()).toEqual([dbDown, dbUp]);
   expect(sendersOf(cluster)).toEqual(['balancer', 'db-1']);
   expect(cluster.incidents).toEqual(['trigger outage db', 'resolve outage db']);
 });
@@ -77,7 +80,7 @@ test('the only sender neither repeats an alert after a restart, nor misses the r
   await cluster.boot('web-1');
   await cluster.boot('web-3');
   await minutes(1);
-  expect(cluster.news()).toEqual([
+  expect(cluster.takeMessages()).toEqual([
     'web-1 failed 1 minute ago; notes: 2 of 3 serving',
     'web-1 is back; notes: 3 of 3 serving',
   ]);
@@ -95,7 +98,7 @@ test('a failed node that the restarted sender has forgotten is reported when it 
   cluster.nodes.set('balancer', balancer);
   await cluster.boot('balancer');
   await minutes(1);
-  expect(cluster.news()).toEqual(['balancer failed 1 minute ago', 'balancer is back']);
+  expect(cluster.takeMessages()).toEqual(['balancer failed 1 minute ago', 'balancer is back']);
 });
 
 test.each([
@@ -106,23 +109,23 @@ test.each([
   for (const name of ['balancer', 'db-1', 'web-1', 'web-2']) cluster.node(name).routeError = error;
   cluster.setTags('db-1', { down: 'db' });
   await seconds(30);
-  expect(cluster.news()).toEqual([dbDown]);
-  // Their routes work again, which must not cause duplicates.
+  expect(cluster.takeMessages()).toEqual([dbDown]);
+  // Their routes recover, which must not cause duplicates.
   for (const node of cluster.nodes.values()) node.routeError = undefined;
   cluster.setTags('db-1', {});
   await minutes(3);
-  expect(cluster.news()).toEqual([dbUp]);
+  expect(cluster.takeMessages()).toEqual([dbUp]);
   expect(sendersOf(cluster)).toEqual(['web-3', 'web-3']);
 });
 
-test('when the channel returns after an outage of its own, one node sends what is missing', async () => {
+test('when the channel recovers from its own outage, one node sends what is missing', async () => {
   const cluster = await VirtualCluster.start();
   for (const node of cluster.nodes.values()) node.routeError = new Error('HTTP 503');
   cluster.setTags('db-1', { down: 'db' });
   await minutes(2);
   for (const node of cluster.nodes.values()) node.routeError = undefined;
   await minutes(3);
-  expect(cluster.news()).toEqual([dbDown]);
+  expect(cluster.takeMessages()).toEqual([dbDown]);
 });
 
 test('a message that is refused from every node is dropped once', async () => {
@@ -144,48 +147,48 @@ test('a node in maintenance leaves the sending to others', async () => {
 
 test('a sender that says it is ready but sends nothing only delays the alert', async () => {
   const cluster = await VirtualCluster.start();
-  // The first in turn doesn't see what the others see.
+  // The first node in line doesn't see what the others see.
   for (const { name, agent } of cluster.nodes.values())
     if (name !== 'balancer') agent?.sender.add(event);
   await seconds(35);
-  expect(cluster.news()).toEqual([]);
+  expect(cluster.takeMessages()).toEqual([]);
   await minutes(3);
-  expect(cluster.news()).toEqual(['event deploy: v1']);
+  expect(cluster.takeMessages()).toEqual(['event deploy: v1']);
 });
 
 test('a node that stops leaves its events to the others, and the last one sends them', async () => {
   const cluster = await VirtualCluster.start(undefined, { a: [], b: [] });
   cluster.broadcast(event);
   await cluster.stopAgent('a');
-  expect(cluster.news()).toEqual([]);
+  expect(cluster.takeMessages()).toEqual([]);
   await cluster.stopAgent('b');
-  expect(cluster.news()).toEqual(['event deploy: v1']);
+  expect(cluster.takeMessages()).toEqual(['event deploy: v1']);
 });
 
 test.each(['balancer', 'web-3'])('%s says once that it is cut off', async (node) => {
   const cluster = await VirtualCluster.start();
   await cluster.cutOff(node);
   await minutes(7);
-  expect(cluster.news()).toEqual([
+  expect(cluster.takeMessages()).toEqual([
     expect.stringContaining(`${node} failed 1 minute ago`),
     expect.stringMatching(
-      /^\S+ reaches no other node \(.*db-1.*\): it is cut off, or they are down$/,
+      /^\S+ cannot reach any other node \(.*db-1.*\): it is cut off, or they are down$/,
     ),
   ]);
   await cluster.boot(node);
   await minutes(3);
-  expect(cluster.news()).toEqual([expect.stringMatching(`^${node} is back[^\\n]*$`)]);
+  expect(cluster.takeMessages()).toEqual([expect.stringMatching(`^${node} is back[^\\n]*$`)]);
   expect(cluster.incidents.slice(2)).toEqual([`resolve isolation ${node}`, `resolve node ${node}`]);
 });
 
-test('a node that was cut off from the channel too has nothing to say afterwards', async () => {
+test('a node that was also cut off from the channel sends nothing afterward', async () => {
   const cluster = await VirtualCluster.start();
   cluster.node('balancer').routeError = new Error('no route to host');
   await cluster.cutOff('balancer');
   await minutes(3);
   await cluster.boot('balancer');
   await minutes(3);
-  expect(cluster.news()).toEqual(['balancer failed 1 minute ago', 'balancer is back']);
+  expect(cluster.takeMessages()).toEqual(['balancer failed 1 minute ago', 'balancer is back']);
 });
 
 test('a peer with an entry from the far future cannot silence the others', async () => {
@@ -199,7 +202,7 @@ test('a peer with an entry from the far future cannot silence the others', async
 
   cluster.setTags('db-1', { down: 'db' });
   await minutes(2);
-  expect(cluster.news()).toEqual([dbDown]);
+  expect(cluster.takeMessages()).toEqual([dbDown]);
 });
 
 test('a member without the channel gets no ledger, has few guesses, and cannot break up the senders', async () => {
@@ -211,12 +214,12 @@ test('a member without the channel gets no ledger, has few guesses, and cannot b
   const onlyShare = { share: expect.any(String) };
 
   for (const text of ['', '{', '[]', '{"share":5}']) expect(respond(text)).toEqual(onlyShare);
-  // The first is a point of low order, which would give a key that anyone knows.
+  // The first is a low-order point, which would yield a publicly known key.
   const shares = ['A'.repeat(43), '?', ...Array(58).fill(new Pairing('guess').share)];
   for (const share of shares) expect(guess(share)).toEqual(onlyShare);
-  expect(() => guess(new Pairing('secret').share)).toThrow('too many wrong proofs');
+  expect(() => guess(new Pairing('secret').share)).toThrow('too many invalid proofs');
 
   cluster.setTags('db-1', { down: 'db' });
   await minutes(3);
-  expect(cluster.news()).toEqual([dbDown]);
+  expect(cluster.takeMessages()).toEqual([dbDown]);
 });

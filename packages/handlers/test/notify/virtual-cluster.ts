@@ -17,7 +17,7 @@ import { Sender } from '../../src/notify/senders/sender.js';
 
 type Responder = (request: { from: string; text: string }) => unknown;
 
-/** A machine, as the others see it. */
+/** A machine, as seen by the others. */
 interface VirtualNode {
   readonly name: string;
   status: SerfMember['status'];
@@ -31,7 +31,7 @@ interface VirtualNode {
   routeError?: Error | undefined;
   /** Whether no packets reach it or leave it. */
   isUnreachable: boolean;
-  /** The members that it considers failed, although they run. */
+  /** The members that it considers failed although they are running. */
   lost: readonly string[];
   disk?: string;
   agent?: { readonly sender: Sender; readonly respond: Responder } | undefined;
@@ -42,9 +42,12 @@ export const minutes = (count: number) => seconds(count * 60);
 
 const webServers = ['web-1', 'web-2', 'web-3'];
 
-/** Real senders with the default periods, on a made-up network in virtual time. By default: a balancer, a database and three web servers. */
+/**
+ * Real senders with the default periods, on a simulated network in virtual time. The default
+ * cluster has a balancer, a database and three web servers.
+ */
 export class VirtualCluster {
-  /** What each node has seen last, which tells since when a state has lasted. */
+  /** The status that each node last saw, used to work out how long a state has lasted. */
   readonly #statuses = new Map<VirtualNode, ClusterStatus>();
   readonly nodes = new Map<string, VirtualNode>();
   readonly delivered: (Report & { readonly from: string; readonly channel: string })[] = [];
@@ -89,7 +92,7 @@ export class VirtualCluster {
   }
 
   /** The messages since the last call. */
-  news(): string[] {
+  takeMessages(): string[] {
     const reports = this.delivered.slice(this.#taken);
     this.#taken = this.delivered.length;
     return reports.map(({ lines }) => lines.join('\n'));
@@ -118,7 +121,7 @@ export class VirtualCluster {
     for (const { agent } of this.nodes.values()) agent?.sender.add(notice);
   }
 
-  /** The node dies without a word, and the others notice after five seconds. */
+  /** Crashes the node. The others notice after five seconds. */
   async kill(name: string): Promise<void> {
     const node = this.node(name);
     node.isUnreachable = true;
@@ -141,7 +144,10 @@ export class VirtualCluster {
     await stopped;
   }
 
-  /** The node loses its network, but not its route to the channel. It notices the others' failures one by one. */
+  /**
+   * Partitions the node from the cluster, but not from the channel. It detects the others' failures
+   * one by one.
+   */
   async cutOff(name: string): Promise<void> {
     const node = this.node(name);
     node.isUnreachable = true;
@@ -153,7 +159,7 @@ export class VirtualCluster {
     }
   }
 
-  /** Ends the node's absence, and starts its agent unless that runs. */
+  /** Brings the node back, and starts its agent if it is not running. */
   async boot(name: string): Promise<void> {
     const node = this.node(name);
     const works = { status: 'alive', absence: undefined, isUnreachable: false, lost: [] };
@@ -243,7 +249,7 @@ export class VirtualCluster {
     return { text: response };
   }
 
-  /** Every failing check says `refused`, and every warning `93 % full`. */
+  /** Every failing check reports `refused`, and every warning `93 % full`. */
   async *#ask(query: unknown, _: unknown, { nodes }: { readonly nodes: readonly string[] }) {
     for (const from of nodes) {
       const output =

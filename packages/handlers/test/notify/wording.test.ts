@@ -29,7 +29,7 @@ function alertAbout(failed: readonly string[]) {
 
 const webServers = (count: number) => Array.from({ length: count }, (_, index) => `web-${index}`);
 
-test('many nodes with the same news share a line', () => {
+test('many nodes with the same change share a line', () => {
   expect(alertAbout(webServers(3)).lines).toHaveLength(3);
   expect(alertAbout(webServers(12)).lines).toEqual([
     '12 nodes failed: web-0, web-1, web-10, web-11, web-2, web-3, web-4, web-5, web-6, web-7, … (2 more); shop: 2 of 14 serving',
@@ -46,7 +46,7 @@ test('the failure of thousands of nodes is one alert, and neither blocks the age
   expect(ledgerSchema.safeParse(ledger.toJSON()).success).toBe(true);
 });
 
-test('names of members and events contain no markup', () => {
+test('member and event names contain no markup', () => {
   const name = '<!channel>\n[a](http://b.c) @all *x*';
   const plain = '??channel???a??http???b.c? ?all ?x?';
 
@@ -54,7 +54,7 @@ test('names of members and events contain no markup', () => {
   expect(eventNotice({ name, text: 'v1' } as UserEvent, '1').topic).toBe(`event ${plain}`);
 });
 
-test('a text is never longer than the limit, also with characters that need an escape', () => {
+test('a message never exceeds the limit, even with characters that need escaping', () => {
   const plain = (text: string) => text.replaceAll('&', '&amp;');
   const lines = Array.from({ length: 100 }, (_, index) => `e${index}: ${'&'.repeat(100)}`);
 

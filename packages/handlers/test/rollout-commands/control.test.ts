@@ -10,7 +10,7 @@ const canceled = {
   atMs: 0,
 } as const;
 
-/** The answers to `status` while these rollouts hold one node each. */
+/** The `status` responses while these rollouts each hold one node. */
 function leasedTo(...rollouts: readonly object[]) {
   const nodes = rollouts.map((each, index) => ({
     name: `web-${index}`,
@@ -23,7 +23,7 @@ function leasedTo(...rollouts: readonly object[]) {
 test.each([
   [[], 30 * 60_000],
   [['-pause-timeout=2h'], 2 * 3_600_000],
-])('a rollout with -pause-after-canary %j says once how to go on', async (flags, pauseMs) => {
+])('a rollout with -pause-after-canary %j says once how to continue', async (flags, pauseMs) => {
   const paused = progress([node('web-1', 'done')], {
     pausedUntilMs: new Date(2026, 0, 1, 3, 30).getTime(),
   });
@@ -56,7 +56,7 @@ test('with -format=json, the hint about a pause goes to standard error', async (
   expect(stderr).toContain('tserf deploy promote shop');
 });
 
-test('promote names the running rollout, and follows it to its end', async () => {
+test('promote names the running rollout, and follows it to completion', async () => {
   const agent = agentWith({ status: leasedTo(rollout, rollout) });
 
   const { code, stdout } = await run(['deploy', 'promote', 'shop'], agent);
@@ -85,7 +85,7 @@ test.each([
   expect(result.code).toBe(code);
 });
 
-test('-rollout chooses among several rollouts by the start of an ID', async () => {
+test('-rollout selects among several rollouts by ID prefix', async () => {
   const agent = agentWith({ status: leasedTo(rollout, other) });
 
   const { code, stdout } = await run(['deploy', 'unlock', 'shop', '-rollout=9999'], agent);
@@ -117,7 +117,7 @@ test.each([
   [[], [], 'no rollout of shop is running'],
   [[rollout], ['-rollout=77'], 'the rollout 77 is not running (running: abcdef01 on ops)'],
   [[rollout, other], [], 'choose one with -rollout (abcdef01 on ops, 99999999 on web-9)'],
-])('nothing is sent unless exactly one rollout is meant (%#)', async (running, flags, message) => {
+])('nothing is sent unless exactly one rollout matches (%#)', async (running, flags, message) => {
   const agent = agentWith({ status: leasedTo(...running) });
 
   const { code, stdout } = await run(['deploy', 'cancel', 'shop', ...flags], agent);

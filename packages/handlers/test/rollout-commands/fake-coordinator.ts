@@ -37,7 +37,10 @@ export function progress(nodes: Node[], more: Partial<Progress> = {}): Progress 
   };
 }
 
-/** An agent that gives these answers to each request, one after another, and repeats the last one. By default, a rollout succeeds. */
+/**
+ * An agent that returns these responses to each request in turn, and repeats the last one. By
+ * default, a rollout succeeds.
+ */
 export function agentWith(given: Readonly<Record<string, unknown[]>> = {}) {
   const answers: Record<string, unknown[]> = {
     signing: [null],

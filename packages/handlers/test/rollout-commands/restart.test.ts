@@ -4,7 +4,7 @@ import { run } from './run.js';
 
 const restart = ['deploy', 'restart', 'shop'];
 
-test('a restart signs its targets and plan, and no version that the agent proposes', async () => {
+test('a restart signs its targets and plan, but not a version proposed by the agent', async () => {
   const done = progress([node('web-1', 'done')], { action: 'restart', end: succeeded });
   const agent = agentWith({ progress: [done] });
 
@@ -31,7 +31,7 @@ test('a restart that fails says how many nodes have restarted', async () => {
   expect(code).toBe(1);
 });
 
-test('a restart of an app without a release fails with a code of its own', async () => {
+test('restarting an app without a release fails with a distinct code', async () => {
   const agent = agentWith({ turn: [{ status: 'no-release' }] });
 
   const { code, stdout, stderr } = await run([...restart, '-format=json'], agent);

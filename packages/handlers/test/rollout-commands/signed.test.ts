@@ -20,7 +20,7 @@ writeFileSync(file, 'hello');
 chmodSync(file, 0o644);
 const { manifest } = fileSetOf({ a: 'hello' });
 
-/** Submits a spec through an agent that tries to have something else signed. */
+/** Submits a spec through an agent that tries to get something else signed. */
 async function give(
   line: string,
   {
@@ -101,7 +101,7 @@ test('an agent cannot choose a later time', async () => {
   });
 });
 
-test("without a key, a spec is given only where 'signatures' is 'log', with a warning", async () => {
+test("without a key, a spec is submitted only if 'signatures' is 'log', with a warning", async () => {
   const HOME = join(home, 'other');
 
   expect(await give('deploy shop 1.2', { HOME })).toMatchObject({ code: 1, given: undefined });
@@ -111,7 +111,7 @@ test("without a key, a spec is given only where 'signatures' is 'log', with a wa
   });
 });
 
-test('after a spec from a clock that is ahead, the next one waits and has the true time', async () => {
+test('after a spec from a clock that runs ahead, the next one waits and uses the correct time', async () => {
   const earliestMs = Date.now() + 1_500;
 
   const { given } = await give('deploy shop 1.2', { earliestMs });
@@ -119,7 +119,7 @@ test('after a spec from a clock that is ahead, the next one waits and has the tr
   expect(given).toSatisfy(({ atMs }) => atMs >= earliestMs && atMs <= Date.now());
 });
 
-test('an agent cannot turn a rollback to a named version into one to another', async () => {
+test('an agent cannot redirect a rollback to a different version than the one named', async () => {
   expect(await give('deploy rollback shop 1.1')).toMatchObject({
     code: 1,
     given: undefined,

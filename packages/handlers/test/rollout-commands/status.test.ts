@@ -96,7 +96,7 @@ test('status names a running rollout, also in its JSON', async () => {
   ]);
 });
 
-test('status says how to go on with a paused rollout', async () => {
+test('status says how to continue a paused rollout', async () => {
   const agent = agentWith({
     statusWithOutput: [pageOf({ ...current, leasedTo: rollout })],
     progress: [progress([], { pausedUntilMs: 1 })],
@@ -165,7 +165,7 @@ test('the history is sorted by time, in columns', async () => {
   expect(narrow.stdout).toContain('push /a 1.7\n    failed on web-1: invalid\n');
 });
 
-test('the JSON of the history has the documented fields, and omitted entries make it exit with 1', async () => {
+test("the history's JSON has the documented fields, and omitted entries make it exit with 1", async () => {
   const kind = { command: 'deploy', noun: 'app' };
   const common = {
     id: '1',

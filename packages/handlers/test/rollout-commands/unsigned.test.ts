@@ -100,7 +100,7 @@ test.for([
   },
 );
 
-test('a rollback says where it leads, and passes on the version that the user expects', async () => {
+test('a rollback shows its target version, and passes on the version that the user expects', async () => {
   const agent = agentWith();
 
   const { stderr } = await run(['deploy', 'rollback', 'shop', '1.1', '-allow-downtime'], agent);
@@ -120,7 +120,7 @@ test('a command says what it is waiting for, and starts when its turn has come',
   expect(code).toBe(0);
 });
 
-test('with -no-wait, a command fails instead of waiting, and takes no place in the queue', async () => {
+test('with -no-wait, a command fails instead of waiting, and does not join the queue', async () => {
   const agent = agentWith({ turn: [{ status: 'waiting', behind }] });
 
   const { code, stdout } = await run([...shop, '-no-wait'], agent);
@@ -207,7 +207,7 @@ test('members that were not reached are named', async () => {
   expect(stderr).toBe('Not reached, and updated later if they have the plugin: web-4 and 2 more\n');
 });
 
-test('a terminal shows what each node does, also when the agent is restarted meanwhile', async () => {
+test("a terminal shows each node's progress, even across an agent restart", async () => {
   const agent = endingWith(
     progress([node('web-1', 'preparing', { phase: 'fetching 40 %' }), node('web-2', 'waiting')]),
     new RpcError('CLOSED', 'connection closed'),
@@ -234,7 +234,7 @@ test('Ctrl-C leaves the rollout running, and says how to undo it', async () => {
   expect(stderr()).toContain('undo it with "tserf deploy cancel shop"');
 });
 
-test('the JSON of a rollout has the documented fields and no internal ones', async () => {
+test("a rollout's JSON has the documented fields and no internal ones", async () => {
   const end = { result: 'failed', code: 'node-failed', reason: 'no disk', atMs: 1_000 } as const;
   const nodes = [node('web-1', 'undo-failed', { reason: 'no disk' })];
 
@@ -269,9 +269,9 @@ test.each([
   [['deploy', 'shop', '1', '-pause-timeout=1m'], '-pause-timeout needs -pause-after-canary'],
   [['deploy', 'shop', '1', '-pause-after-canary', '-canary=0'], 'needs at least one -canary'],
   [['deploy', 'shop', '1', '-pause-after-canary', '-pause-timeout=0'], '-pause-timeout must be'],
-  [['push', file], 'Give the -path on the nodes.'],
+  [['push', file], 'Specify the destination on the nodes with -path.'],
   [['push', '/no/such/file', '-path=/x'], 'Error pushing the file: cannot read /no/such/file'],
-])('%j is refused before the agent is asked', async (args, message) => {
+])('%j is refused before the agent is contacted', async (args, message) => {
   const agent = agentWith();
 
   const { code, stdout, stderr } = await run(args, agent);

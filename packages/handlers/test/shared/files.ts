@@ -28,7 +28,10 @@ import { brotliOptions } from '../../../rollout/src/manifest/batches.js';
 import { ChunkStore } from '../../../rollout/src/store/chunk-store.js';
 import * as jobs from '../../../rollout/src/store/jobs.js';
 
-/** In memory if possible: these tests replace and sync thousands of files, and each would wait for a busy disk. */
+/**
+ * Uses memory if possible, because these tests replace and sync thousands of files, and each would
+ * wait for a busy disk.
+ */
 const fastTmpDir = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 
 export const limits = { maxEntries: 100, maxBytes: 10 * 1_024 ** 2 };
@@ -43,7 +46,7 @@ export function fileSetOf(texts: Texts): FileSet {
   return FileSet.of(new Map(files), limits);
 }
 
-/** Writes files with the mode 644, and a link for each text of the form `→ TARGET`. */
+/** Writes files with mode 644, and a link for each value of the form `→ TARGET`. */
 export function writeTree(dir: string, texts: Readonly<Record<string, string>>): void {
   for (const [name, text] of Object.entries(texts)) {
     const path = join(dir, name);
@@ -63,7 +66,7 @@ export function testDir(): string {
   return dir;
 }
 
-/** The files below a directory with their texts, and the links as `→ TARGET`. */
+/** Reads the files under a directory, with links shown as `→ TARGET`. */
 export function readTree(dir: string): Record<string, string> {
   const tree: Record<string, string> = {};
   for (const entry of readdirSync(dir, { recursive: true, withFileTypes: true })) {
@@ -74,7 +77,10 @@ export function readTree(dir: string): Record<string, string> {
   return tree;
 }
 
-/** Runs a function as a user for whom permissions count. If the tests run as root, that is `nobody`, who gets these directories. */
+/**
+ * Runs a function as a user that is subject to file permissions. If the tests run as root, that is
+ * `nobody`, who is given these directories.
+ */
 export async function unprivileged(dirs: readonly string[], run: () => Promise<void>) {
   if (process.geteuid?.() !== 0) return run();
   execFileSync('chown', ['-R', '65534', ...dirs]);
@@ -93,7 +99,10 @@ export async function uploadTo(
   return files.manifest;
 }
 
-/** A real content store for all tests of a file. Its jobs run in this thread, and it never deletes anything. */
+/**
+ * A real content store, shared by all tests in a file. Its jobs run in this thread, and it never
+ * deletes anything.
+ */
 export async function testStore() {
   const dir = mkdtempSync(join(fastTmpDir, 'tserf-store-'));
   afterAll(() => rmSync(dir, { recursive: true }));

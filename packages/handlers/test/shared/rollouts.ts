@@ -6,7 +6,7 @@ import { type Change, Operator, readProgress, requestsOf } from '@tserf/rollout/
 
 export const plan = { canary: 1, batch: '1', maxFailures: 0 };
 
-/** An unsigned spec, as a resource gets it. */
+/** An unsigned spec, as a resource receives it. */
 export function testSpec(given: Pick<Spec, 'resource' | 'version'> & Partial<Spec>): Spec {
   const fields = { atMs: 1, to: {}, by: 'ada', plan, rolloutKey: 'k'.repeat(43), ...given };
   const command = JSON.stringify(fields);
@@ -14,7 +14,7 @@ export function testSpec(given: Pick<Spec, 'resource' | 'version'> & Partial<Spe
   return { id, envelope: { spec: { command } }, ...fields };
 }
 
-/** Rolls out a change on a plugin that accepts unsigned commands. Resolves to how it ended. */
+/** Rolls out a change on a plugin that accepts unsigned commands. Resolves to its outcome. */
 export async function rollOut(
   handler: Pick<TestHandler, 'call'>,
   { protocol }: RolloutKind,

@@ -11,16 +11,16 @@ import {
 import { hostProofIn, saveSignatures } from '../../src/shared/secrets/host-proof.js';
 import { nodeKeyIn } from '../../src/shared/secrets/node-key.js';
 
-let folder: string;
+let dir: string;
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'tserf-secret-'));
+  dir = await mkdtemp(join(tmpdir(), 'tserf-secret-'));
 });
-afterEach(() => rm(folder, { recursive: true }));
+afterEach(() => rm(dir, { recursive: true }));
 
 const content = Uint8Array.of(0, 10, 255);
 
-test('a secret cannot be ordered to another path', async () => {
-  const { identity, publicKey } = await nodeKeyIn(folder)();
+test('a secret cannot be redirected to another path', async () => {
+  const { identity, publicKey } = await nodeKeyIn(dir)();
   const { bytes } = await encryptSecret('/db.env', content, [publicKey]);
 
   expect(await decryptSecret('/db.env', bytes, identity)).toEqual(content);
@@ -28,32 +28,32 @@ test('a secret cannot be ordered to another path', async () => {
 });
 
 test('the hints of all recipients leave room for the rest of a rollback', async () => {
-  const { hints } = await encryptSecret('/a', content, [(await nodeKeyIn(folder)()).publicKey]);
+  const { hints } = await encryptSecret('/a', content, [(await nodeKeyIn(dir)()).publicKey]);
   expect(5 * recipientsLimit * hints.length).toBeLessThan(signedTextLimit - 10_000);
 });
 
-test('a node keeps its key private, also when the file is damaged', async () => {
-  const path = join(folder, 'secret.key');
-  const { identity } = await nodeKeyIn(folder)();
+test('a node keeps its key private, even if the file is damaged', async () => {
+  const path = join(dir, 'secret.key');
+  const { identity } = await nodeKeyIn(dir)();
   expect((await stat(path)).mode).toBe(0o100600);
 
   await writeFile(path, identity.slice(0, -1));
-  await expect(nodeKeyIn(folder)()).rejects.toThrow(/^\S+ is damaged \([a-z, ]+\)$/);
+  await expect(nodeKeyIn(dir)()).rejects.toThrow(/^\S+ is damaged \([a-z, ]+\)$/);
 });
 
 test('plugins that start together get the same key', async () => {
-  const [one, other] = await Promise.all([nodeKeyIn(folder)(), nodeKeyIn(folder)()]);
+  const [one, other] = await Promise.all([nodeKeyIn(dir)(), nodeKeyIn(dir)()]);
   expect(one).toEqual(other);
 });
 
-test('a node that cannot sign gives out saved signatures, unless they are for another name or key', async () => {
-  const proofOf = hostProofIn(folder);
-  expect(await proofOf('old', folder)).toEqual([]);
+test('a node that cannot sign serves saved signatures, unless they are for another name or key', async () => {
+  const proofOf = hostProofIn(dir);
+  expect(await proofOf('old', dir)).toEqual([]);
 
-  await saveSignatures(folder, 'old', ['one', 'two']);
-  await mkdir(join(folder, 'etc/ssh'), { recursive: true });
-  await writeFile(join(folder, 'etc/ssh/ssh_host_rsa_key-cert.pub'), 'type certificate\n');
+  await saveSignatures(dir, 'old', ['one', 'two']);
+  await mkdir(join(dir, 'etc/ssh'), { recursive: true });
+  await writeFile(join(dir, 'etc/ssh/ssh_host_rsa_key-cert.pub'), 'type certificate\n');
 
-  expect(await proofOf('old', folder)).toEqual(['one', 'two', 'certificate']);
-  expect(await proofOf('new', folder)).toEqual([]);
+  expect(await proofOf('old', dir)).toEqual(['one', 'two', 'certificate']);
+  expect(await proofOf('new', dir)).toEqual([]);
 });

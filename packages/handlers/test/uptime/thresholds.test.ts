@@ -27,7 +27,7 @@ test.each([
   expect(await warningsFor(percentages)).toBe(expected);
 });
 
-test('each disk has a warning of its own', () => {
+test('each disk has its own warning', () => {
   const disk = { '/': '90%', '/var/lib': '80 %', '/var-lib': '70%' };
 
   expect(thresholdsOf(thresholdsSchema.parse({ disk }), '/')).toMatchObject([

@@ -8,14 +8,14 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import uptime from '../../src/uptime/index.js';
 import { protocol } from '../../src/uptime/protocol.js';
 
-let folder: string;
+let dir: string;
 let server: Server;
 let status: number;
-/** The address of a service that answers with `status`. */
+/** The URL of a service that responds with `status`. */
 let address: string;
 
 beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'tserf-uptime-'));
+  dir = mkdtempSync(join(tmpdir(), 'tserf-uptime-'));
   status = 200;
   server = createServer((_, response) => response.writeHead(status).end());
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -23,7 +23,7 @@ beforeEach(async () => {
 });
 afterEach(() => {
   server.close();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 const quick = { every: '20ms', timeout: '5s' };
@@ -34,7 +34,7 @@ test.each([
   ['memory', /^\d+\.\d of \d+\.\d GiB used \(\d+ %\)$/, ['used', 'total']],
   ['disk', /^\d+\.\d of \d+\.\d GiB used \(\d+ %\)$/, ['used', 'total']],
   ['versions', /, Node\.js v\d\S+, tserf \d/, ['os', 'node', 'tserf']],
-])('answers the query %s as text and as JSON', async (query, text, keys) => {
+])('responds to the query %s as text and as JSON', async (query, text, keys) => {
   await using handler = await TestHandler.start(uptime);
 
   expect(await handler.query(query)).toMatch(text);
@@ -56,16 +56,16 @@ test('reports all figures, to a declared query and to an ordinary one', async ()
   expect(JSON.parse((await handler.query('machine')) ?? '')).toMatchObject(figures);
 });
 
-test('a disk that cannot be read costs only the answer about it', async () => {
-  await using handler = await TestHandler.start(uptime, { options: { disk: '/no/such/folder' } });
+test('an unreadable disk affects only the response about the disk', async () => {
+  await using handler = await TestHandler.start(uptime, { options: { disk: '/no/such/dir' } });
 
-  await expect(handler.query('disk')).rejects.toThrow('/no/such/folder');
+  await expect(handler.query('disk')).rejects.toThrow('/no/such/dir');
   const figures = JSON.parse((await handler.query('machine')) ?? '');
   expect(figures).toMatchObject({ memory: { total: expect.any(Number) } });
   expect(figures).not.toHaveProperty('disk');
 });
 
-test('names services that are down in the tag, and answers with the state of each', async () => {
+test('lists services that are down in the tag, and reports the state of each', async () => {
   const options = {
     checks: { web: { http: address, ...quick }, redis: { tcp: 'tcp://127.0.0.1:1', ...quick } },
   };
@@ -100,14 +100,14 @@ const everything = (share: number) => ({
   month: share,
 });
 
-test('keeps the availability over a restart, also without a clock that is right', async () => {
+test('keeps availability across a restart, even with a wrong clock', async () => {
   const options = { checks: { web: { http: address, ...quick } } };
   const run = async (work: (handler: TestHandler) => Promise<void>) => {
-    await using handler = await TestHandler.start(uptime, { options, dir: folder });
+    await using handler = await TestHandler.start(uptime, { options, dir });
     await work(handler);
   };
   await run((handler) => vi.waitFor(async () => expect(handler.services[0]?.state).toBe('up')));
-  const file = join(folder, 'availability.json');
+  const file = join(dir, 'availability.json');
   const saved = JSON.parse(readFileSync(file, 'utf8'));
   const hour = 3_600_000;
   saved.services.web = {
@@ -131,11 +131,11 @@ test('keeps the availability over a restart, also without a clock that is right'
 });
 
 test.each(['', '{"services":', '{"clockMs":-1}', '\0'.repeat(100)])(
-  'begins anew after a damaged file: %j',
+  'starts fresh after a damaged file: %j',
   async (content) => {
-    writeFileSync(join(folder, 'availability.json'), content);
+    writeFileSync(join(dir, 'availability.json'), content);
     const options = { checks: { web: { http: address, ...quick } } };
-    await using handler = await TestHandler.start(uptime, { options, dir: folder });
+    await using handler = await TestHandler.start(uptime, { options, dir });
 
     await vi.waitFor(async () => expect(handler.services[0]?.state).toBe('up'));
     expect(handler.log.join()).toContain(
@@ -144,12 +144,12 @@ test.each(['', '{"services":', '{"clockMs":-1}', '\0'.repeat(100)])(
   },
 );
 
-test('reports a folder that cannot be written, and watches on', async () => {
+test('reports an unwritable directory, and keeps monitoring', async () => {
   const options = { checks: { web: { http: address, ...quick } } };
   // As on a full disk, the file cannot be created.
-  const path = join(folder, 'file');
+  const path = join(dir, 'file');
   writeFileSync(path, '');
-  await using handler = await TestHandler.start(uptime, { options, dir: join(path, 'folder') });
+  await using handler = await TestHandler.start(uptime, { options, dir: join(path, 'dir') });
 
   status = 503;
   await vi.waitFor(() => expect(handler.member('self').tags).toEqual({ down: 'web' }));
@@ -200,13 +200,13 @@ test('other members apply the options of a check, and report its time and warnin
   expect(handler.asked.at(-1)).toMatchObject({ input: { status: 401, contains: 'ok' } });
 });
 
-test('the warning of a check survives a restart, before the first check', async () => {
+test("a check's warning survives a restart, until the first check", async () => {
   const start = (reply: object) =>
     TestHandler.start(uptime, {
       options: { checks: { site: { http: address, from: 1, ...quick } } },
       members: [testMember({ name: 'a' })],
       reply: () => ({ ...reply }),
-      dir: folder,
+      dir,
     });
   const first = await start({ a: { warning: 'expires' } });
   await expect.poll(() => first.warnings).toHaveLength(1);
@@ -228,12 +228,12 @@ test('does not search private pages for other members, even in an allowed networ
   });
 });
 
-test('checks for other members, but runs no commands for them, and not too much at once', async () => {
+test('runs checks for other members, but no commands, and within rate limits', async () => {
   await using handler = await TestHandler.start(uptime);
   const ask = (request: object) =>
     handler.ask(protocol.queries.check, { timeout: 30_000, ...request });
 
-  expect(await ask({ command: `touch ${folder}/file` })).toMatchObject({ code: 'INVALID_INPUT' });
+  expect(await ask({ command: `touch ${dir}/file` })).toMatchObject({ code: 'INVALID_INPUT' });
   expect(await ask({ http: address, command: 'true' })).toMatchObject({ code: 'INVALID_INPUT' });
   const replies = await Promise.all(Array.from({ length: 50 }, () => ask({ http: address })));
 
@@ -242,7 +242,7 @@ test('checks for other members, but runs no commands for them, and not too much 
     ...Array(20).fill({ responseMs: expect.any(Number) }),
     ...Array(30).fill('BUSY'),
   ]);
-  expect(readdirSync(folder)).toEqual([]);
+  expect(readdirSync(dir)).toEqual([]);
 });
 
 test('refuses to check an address that is not public', async () => {

@@ -21,7 +21,10 @@ type Context = Omit<RecipientsContext, 'keyCommand'>;
 
 const privateKey = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
 
-/** Encrypts files for their confirmed recipients, and saves the new ones. `path` is the resource. */
+/**
+ * Encrypts files for their confirmed recipients, and saves any newly confirmed recipients. `path`
+ * is the resource name.
+ */
 export async function encrypt(
   context: Context & { readonly flags: { readonly 'dry-run': boolean } },
   client: RpcClient,
@@ -29,8 +32,8 @@ export async function encrypt(
   plain: readonly LocalFile[],
 ): Promise<{ readonly files: readonly LocalFile[]; readonly hints: string }> {
   const claimed = await client.call(protocol.requests.keys, { path, to });
-  const asking = { ...context, keyCommand: 'tserf push key' };
-  const { known, added } = await chooseRecipients(asking, { path, to }, claimed);
+  const promptContext = { ...context, keyCommand: 'tserf push key' };
+  const { known, added } = await chooseRecipients(promptContext, { path, to }, claimed);
   const recipients = [...known, ...added];
   printLine(context.io.stderr, `Encrypting for ${recipientNames(recipients)}`);
   const keys = recipients.map(({ key }) => key);
@@ -43,13 +46,13 @@ export async function encrypt(
     files.push({ ...file, bytes: secret.bytes });
     hints = secret.hints;
   }
-  // Only now, so that an invalid key is not saved.
+  // Save only after encryption has succeeded, so that an invalid key is never stored.
   if (!context.flags['dry-run'])
     await addRecipients(recipientsFile(context.flags.recipients, context.io), added);
   return { files, hints };
 }
 
-/** Rejects if the user has probably forgotten `-secret`. */
+/** Rejects if the user probably forgot `-secret`. */
 export async function refuseKnownSecret(
   { flags, io }: Context,
   resource: string,
@@ -57,7 +60,7 @@ export async function refuseKnownSecret(
 ): Promise<void> {
   const key = files.find(({ bytes }) => privateKey.test(Buffer.from(bytes).toString('latin1')));
   if (key !== undefined)
-    throw new CommandError(`${key.path} contains a private key: give -secret, or -secret=false`);
+    throw new CommandError(`${key.path} contains a private key: specify -secret or -secret=false`);
   // Plain files can be pushed without a readable home directory.
   const recipients = await readRecipients(recipientsFile(flags.recipients, io)).catch(() => []);
   const paths = [resource, ...files.map(({ path }) => path)];
@@ -67,6 +70,6 @@ export async function refuseKnownSecret(
       typeof destination !== 'string' && destination.type === 'files' ? destination.paths : [];
     const path = [secret, ...parts].find((each) => paths.includes(each));
     if (path !== undefined)
-      throw new CommandError(`${path} was a secret before: give -secret, or -secret=false`);
+      throw new CommandError(`${path} was previously a secret: specify -secret or -secret=false`);
   }
 }

@@ -19,30 +19,33 @@ import { trustWarnings } from './trust-warnings.js';
 export const command = defineRolloutCommand(kind, {
   arguments: 'file ...',
   description: [
-    'Writes a file to the nodes that accept its path, a batch at a time: each validates it, replaces the old file atomically, reloads its service, and checks it. If a node fails, all nodes return to the file that they had. Nodes that are away, or join later, get the file by themselves. Exits with 0 when all live nodes have it.',
-    'With several files, or one directory, -path is a directory. All files are validated, then all are replaced before one reload, and the change succeeds or is undone as a whole. A file that an earlier push of the directory has created, and that is no longer in it, is removed. In a directory, .tserfignore works like .gitignore.',
-    'The agents need the plugin config-push, whose configuration says which files they accept.',
+    'Writes a file to the nodes that accept its path, in batches. Each node validates it, replaces the old file atomically, reloads its service, and checks it. If a node fails, all nodes roll back to their previous file. Nodes that are offline or join later get the file automatically. Exits with 0 when all live nodes have it.',
+    'With several files, or one directory, -path is a directory. All files are validated, then all are replaced before a single reload, and the change succeeds or is rolled back as a unit. Files that an earlier push of the directory created, and that it no longer contains, are removed. In a directory, .tserfignore works like .gitignore.',
+    'The agents must run the config-push plugin, whose configuration lists the files that they accept.',
   ],
   flags: {
     path: text(
       'PATH',
-      'Where the nodes put the file, or the directory for the files: an absolute path.',
+      'Absolute destination path on the nodes: the file, or the directory for several files.',
     ),
     mode: text(
       'MODE',
-      'Mode of the file, such as 640. Default: that of the old file, or 644, or 755 for an executable.',
+      'Mode of the file, such as 640. Default: the existing mode; for a new file, 644, or 755 if it is executable.',
     ),
-    owner: text('USER:GROUP', 'Owner of the file. Default: that of the old file.'),
+    owner: text('USER:GROUP', 'Owner of the file. Default: the existing owner.'),
     validate: text(
       'COMMAND',
-      'Must succeed before the file replaces the old one; {} is the new file. Default: the command in the configuration of the node.',
+      'Must succeed before the file replaces the old one; {} is the new file. Default: the command configured on the node.',
     ),
     reload: text(
       'COMMAND',
-      'Runs after the file was replaced. Default: the command in the configuration of the node.',
+      'Runs after the file is replaced. Default: the command configured on the node.',
     ),
-    template: bool('The file is a Liquid template that contains the members.', false),
-    overwrite: bool('Also replace the file where somebody has changed it by hand.', false),
+    template: bool(
+      'Render the file on each node as a Liquid template, using the member list.',
+      false,
+    ),
+    overwrite: bool('Replace the file even on nodes where it was edited by hand.', false),
     secret: bool(
       'Encrypt the file for its recipients, whose keys you confirm once. Its default mode is 600.',
     ),
@@ -60,12 +63,14 @@ export const command = defineRolloutCommand(kind, {
   ],
   check({ flags: { path, secret, template } }) {
     if (secret && template) return 'A secret cannot be a template.';
-    return path === undefined ? 'Give the -path on the nodes.' : undefined;
+    return path === undefined ? 'Specify the destination on the nodes with -path.' : undefined;
   },
   failure: 'Error pushing the file',
   exampleResource: '/etc/haproxy/haproxy.cfg',
   otherActions: [adminAction],
-  commands: commandTable({ key: ["Shows this node's key for secrets", async () => showKey] }),
+  commands: commandTable({
+    key: ["Shows this node's public key for secrets", async () => showKey],
+  }),
   resource: ({ args, flags }) => resourceOf(args, flags.path ?? ''),
   async update(context, { client, resource, signedAction, limits }) {
     const { flags, args, io } = context;
@@ -73,7 +78,7 @@ export const command = defineRolloutCommand(kind, {
     const plain = await readFiles(args, resource, limits);
     if (secret === undefined) await refuseKnownSecret(context, resource, plain);
     if (secret && signedAction === undefined)
-      throw new CommandError('a secret needs signed commands (see "tserf init")');
+      throw new CommandError('secrets require signed commands (see "tserf init")');
     const encrypted = secret
       ? await encrypt(context, client, { path: resource, to }, plain)
       : undefined;
@@ -96,9 +101,9 @@ export const command = defineRolloutCommand(kind, {
 const showKey = defineAgentCommand({
   usage: 'push key [options]',
   description:
-    'Prints the public key with which this agent receives secrets. Run it on the node itself, and compare the key with the one that "tserf push -secret" shows.',
-  examples: [['tserf push key', 'Show the key of this node.']],
-  failure: 'Error asking for the key',
+    'Prints the public key that secrets for this agent are encrypted with. Run it on the node itself, and compare the key with the one that "tserf push -secret" shows.',
+  examples: [['tserf push key', "Show this node's key."]],
+  failure: 'Error retrieving the key',
   async run(_, client) {
     const key = await client.call(protocol.requests.key, {});
     return { text: showValue(key), json: { key } };

@@ -6,8 +6,9 @@ import { parseCommand } from '@tserf/signing';
 import { adminAction } from '../protocol.js';
 
 /**
- * Adds the nodes that keep their old file to a push of operators or revoked keys. The rollout does not know of nodes without the plugin or
- * with another path, and a lost key would go on working there.
+ * Adds the nodes that still have the old file to the result of a trust file push. The rollout
+ * doesn't see nodes that lack the plugin or use a different path, and a lost key would keep working
+ * there.
  */
 export async function withMissedNodes(progress: Progress, client: RpcClient): Promise<Progress> {
   const { spec, end, resource } = progress;
@@ -16,7 +17,7 @@ export async function withMissedNodes(progress: Progress, client: RpcClient): Pr
   const isSelected = await memberSelector(signed.to);
   const members = (await client.members()).filter(isSelected);
   const nodes = new Map(progress.nodes.map((node) => [node.name, node]));
-  // With -max-failures, a node that keeps its old file would count as allowed.
+  // Otherwise -max-failures would tolerate a node that keeps its old file.
   for (const node of nodes.values())
     if (node.state === 'failed') nodes.set(node.name, { ...node, state: 'rejected' });
   const isDone = (name: string) => ['done', 'unchanged'].includes(nodes.get(name)?.state ?? '');
@@ -32,18 +33,18 @@ export async function withMissedNodes(progress: Progress, client: RpcClient): Pr
       const reason = problem ?? whyMissed(resource, Object.values(report?.files ?? {}));
       nodes.set(name, { name, state: 'rejected', reason });
     } else if (!progress.unknown.names.includes(name))
-      nodes.set(name, { name, state: 'skipped', reason: away });
+      nodes.set(name, { name, state: 'skipped', reason: downReason });
   }
   return { ...progress, nodes: [...nodes.values()], nodeCount: nodes.size };
 }
 
-const away = 'it is down (see "tserf operators" when it has returned)';
+const downReason = 'it is down (see "tserf operators" once it is back)';
 
-/** Without comments: each push adds one with its time. */
+/** Strips comments, because every push adds one with its timestamp. */
 const rulesOf = (text = '') => text.replace(/^#.*\n?/gm, '').trim();
 
 function whyMissed(path: string, own: readonly string[]): string {
   return own.includes(path)
-    ? 'the plugin config-push does not answer there'
+    ? 'its config-push plugin does not respond'
     : `it has ${own.join(' and ')} instead (push to that path, through its agent)`;
 }

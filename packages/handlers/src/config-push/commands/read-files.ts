@@ -11,19 +11,20 @@ import {
 } from '@tserf/rollout/commands';
 import { filesResource, parseDestination, pathProblem } from '../destination.js';
 
-/** Maximum length of the name of a resource. */
+/** Maximum length of a resource name. */
 const resourceLimit = 1_024;
 
 /** A file that is about to be pushed. */
 export interface LocalFile {
-  /** Absolute, on the nodes. */
+  /** The absolute path on the nodes. */
   readonly path: string;
   readonly bytes: Uint8Array;
   readonly isExecutable: boolean;
 }
 
 /**
- * The resource that a command line names. As with `cp`, `-path` is the directory if there are several files, or if it ends with a slash.
+ * Returns the resource named by the command line. As with `cp`, `-path` is a directory if there are
+ * several files or if it ends with a slash.
  *
  * @throws {CommandError}
  */
@@ -32,19 +33,19 @@ export async function resourceOf(sources: readonly string[], path: string): Prom
   for (const source of sources) if ((await statOf(source)).isDirectory()) dirs.push(source);
   if (dirs.length > 0 && sources.length > 1)
     throw new CommandError(`${dirs[0]} is a directory: push it on its own`);
-  if (dirs.length > 0) return checked(path.replace(/\/*$/, '/'));
+  if (dirs.length > 0) return checkResource(path.replace(/\/*$/, '/'));
   if (sources.length === 1 && !path.endsWith('/')) {
     const problem = pathProblem(path);
     if (problem !== undefined) throw new CommandError(problem);
     return path;
   }
   const names = sources.map((source) => basename(source));
-  const twice = names.find((name, index) => names.indexOf(name) !== index);
-  if (twice !== undefined) throw new CommandError(`two files are named ${twice}`);
+  const duplicate = names.find((name, index) => names.indexOf(name) !== index);
+  if (duplicate !== undefined) throw new CommandError(`two files are named ${duplicate}`);
   const withComma = names.length > 1 ? names.find((name) => name.includes(',')) : undefined;
   if (withComma !== undefined)
-    throw new CommandError(`${withComma} has a comma: push it on its own, or in a directory`);
-  return checked(filesResource(path, names));
+    throw new CommandError(`${withComma} contains a comma: push it on its own, or in a directory`);
+  return checkResource(filesResource(path, names));
 }
 
 /**
@@ -68,13 +69,16 @@ export async function readFiles(
     });
     const path =
       sources.length > 1 ? posix.join(posix.dirname(resource), basename(source)) : resource;
-    // The mode of a pipe, such as /dev/stdin, says nothing.
+    // The mode of a pipe, such as /dev/stdin, is meaningless.
     files.push({ path, bytes, isExecutable: size > 0 && (mode & 0o100) !== 0 });
   }
   return files;
 }
 
-/** The manifest of the files, and their version: the start of the SHA-256 of a single file, or else of the manifest. */
+/**
+ * Returns the file set and its version, which is a prefix of the SHA-256 of the single file, or
+ * otherwise of the manifest.
+ */
 export function versionOf(resource: string, local: readonly LocalFile[], limits: ManifestLimits) {
   const dir = resource.endsWith('/') ? resource : posix.dirname(resource);
   const byName = new Map(local.map((file) => [posix.relative(dir, file.path), file]));
@@ -99,12 +103,12 @@ function readTree(source: string, dir: string, limits: ManifestLimits): LocalFil
   });
 }
 
-function checked(resource: string): string {
+function checkResource(resource: string): string {
   const destination = parseDestination(resource);
   if (typeof destination === 'string') throw new CommandError(destination);
   if (resource.length <= resourceLimit) return resource;
   throw new CommandError(
-    'that is too many files to name: put them into a directory, and push that',
+    'too many file names for one push: put the files in a directory and push that',
   );
 }
 

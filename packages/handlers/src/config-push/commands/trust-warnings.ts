@@ -2,7 +2,10 @@ import type { RpcClient } from '@tserf/command';
 import { askOperators } from '@tserf/command/signing';
 import { parseTrust, roleMistakes, type Trust } from '@tserf/signing';
 
-/** What an admin should know about new operators or revoked keys at a path. None for a file that the nodes will refuse anyway. */
+/**
+ * Returns warnings for an admin who is pushing new operators or revoked keys. Returns none for a
+ * file that the nodes will refuse anyway.
+ */
 export async function trustWarnings(client: RpcClient, path: string, text: string) {
   const usable = ({ signers, revoked }: Trust) =>
     signers.filter(({ key }) => !revoked.some(({ bytes }) => bytes.equals(key.bytes)));
@@ -18,7 +21,7 @@ export async function trustWarnings(client: RpcClient, path: string, text: strin
       .filter(({ key }) => !after.some((each) => each.key.bytes.equals(key.bytes)))
       .map(
         ({ principals }) =>
-          `releases and files that ${principals} signed last with a removed key no longer reach new nodes (deploy or push them again)`,
+          `releases and files last signed by ${principals} with a removed key no longer reach new nodes (deploy or push them again)`,
       );
     return [...roleMistakes(after, pluginRoles), ...new Set(removed)];
   } catch {

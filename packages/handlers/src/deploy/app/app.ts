@@ -6,19 +6,19 @@ export interface App extends Resource {
   /** All releases on this node, including those that have never been healthy. */
   releases(): Promise<readonly Version[]>;
   /**
-   * The app's output on this node, oldest first. Secrets are masked.
+   * Yields the app's output on this node, oldest first, with secrets masked.
    *
-   * @throws {Error} If this node cannot read it, or cannot follow it.
+   * @throws {Error} If this node cannot read or follow it.
    */
   logs(options: LogOptions): AsyncIterable<LogLine>;
-  /** Stops the app for good, and deletes its releases. Idempotent. */
+  /** Stops the app permanently and deletes its releases. Idempotent. */
   remove(options: RemoveOptions): Promise<Removal>;
 }
 
 export interface LogOptions {
-  /** How many of the most recent lines to begin with. */
+  /** The number of recent lines to start with. */
   readonly lines: number;
-  /** Continues with new lines until the signal aborts. */
+  /** Whether to keep streaming new lines until the signal aborts. */
   readonly follows: boolean;
   readonly signal: AbortSignal;
 }
@@ -30,31 +30,36 @@ export interface LogLine {
 }
 
 export interface RemoveOptions {
-  /** Also deletes the shared directories. */
+  /** Whether to delete the shared directories as well. */
   readonly deletesData: boolean;
   readonly signal: AbortSignal;
 }
 
 export interface Removal {
-  /** Where the app's data still is. */
+  /** The location of any data that was kept. */
   readonly keptData?: string | undefined;
-  /** Something other than tserf runs the app, so it was not stopped. */
+  /** The app is not run by tserf, so it was not stopped. */
   readonly mayStillRun?: boolean | undefined;
 }
 
 /** The secrets of one app on this node. */
 export interface AppSecrets {
-  /** Why this node lacks one of the app's secrets, with the remedy; undefined if it has all of them. */
+  /**
+   * Explains which secret this node is missing and how to fix that. Undefined if it has them all.
+   */
   missing(): Promise<string | undefined>;
   /** The values by name. */
   values(): Promise<Readonly<Record<string, string>>>;
-  /** Whether a secret has changed while the node was away, so that it must restart the app by itself. */
+  /**
+   * Whether a secret changed while the node was offline, so that it must restart the app on its
+   * own.
+   */
   wasMissed(): Promise<boolean>;
-  /** Records that the app has been started with the present values, successfully or not. */
+  /** Records that the app has been started with the current values, successfully or not. */
   markApplied(): Promise<void>;
 }
 
-/** What the plugin provides to each app. */
+/** The context that the plugin provides to each app. */
 export interface AppContext {
   readonly name: string;
   /** The plugin's directory, which only the agent can read. */

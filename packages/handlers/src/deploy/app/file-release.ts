@@ -1,4 +1,4 @@
-// What the apps that are installed from files have in common.
+// Helpers shared by the kinds of app that are installed from files.
 
 import { z } from '@tserf/agent/plugin';
 import {
@@ -14,14 +14,17 @@ import type { Release } from './release-list.js';
 
 const contentSchema = z.strictObject({ manifest: sha256Schema });
 
-/** Why a spec does not describe a release from files. */
+/** Returns why a spec is not a valid file-based release. */
 export function specProblem({ resource, version, content }: Spec): string | undefined {
   if (!contentSchema.safeParse(content).success)
     return `${resource} is installed from files, and the spec has none`;
   return versionProblem(version);
 }
 
-/** A version stands for one content. Only that of a release that has never been healthy can be reused. */
+/**
+ * A version identifies one set of files. It can be reused only if its release has never been
+ * healthy.
+ */
 export function reuseProblem(
   spec: Spec,
   known: Release,
@@ -29,16 +32,19 @@ export function reuseProblem(
 ): string | undefined {
   const isReplaceable = known.state !== 'good' && running !== spec.version;
   if (isReplaceable || manifestOf(known) === manifestOf(spec)) return undefined;
-  return `${spec.version} is here with other content: choose a new version (tserf deploy ${spec.resource} VERSION SOURCE)`;
+  return `${spec.version} already exists here with different content: choose a new version (tserf deploy ${spec.resource} VERSION SOURCE)`;
 }
 
-/** Whether the list has this version with these files, and its installation has finished. */
-export function isComplete(known: Release | undefined, wanted: Version): boolean {
+/** Whether this version is fully installed, with the same files. */
+export function isComplete(known: Release | undefined, desired: Version): boolean {
   if (known === undefined || known.state === 'installing') return false;
-  return manifestOf(known) === manifestOf(wanted);
+  return manifestOf(known) === manifestOf(desired);
 }
 
-/** For a dry run. If this node no longer has the previous manifest, all files count as added. */
+/**
+ * Lists the file changes for a dry run. If this node no longer has the previous manifest, all files
+ * count as added.
+ */
 export async function changesSince(
   files: Files,
   previous: string | undefined,
@@ -46,7 +52,10 @@ export async function changesSince(
   return (await files.changesSince(previous)) ?? (await files.changesSince(undefined)) ?? [];
 }
 
-/** Such as `the release is damaged: app.js was changed, and 2 more`. Undefined without findings. */
+/**
+ * Formats findings as `the release is damaged: app.js was changed, and 2 more`. Undefined if there
+ * are none.
+ */
 export function describeDamage(
   findings: readonly string[],
   count = findings.length,

@@ -3,15 +3,15 @@ import { serviceNamePattern, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
 import { isShared } from './shared-dirs.js';
 
-/** Names of apps and versions are names of directories, too. */
+/** App names and versions are also used as directory names. */
 export const nameSchema = z
   .string()
   .regex(
     /^[A-Za-z0-9][A-Za-z0-9._+-]{0,63}$/,
-    'must have 1 to 64 letters, digits, dots, dashes, plus signs or underscores, and begin with a letter or digit',
+    'must have 1 to 64 letters, digits, dots, dashes, plus signs or underscores, and start with a letter or digit',
   );
 
-/** `tserf deploy` would take an app with one of these names for its subcommand. */
+/** Reserved app names, which `tserf deploy` would parse as subcommands. */
 export const subcommands = [
   'cancel',
   'forget',
@@ -23,40 +23,43 @@ export const subcommands = [
   'unlock',
 ];
 
-/** As docs/guides/service.md sets it up, this app is the agent itself. */
+/** By the convention in docs/guides/service.md, the app with this name is the agent itself. */
 export const agentApp = 'tserf';
 
-/** An app is a service, so its name appears in the tags `down` and `drain`. */
+/** An app is a service, so its name appears in the `down` and `drain` tags. */
 export const appNameSchema = z
   .string()
   .refine(
     (name) => serviceNamePattern.test(name) && nameSchema.safeParse(name).success,
-    "must have 1 to 64 letters, digits, dots, dashes or underscores, begin with a letter or digit, and be neither 'true' nor 'false'",
+    "must have 1 to 64 letters, digits, dots, dashes or underscores, start with a letter or digit, and be neither 'true' nor 'false'",
   )
   .refine(
     (name) => !subcommands.includes(name),
-    'is a subcommand of "tserf deploy": give the app another name',
+    'is a subcommand of "tserf deploy": choose a different app name',
   );
 
-/** Why a spec cannot have this version. It becomes part of paths and commands. */
+/** Returns why a version is invalid. Versions are used in paths and commands. */
 export function versionProblem(version: string): string | undefined {
   const { error } = nameSchema.safeParse(version);
   return error && `the version ${error.issues[0]?.message}`;
 }
 
-/** Apps that are restarted, rather than reloaded, leave their load balancers this long before, unless they have the option `drain`. */
+/**
+ * How long an app is drained before a restart, unless it sets the `drain` option. Apps that only
+ * reload are not drained by default.
+ */
 export const defaultDrainMs = 5_000;
 
-/** With `tserf-app-`, the name of a supervised app is that of a user. */
+/** A supervised app's name, prefixed with `tserf-app-`, must be a valid user name. */
 const supervisedNamePattern = /^[a-z][a-z0-9-]{0,20}$/;
 
 const variableNameSchema = z
   .string()
   .regex(/^[A-Za-z_]\w*$/, 'must consist of letters, digits and underscores')
-  .refine((name) => !name.startsWith('DEPLOY_'), 'must not begin with DEPLOY_');
+  .refine((name) => !name.startsWith('DEPLOY_'), 'must not start with DEPLOY_');
 
 const variableValueSchema = z
-  .union([z.string(), z.number(), z.boolean()], 'must be a text, a number, true or false')
+  .union([z.string(), z.number(), z.boolean()], 'must be a string, a number, true or false')
   .transform(String)
   .refine((value) => !value.includes('\0'), 'must not contain a null character');
 
@@ -133,17 +136,17 @@ const appFieldsSchema = z.strictObject({
 
 export type AppOptions = Readonly<z.output<typeof appFieldsSchema>>;
 
-/** An app that systemd runs as a user of its own. */
+/** An app that systemd runs as its own user. */
 export type SupervisedOptions = AppOptions & { readonly run: string };
 
-/** An app whose releases are in a directory, and that hooks restart. */
+/** An app whose releases are installed in a directory and restarted by hooks. */
 export type HooksOptions = AppOptions & { readonly dir: string };
 
 export type ContainerOptions = AppOptions & { readonly image: string };
 
 const kindKeys = ['run', 'dir', 'image'] as const;
 
-/** The options that only some kinds of app have, with the keys that select those kinds. */
+/** Options that apply only to some kinds of app, mapped to the keys that select those kinds. */
 const kindsWith: Partial<Record<keyof AppOptions, readonly (typeof kindKeys)[number][]>> = {
   build: ['run', 'dir'],
   before: ['dir', 'image'],
@@ -191,7 +194,7 @@ function sharedProblem(
   return isShared(path, others) ? 'is already shared by another entry' : undefined;
 }
 
-/** Without any app, the agent can only start deploys. */
+/** An agent with no apps can still coordinate deploys. */
 export const optionsSchema = z
   .strictObject({
     limits: z
@@ -229,7 +232,7 @@ export const optionsSchema = z
   )
   .superRefine(({ apps }, context) => {
     const message =
-      "an app with 'run' gets a user, so its name must have up to 21 lowercase letters, digits and dashes, and begin with a letter";
+      "an app with 'run' gets its own user, so its name must be up to 21 lowercase letters, digits and dashes, starting with a letter";
     for (const [name, { run }] of Object.entries(apps))
       if (run !== undefined && !supervisedNamePattern.test(name))
         context.addIssue({ code: 'custom', path: ['apps', name], message });

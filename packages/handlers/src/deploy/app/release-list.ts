@@ -7,16 +7,19 @@ import { nameSchema } from './options.js';
 
 const releaseSchema = z.object({
   version: nameSchema,
-  /** As in its spec. */
+  /** The content of the release's spec. */
   content: z.record(z.string(), z.unknown()),
-  /** A good release has been healthy. The others are deleted when the next release is prepared. */
+  /**
+   * A `good` release has been healthy at least once. The others are deleted when the next release
+   * is prepared.
+   */
   state: z.enum(['installing', 'prepared', 'tried', 'good']),
 });
 
 const fileSchema = z.object({
-  /** The newest comes last. */
+  /** Oldest first. */
   releases: z.array(releaseSchema).readonly(),
-  /** What ran before the last new release was tried. Null: nothing. */
+  /** What was running before the latest release was tried, or null if nothing was. */
   before: z.string().nullable().optional(),
 });
 
@@ -26,13 +29,16 @@ export interface ReleaseListOptions {
   readonly path: string;
   /** Number of good releases to keep. */
   readonly keep: number;
-  /** What identifies a release: its version, or its image. */
+  /** Returns the key that identifies a release: its version or its image. */
   keyOf(release: Version): string;
   /** Deletes the directory or image of a release. */
   remove(release: Release): Promise<void>;
 }
 
-/** Which releases of an app are on this node. The list is a small file, and read each time: so all state is on the disk. */
+/**
+ * Tracks which releases of an app are on this node. The list is a small file that is reread on
+ * every call, so no state is held in memory.
+ */
 export class ReleaseList {
   readonly #options: ReleaseListOptions;
 
@@ -51,7 +57,10 @@ export class ReleaseList {
     return releases.find((release) => this.#options.keyOf(release) === key);
   }
 
-  /** Adds a release that is about to be prepared. The others that are not good are deleted, except the one that runs. */
+  /**
+   * Adds a release that is about to be prepared. Deletes all others that are not `good`, except the
+   * running one.
+   */
   async add(
     { version, content = {} }: Version,
     running: string | undefined,
@@ -59,9 +68,9 @@ export class ReleaseList {
   ): Promise<void> {
     const { keyOf } = this.#options;
     const release: Release = { version, content, state };
-    const stays = (other: Release) =>
+    const isKept = (other: Release) =>
       keyOf(other) !== keyOf(release) && (other.state === 'good' || keyOf(other) === running);
-    await this.#keepOnly(stays, [release]);
+    await this.#keepOnly(isKept, [release]);
   }
 
   /** Adds a release that is already installed. */
@@ -77,14 +86,17 @@ export class ReleaseList {
     await this.#write({ before: before === undefined ? list.before : before, releases });
   }
 
-  /** The node rolls back from this release. A full disk must not prevent that, because the release may have filled it. */
+  /**
+   * Marks a release that the node is rolling back from. Ignores a full disk, because the release
+   * may be what filled it.
+   */
   async markFailed(key: string | undefined): Promise<void> {
     await this.mark(key, 'tried').catch((error) => {
       if (!isDiskFull(error.cause)) throw error;
     });
   }
 
-  /** The release that runs is good. Deletes the oldest good ones that no spec needs. */
+  /** Marks the running release as good, and deletes the oldest good releases that no spec needs. */
   async prune(running: string | undefined, specs: readonly Version[]): Promise<void> {
     const { keyOf, keep } = this.#options;
     await this.mark(running, 'good');
@@ -100,12 +112,12 @@ export class ReleaseList {
     return this.#keepOnly(() => false);
   }
 
-  async #keepOnly(stays: (release: Release) => boolean, added: Release[] = []): Promise<void> {
+  async #keepOnly(isKept: (release: Release) => boolean, added: Release[] = []): Promise<void> {
     const { releases: all, before } = await this.read();
-    const dropped = all.filter((release) => !stays(release));
+    const dropped = all.filter((release) => !isKept(release));
     for (const release of dropped) await this.#options.remove(release);
     if (dropped.length + added.length > 0)
-      await this.#write({ before, releases: [...all.filter(stays), ...added] });
+      await this.#write({ before, releases: [...all.filter(isKept), ...added] });
   }
 
   #write(content: z.output<typeof fileSchema>): Promise<void> {

@@ -2,7 +2,10 @@ import { existsSync } from 'node:fs';
 import type { OptionsReview } from '@tserf/agent/plugin';
 import type { AppOptions } from './options.js';
 
-/** Refuses `run` on a machine without systemd, and points out the apps whose releases get the agent's permissions. */
+/**
+ * Refuses `run` on a machine without systemd, and warns about apps whose releases get the agent's
+ * privileges.
+ */
 export function reviewApps(
   apps: Readonly<Record<string, AppOptions>>,
   { isElsewhere }: { readonly isElsewhere: boolean },
@@ -14,7 +17,7 @@ export function reviewApps(
     problems: unsupported.map(([name]) => ({
       path: ['apps', name, 'run'],
       message:
-        "needs systemd, which is not running here. Use 'dir' instead, and restart the app in the hook 'after'",
+        "needs systemd, which is not running here. Use 'dir' instead, and restart the app in the 'after' hook",
     })),
     notes: entries.flatMap(([name, app]) => permissionsNote(name, app) ?? []),
   };
@@ -22,7 +25,7 @@ export function reviewApps(
 
 function permissionsNote(name: string, app: AppOptions): string | undefined {
   if (app.image !== undefined)
-    return `${name} runs in Docker, which the agent controls as if it were root; only 'docker_options' and Docker's defaults confine its images`;
+    return `${name} runs in Docker, which gives the agent root-equivalent access; only 'docker_options' and Docker's defaults confine its images`;
   const { run, build, migrate, before, after, log, health } = app;
   if (
     run !== undefined ||

@@ -30,22 +30,22 @@ const settingsSchema = startOptionsSchema.extend({
   secrets: z.record(z.string(), z.string()),
 });
 
-/** Everything with which a release is started. */
+/** Everything that a release is started with. */
 export type Settings = Readonly<z.output<typeof settingsSchema>>;
 
 const fileSchema = z.object({
-  /** The app was last started with these. */
+  /** The settings that the app was last started with. */
   active: settingsSchema.optional(),
   /** The last healthy settings of the two most recent versions, oldest first. */
   healthy: z.array(settingsSchema),
 });
 
-/** Masking a shorter value would garble the output, and reveal the value. */
-const shortestMasked = 4;
+/** Masking shorter values would garble the output and make the value easy to guess. */
+const minMaskedLength = 4;
 
 /**
- * Remembers the options and secrets with which an app runs. That shows which changes are pending, and lets a failed change restore the
- * previous settings along with the previous release.
+ * Records the options and secrets that an app runs with. This reveals pending changes, and lets a
+ * rollback restore the previous settings along with the previous release.
  */
 export class AppSettings {
   readonly #context: AppContext;
@@ -63,13 +63,16 @@ export class AppSettings {
     return { ...this.#options, version, secrets: { ...(await this.#context.secrets.values()) } };
   }
 
-  /** The settings with which a version runs, or would run if it is not the active one. */
+  /** Returns the settings that a version runs with, or would run with if it is not active. */
   async of(version: string): Promise<Settings> {
     const { active } = await this.#read();
     return active?.version === version ? active : this.desired(version);
   }
 
-  /** Chooses and records the settings for a start: the desired ones, or after a failure those with which the version was last healthy. */
+  /**
+   * Chooses and records the settings for a start. These are the desired settings or, in a rollback,
+   * the version's last healthy ones.
+   */
   async activate(
     version: string,
     { isRollingBack }: Pick<StepContext, 'isRollingBack'>,
@@ -81,7 +84,7 @@ export class AppSettings {
       await this.#write({ active, healthy });
       if (restored === undefined) await this.#context.secrets.markApplied();
     } catch (error) {
-      // The failed release may be what has filled the disk.
+      // The failed release may have filled the disk, which must not block the rollback.
       if (!isRollingBack || !isDiskFull(Object(error).cause ?? error)) throw error;
     }
     return active;
@@ -92,13 +95,17 @@ export class AppSettings {
     const { active, healthy } = await this.#read();
     if (active === undefined || isDeepStrictEqual(active, healthy.at(-1))) return;
     const previous = healthy.filter(({ version }) => version !== active.version).slice(-1);
-    // After a restart, no rollout can return to the previous version with its old settings, so an unset secret is deleted there, too.
+    // After a restart, no rollout can return to the previous version with its old settings, so
+    // unset secrets are purged from those as well.
     const isRestart = healthy.at(-1)?.version === active.version;
     const kept = isRestart ? previous.map((each) => withoutUnset(each, active)) : previous;
     await this.#write({ active, healthy: [...kept, active] });
   }
 
-  /** Names what has changed since the app was started; undefined if nothing has. It never contains a value. */
+  /**
+   * Describes what has changed since the app was started, or returns undefined if nothing has.
+   * Never includes values.
+   */
   async pendingChange(): Promise<string | undefined> {
     const { active } = await this.#read();
     if (active === undefined) return undefined;
@@ -115,35 +122,39 @@ export class AppSettings {
     return `restart pending: ${changes.join(', ')} changed (run "tserf deploy restart ${this.#context.name}")`;
   }
 
-  /** Why this node cannot change the app: tserf has started it as another kind of app, which the present kind cannot stop. */
+  /**
+   * Reports a problem if the app was started as a different kind, which the currently configured
+   * kind cannot stop.
+   */
   async kindProblem(): Promise<string | undefined> {
     const { active } = await this.#read();
     const lost = (['run', 'image'] as const).find((key) => active?.[key] && !this.#options[key]);
     if (lost === undefined) return undefined;
     const { name } = this.#context;
-    return `${name} was started with '${lost}', and would keep running: put its previous entry back, reload the agent, run "tserf deploy remove ${name}", and then change the entry`;
+    return `${name} was started with '${lost}', and would keep running: restore its previous entry, reload the agent, run "tserf deploy remove ${name}", and then change the entry`;
   }
 
-  /** @throws {Error} With the `kindProblem`. */
+  /** @throws {Error} If there is a `kindProblem`. */
   async requireSameKind(): Promise<void> {
     const problem = await this.kindProblem();
     if (problem !== undefined) throw new Error(problem);
   }
 
-  /** Returns a function that replaces the current and recent secrets in a text by `***`. */
+  /** Returns a function that replaces current and recent secrets in a string with `***`. */
   async masker(): Promise<(text: string) => string> {
     const { active, healthy } = await this.#read();
     const recent = [active, ...healthy].map((settings) => settings?.secrets ?? {});
     const values = [await this.#context.secrets.values(), ...recent].flatMap(Object.values);
-    // Output is handled in lines, and a private key has many.
+    // Output is processed line by line, so mask each line of a multiline value such as a private
+    // key.
     const lines = new Set(values.flatMap((value: string) => value.split(/\r?\n/)));
     const longestFirst = [...lines]
-      .filter((line) => line.length >= shortestMasked)
+      .filter((line) => line.length >= minMaskedLength)
       .sort((one, other) => other.length - one.length);
     return (text) => longestFirst.reduce((rest, line) => rest.replaceAll(line, '***'), text);
   }
 
-  /** Turns the failure of a command into a `StepError` without secrets. */
+  /** Converts a command's failure into a `StepError` with secrets masked. */
   async masked<T>(command: Promise<T>): Promise<T> {
     try {
       return await command;
@@ -175,7 +186,7 @@ export function hasSettings(stateDir: string, app: string): boolean {
   return existsSync(pathOf(stateDir, app));
 }
 
-/** The variables that an app and its commands get. A secret overrides `env`. */
+/** The environment for an app and its commands. Secrets override `env`. */
 export function environmentOf(app: string, settings: Settings): Record<string, string> {
   return {
     ...settings.env,

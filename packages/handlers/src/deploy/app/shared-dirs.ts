@@ -1,6 +1,9 @@
 import { shellWord } from '@tserf/agent/plugin';
 
-/** Copies the paths that the directory `$1` lacks. What exists is never replaced, so a copy gets its name only when it is complete. */
+/**
+ * Copies the paths that are missing from the directory `$1`. Existing files are never replaced, so
+ * each copy is renamed into place only once it is complete.
+ */
 const copyScript = `to=$1
 shift
 for path; do
@@ -18,9 +21,10 @@ for path; do
 done`;
 
 /**
- * A POSIX shell script that replaces paths in the current directory, a release, by links to directories of the same name in `sharedDir`.
- * Files that the release has there are copied first, unless they exist. It never deletes or overwrites anything in `sharedDir`, and sets the
- * variable `relinked` if it has changed the release.
+ * Builds a POSIX shell script that replaces paths in the current directory (a release) with links
+ * to the same-named directories in `sharedDir`. Files that the release has at those paths are
+ * copied over first, unless they already exist. The script never deletes or overwrites anything in
+ * `sharedDir`, and sets the variable `relinked` if it changed the release.
  */
 export function linkSharedScript(sharedDir: string, paths: readonly string[]): string {
   const calls = paths.map((path) => `link_shared ${shellWord(path)}`);

@@ -11,15 +11,18 @@ export function isUrl(source: string): boolean {
   return /^[a-z][a-z\d+.-]+:\/\//i.test(source);
 }
 
-/** Whether anyone on the way could replace what this URL delivers. */
+/** Whether an on-path attacker could tamper with a download from this URL. */
 function isUnprotected(source: string): boolean {
   if (!URL.canParse(source)) return false;
   const { protocol, hostname } = new URL(source);
   return protocol === 'http:' && !/^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
 }
 
-/** A slash in a password ends the host early. The rest would be taken for the path, and shown in errors. */
-function hasUnescapedLogin(url: string): boolean {
+/**
+ * An unescaped slash in a password terminates the host early. The rest would be parsed as the path
+ * and shown in errors.
+ */
+function hasUnescapedCredentials(url: string): boolean {
   const [, authority = '', rest = ''] = /:\/\/([^/?#]*)(.*)/s.exec(url) ?? [];
   return authority.includes(':') && /^[^?]*[^/]@/s.test(rest);
 }
@@ -27,20 +30,20 @@ function hasUnescapedLogin(url: string): boolean {
 interface DownloadOptions {
   readonly limitBytes: number;
   readonly progress: ProgressBar;
-  /** Whether a checksum will be compared. Otherwise, a redirect must not lead to plain HTTP. */
+  /** Whether a checksum will be verified. If not, redirects to plain HTTP are refused. */
   readonly isChecked: boolean;
 }
 
-/** @throws {CommandError} Without the login or the query of the URL. */
+/** @throws {CommandError} The message omits the URL's credentials and query. */
 export async function download(url: string, path: string, options: DownloadOptions): Promise<void> {
   const { limitBytes, progress, isChecked } = options;
   const refuseUnprotected = (each: string) => {
     if (!isChecked && isUnprotected(each))
-      throw new Error('plain HTTP can be tampered with, so give the -checksum of the archive');
+      throw new Error('plain HTTP can be tampered with, so specify the -checksum of the archive');
   };
-  if (hasUnescapedLogin(url))
+  if (hasUnescapedCredentials(url))
     throw new CommandError(
-      'the URL is ambiguous: percent-encode @ / ? and # in its login, and @ in its path (%40 %2F %3F %23)',
+      'the URL is ambiguous: percent-encode @ / ? and # in its credentials, and @ in its path (%40 %2F %3F %23)',
     );
   const stalled = new AbortController();
   const watch = () => after(stallMs, () => stalled.abort(new Error('the server has stalled')));
@@ -53,7 +56,7 @@ export async function download(url: string, path: string, options: DownloadOptio
     });
     const totalBytes = Number(response.headers['content-length']) || undefined;
     async function* body() {
-      if (response.status !== 200) throw new Error(`the server answers with ${response.status}`);
+      if (response.status !== 200) throw new Error(`the server responded with ${response.status}`);
       let bytes = 0;
       for await (const part of response.body) {
         timer.cancel();

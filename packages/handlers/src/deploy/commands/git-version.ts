@@ -6,13 +6,14 @@ import { CommandError } from '@tserf/command';
 import { isUrl } from './download.js';
 
 /**
- * The default version of a source: the commit of the checkout that contains it. With uncommitted changes, the commit does not identify the
- * files, so the start of their manifest's hash is added.
+ * Derives the default version from the Git checkout that contains the source. With uncommitted
+ * changes, the commit alone does not identify the files, so a prefix of the manifest hash is
+ * appended.
  *
  * @throws {CommandError} If the source is not in a checkout.
  */
 export async function versionFromGit(source: string): Promise<(manifest: string) => string> {
-  if (isUrl(source)) throw new CommandError('give the version before the URL');
+  if (isUrl(source)) throw new CommandError('specify the version before the URL');
   const stats = await stat(source).catch(() => undefined);
   const cwd = stats?.isDirectory() ? source : dirname(source);
   const git = async (...args: string[]) =>
@@ -25,6 +26,6 @@ export async function versionFromGit(source: string): Promise<(manifest: string)
   } catch {
     const problem =
       stats === undefined ? 'does not exist' : 'is not in a Git checkout with a commit';
-    throw new CommandError(`${source} ${problem}${stats ? ': give the version before it' : ''}`);
+    throw new CommandError(`${source} ${problem}${stats ? ': specify the version before it' : ''}`);
   }
 }

@@ -12,15 +12,12 @@ export const command = defineRolloutCommand(kind, {
   arguments: 'app [version] [source]',
   argument: 'file',
   description: [
-    'Installs a release of an app on the nodes whose deploy plugin offers it, a batch at a time. It stops before it would take the last node that serves the app. If a node fails, all nodes return to the release that they had. Nodes that are away, or join later, get the release by themselves. The agent coordinates the deploy, which continues when this command exits. Exits with 0 when all live targets run the release.',
-    'The source is a directory, an archive (.tar, .tar.gz or .zip), or the http or https URL of an archive. Only what has changed is sent. In a directory, .tserfignore works like .gitignore. In a Git checkout, the version defaults to the commit; write the source with a slash then, as in ./build.',
-    'A release that the nodes have kept, and one in a container, needs no source. Repeating a deploy repairs a damaged release.',
+    'Installs a release of an app in batches, on the nodes that have the app in their deploy plugin configuration. It stops rather than take down the last node serving the app. If a node fails, all nodes roll back to their previous release. Nodes that are offline or join later get the release automatically. The agent coordinates the deploy, which continues when this command exits. Exits with 0 when all live targets run the release.',
+    'The source is a directory, an archive (.tar, .tar.gz or .zip), or the http or https URL of an archive. Only what has changed is sent. In a directory, .tserfignore works like .gitignore. In a Git checkout, the version defaults to the commit; in that case, write the source with a slash, as in ./build.',
+    'No source is needed for a container, or for a release that the nodes have kept. Repeating a deploy repairs a damaged release.',
   ],
   flags: {
-    checksum: text(
-      'sha256:HEX',
-      'The SHA-256 that the archive must have, or the digest of the image.',
-    ),
+    checksum: text('sha256:HEX', 'The expected SHA-256 of the archive, or the image digest.'),
     'keep-top-dir': bool('Do not strip the single top-level directory of an archive.', false),
   },
   examples: [
@@ -38,7 +35,7 @@ export const command = defineRolloutCommand(kind, {
     if (version !== undefined && looksLikeSource(version))
       return 'the version comes before the source';
     if (flags.checksum !== undefined && hashIn(flags.checksum) === undefined)
-      return '-checksum must be sha256: and 64 hexadecimal digits';
+      return '-checksum must be sha256: followed by 64 hexadecimal digits';
     return flags['keep-top-dir'] && source === undefined
       ? '-keep-top-dir needs an archive'
       : undefined;
@@ -53,31 +50,36 @@ export const command = defineRolloutCommand(kind, {
   async update({ args, flags, io }, { limits, progress }) {
     const { version, source } = argumentsOf(args);
     const sha256 = hashIn(flags.checksum ?? '');
-    const tell = (note: string) => {
+    const printNote = (note: string) => {
       progress.clear();
       printLine(io.stderr, showText(note));
     };
     if (source === undefined) {
       if (sha256 !== undefined) return { content: { digest: `sha256:${sha256}` } };
-      return { params: { to: flags.to }, signedContent: (offered) => signedImage(offered, tell) };
+      return {
+        params: { to: flags.to },
+        signedContent: (offered) => signedImage(offered, printNote),
+      };
     }
     const nameOf = version === undefined ? await versionFromGit(source) : () => version;
     const keepsTopDir = flags['keep-top-dir'];
-    const files = await readSource(source, { sha256, keepsTopDir, limits, progress, tell });
+    const files = await readSource(source, { sha256, keepsTopDir, limits, progress, printNote });
     if (files.contents.entries.some(({ path }) => path === '.env'))
-      tell('The release contains .env, which is not encrypted (.tserfignore can leave it out)');
+      printNote(
+        'The release contains .env, which is not encrypted (.tserfignore can leave it out)',
+      );
     return { version: nameOf(files.manifest), files };
   },
 });
 
 /**
- * The user may sign a digest from the agent only if the targets will compare it with the tag. Anything else, such as the files of a kept
- * release, needs an operator's earlier signature.
+ * It is safe to sign a digest supplied by the agent only if the targets will verify it against the
+ * tag. Anything else, such as the files of a kept release, needs an operator's earlier signature.
  */
-function signedImage(offered: Content, tell: (note: string) => void): Content | undefined {
+function signedImage(offered: Content, printNote: (note: string) => void): Content | undefined {
   const image = imageContentSchema.safeParse(offered).data;
   if (image !== undefined)
-    tell(`Image ${image.digest} (a version that nodes have kept stays pinned; see -checksum)`);
+    printNote(`Image ${image.digest} (a version that nodes have kept stays pinned; see -checksum)`);
   return image?.isFromTag ? image : undefined;
 }
 
@@ -86,7 +88,10 @@ function argumentsOf([, second, third]: readonly string[]) {
   return looksLikeSource(second ?? '') ? { source: second } : { version: second };
 }
 
-/** No version has a slash or begins with a dot. One with the extension of an archive is too unlikely. */
+/**
+ * Versions never contain a slash or start with a dot, and are unlikely to end in an archive
+ * extension.
+ */
 function looksLikeSource(argument: string): boolean {
   return /^\.|[/\\]|\.(tar|tar\.gz|tgz|zip)$/i.test(argument);
 }

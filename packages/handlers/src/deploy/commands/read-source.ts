@@ -10,16 +10,16 @@ import { type FileSet, type ManifestLimits, readDirectory } from '@tserf/rollout
 import { download, isUrl } from './download.js';
 
 export interface SourceOptions {
-  /** The SHA-256 that an archive must have, in hexadecimal. */
+  /** The expected SHA-256 of an archive, in hexadecimal. */
   readonly sha256: string | undefined;
   readonly keepsTopDir: boolean;
   readonly limits: ManifestLimits;
   readonly progress: ProgressBar;
   /** Shows a line to the user. */
-  tell(note: string): void;
+  printNote(note: string): void;
 }
 
-/** Room for the headers of an archive that is not compressed. */
+/** Allowance for each entry's headers in an uncompressed archive. */
 const headerBytes = 2_048;
 
 /**
@@ -56,7 +56,7 @@ async function readUrl(url: string, options: SourceOptions): Promise<FileSet> {
 }
 
 async function readCheckedArchive(path: string, name: string, options: SourceOptions) {
-  const { sha256, keepsTopDir, limits, progress, tell } = options;
+  const { sha256, keepsTopDir, limits, progress, printNote } = options;
   if (sha256 !== undefined) {
     const hash = createHash('sha256');
     for await (const part of createReadStream(path)) hash.update(part);
@@ -64,11 +64,11 @@ async function readCheckedArchive(path: string, name: string, options: SourceOpt
     if (actual !== sha256)
       throw new CommandError(`${name} has the checksum sha256:${actual}, not sha256:${sha256}`);
   }
-  // Loaded only now, because a directory needs neither of its libraries.
+  // Imported lazily, because deploying a directory needs neither archive library.
   const { readArchive } = await import('./archive/read-archive.js');
   const onProgress = (fraction: number) => progress.show('reading the archive', fraction);
   const { files, strippedDir } = await readArchive(path, { name, keepsTopDir, limits, onProgress });
   if (strippedDir !== undefined)
-    tell(`Stripped the top-level directory ${strippedDir}/ (to keep it, add -keep-top-dir)`);
+    printNote(`Stripped the top-level directory ${strippedDir}/ (to keep it, add -keep-top-dir)`);
   return files;
 }

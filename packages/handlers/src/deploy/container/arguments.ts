@@ -2,21 +2,24 @@
 
 import { StepError, sha256Of } from '@tserf/rollout';
 
-/** Volumes that tserf has created have the name of their app in this label. */
+/** The label that holds the app's name on volumes created by tserf. */
 export const appLabel = 'tserf.app';
 
-/** Options with a value through which a container gets traffic, or which two containers cannot share. Proxies find containers by label. */
+/**
+ * Matches options with a value that route traffic to a container, or that two containers cannot
+ * share. Labels count because proxies use them for discovery.
+ */
 const servingOption =
   /^(?:--(?:publish|ip6?|mac-address|net(?:work)?-alias|label(?:-file)?|cidfile)(?<joined>=.*)?|-[it]*[pl](?<attached>.+)?)$/s;
 
-/** Variables that would change what the `docker` CLI, or the shell that starts it, does on this node. */
+/** Variables that would change the behavior of the `docker` CLI, or of the shell that starts it. */
 const clientVariable =
   /^(?:LD_|DYLD_|DOCKER_|BASH|GCONV_|GLIBC_|XDG_|SSL_CERT_(?:FILE|DIR)$|SSH_(?:AUTH_SOCK|ASKPASS)|(?:PATH|HOME|ENV|IFS|PS4|SHELL|SHELLOPTS|TMPDIR|GODEBUG)$)|_PROXY$/i;
 
-/** Docker reads no longer line from an environment file. */
+/** Docker's maximum line length in an environment file. */
 const envLineLimitBytes = 65_000;
 
-/** The options for a one-off container that runs beside the app's. */
+/** Filters the options for a one-off container that runs alongside the app's container. */
 export function oneOffOptions(words: readonly string[]): string[] {
   const kept: string[] = [];
   for (let index = 0; index < words.length; index += 1) {
@@ -30,7 +33,10 @@ export function oneOffOptions(words: readonly string[]): string[] {
   return kept;
 }
 
-/** The executable and the arguments for a command line. Plain words need no shell, which some images lack. */
+/**
+ * Splits a command line into executable and arguments. Simple commands bypass the shell, which some
+ * images lack.
+ */
 export function commandWords(line: string): readonly [string, ...string[]] {
   const isPlain = /^[\w./-]+(?: +[\w./:=,@+-]+)*$/.test(line.trim());
   const [executable = '', ...args] = line.trim().split(/ +/);
@@ -38,8 +44,8 @@ export function commandWords(line: string): readonly [string, ...string[]] {
 }
 
 /**
- * Splits a container's variables so that no value is on a command line: most go into an environment file, and those that it cannot hold
- * are inherited from the CLI.
+ * Splits a container's variables so that no value appears on a command line. Most go into an
+ * environment file, and those that it cannot hold are inherited from the CLI's environment.
  *
  * @throws {StepError} If an inherited variable would affect the CLI itself.
  */
@@ -57,11 +63,14 @@ export function splitEnvironment(variables: Readonly<Record<string, string>>) {
   return { file: lines.join(''), inherited };
 }
 
-/** The option that mounts the app's volume for a directory. The name depends only on the app and the path, so the volume outlives releases. */
+/**
+ * The option that mounts the app's volume for a directory. The name depends only on the app and the
+ * path, so the volume outlives releases.
+ */
 export function volumeOption(app: string, path: string): string {
   const readable = path.replace(/[^A-Za-z0-9]+/g, '-').slice(0, 40);
   const name = `tserf-${app}${readable}-${sha256Of(`${app}:${path}`).slice(0, 8)}`;
-  // The fields are CSV, and an image chooses its own paths.
+  // The fields are CSV, and the path is untrusted because it may come from the image.
   const target = `"target=${path.replaceAll('"', '""')}"`;
   return `--mount=type=volume,source=${name},${target},volume-label=${appLabel}=${app}`;
 }

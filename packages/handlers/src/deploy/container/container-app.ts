@@ -18,19 +18,25 @@ import { Images } from './images.js';
 import { migrationName, runMigration } from './migrate.js';
 import { imageContentSchema } from './protocol.js';
 
-/** Without a check of its own, an app is fine when its container is. */
+/** An app with no `health` option is healthy whenever its container is. */
 const noCheck = checkSchema.parse('true');
 
-/** Docker restarts a container that exits. One in a crash loop never gets this old. */
+/** Docker restarts containers that exit, so one in a crash loop never reaches this uptime. */
 const startedMs = 3_000;
 
-/** Between changes, Docker is asked this often whether the container still exists. */
+/** How often to check that the container still exists between changes. */
 const lookupEveryMs = 30_000;
 
-/** The agent does not join its cluster before it knows whether there is a container. */
+/**
+ * Kept short, because the agent does not join its cluster until it knows whether the container
+ * exists.
+ */
 const lookupLimitMs = 5_000;
 
-/** An app that runs in a container with the name of the app. Its versions are the tags of its image, each pinned to a digest. */
+/**
+ * An app that runs in a container named after it. Its versions are image tags, each pinned to a
+ * digest.
+ */
 export class ContainerApp implements App {
   readonly service: string;
   readonly #context: AppContext;
@@ -40,7 +46,7 @@ export class ContainerApp implements App {
   readonly #settings: AppSettings;
   /** The name of the next container until it replaces the current one. */
   readonly #next: string;
-  /** Whether the first release has failed, so that none runs. */
+  /** Set when the first release failed, so nothing is running. */
   #isGone = false;
   #emptiness: { readonly atMs: number; readonly isEmpty: Promise<boolean> } | undefined;
 
@@ -54,7 +60,7 @@ export class ContainerApp implements App {
     this.#next = `${context.name}.tserf-next`;
   }
 
-  /** Downloads what the tag of a version leads to now, and returns its digest. */
+  /** Pulls the image that a version's tag currently points to, and returns its digest. */
   lookUp(version: string, signal: AbortSignal): Promise<string> {
     return this.#images.lookUp(version, signal);
   }
@@ -63,7 +69,7 @@ export class ContainerApp implements App {
     const problem = await this.#settings.kindProblem();
     if (problem !== undefined) return problem;
     if (!imageContentSchema.safeParse(content).success)
-      return `${this.service} runs in a container, so it takes the tag of an image, and no files`;
+      return `${this.service} runs in a container, so it takes an image tag instead of files`;
     return versionProblem(version) ?? this.#context.secrets.missing();
   }
 
@@ -71,7 +77,7 @@ export class ContainerApp implements App {
     const running = await this.#runningImage(step.signal);
     if (running === '') {
       const remedy = `remove it (docker rm -f ${this.service}), and try again`;
-      throw new StepError(`the container ${this.service} is from no deploy: ${remedy}`);
+      throw new StepError(`the container ${this.service} was not created by a deploy: ${remedy}`);
     }
     await this.#images.add(spec, running, step);
   }
@@ -88,7 +94,10 @@ export class ContainerApp implements App {
     };
   }
 
-  /** Creates the next container, so that wrong arguments are found while the current one still runs. */
+  /**
+   * Creates the next container, so that invalid arguments are caught while the current one is still
+   * running.
+   */
   async activate(spec: Spec | undefined, step: StepContext): Promise<void> {
     const { signal } = step;
     const docker = this.#docker;
@@ -133,7 +142,10 @@ export class ContainerApp implements App {
     await this.#runHook('after', spec, step);
   }
 
-  /** The container must run, and pass the check of its image, if there is one, and that of the options. */
+  /**
+   * The container must be running, and must pass its image's health check, if any, and the
+   * configured one.
+   */
   get health(): ResourceHealth | undefined {
     const { health = noCheck, log = `docker logs --tail 20 ${this.service} 2>&1` } = this.#options;
     const service = healthOf({ ...this.#options, health, log });
@@ -148,7 +160,10 @@ export class ContainerApp implements App {
     };
   }
 
-  /** There is no container with the name of the app. One that has stopped is down, not empty. */
+  /**
+   * Whether there is no container named after the app. A stopped container counts as down, not
+   * empty.
+   */
   isEmpty(): Promise<boolean> {
     const atMs = performance.now();
     if (this.#emptiness === undefined || atMs - this.#emptiness.atMs > lookupEveryMs)
@@ -179,7 +194,7 @@ export class ContainerApp implements App {
     const good = (await list.read()).releases.filter(
       (release) => release.version === version && release.state === 'good',
     );
-    // With -checksum, a version can have had several images.
+    // With -checksum, one version may have been deployed with several images.
     const running =
       good.length > 1 ? await list.find(await this.#runningImage(noSignal)) : undefined;
     return (running?.version === version ? running : good.at(-1))?.content;
@@ -216,7 +231,7 @@ export class ContainerApp implements App {
     return {};
   }
 
-  /** Stops the app gracefully. A container that is from no deploy stays. */
+  /** Stops the app gracefully and deletes its container, unless a deploy did not create it. */
   async #deleteContainer(signal: AbortSignal): Promise<void> {
     if (!(await this.#runningImage(signal))) return;
     await this.#docker.run(['stop', this.service], signal);
@@ -232,7 +247,8 @@ export class ContainerApp implements App {
       const image = await withSignal([], lookupLimitMs, (signal) => this.#runningImage(signal));
       return image === undefined;
     } catch {
-      // Docker may start after the agent. Until it answers, the list tells whether a release has ever run here.
+      // Docker may start after the agent. Until it responds, use the release list to tell whether a
+      // release has ever run here.
       return !(await this.#images.list.read()).releases.some(({ state }) => state === 'good');
     }
   }
@@ -249,7 +265,10 @@ export class ContainerApp implements App {
       throw new StepError('the container has just been started');
   }
 
-  /** Hooks run on the node itself, so they get neither `env` nor the secrets, which are meant for the container. */
+  /**
+   * Hooks run on the node itself, so they get neither `env` nor the secrets, which are meant for
+   * the container.
+   */
   async #runHook(hook: 'before' | 'after', spec: Spec, { enter, signal }: StepContext) {
     const command = this.#options[hook];
     if (command === undefined) return;

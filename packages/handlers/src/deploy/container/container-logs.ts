@@ -3,22 +3,28 @@ import { pause } from '@tserf/agent/plugin';
 import type { LogLine, LogOptions } from '../app/app.js';
 import type { Docker } from './docker.js';
 
-/** How often a stopped or missing container is checked while following. */
+/** How often to poll a stopped or missing container while following. */
 const retryMs = 500;
 
-/** `docker logs` also fails while a container is being replaced. */
+/**
+ * Some failures are tolerated, because `docker logs` also fails while a container is being
+ * replaced.
+ */
 const failuresLimit = 5;
 
-/** One `docker logs --follow` runs this long. The next one continues where it stopped. */
+/** How long a single `docker logs --follow` runs. The next one resumes where it stopped. */
 const followLimitMs = 86_400_000;
 
-/** The rest of a longer line is dropped. In characters. */
+/** Lines are truncated to this many characters. */
 const lineLimit = 65_536;
 
-/** Docker's times have nine decimals, so they sort as text. */
+/** Docker's timestamps always have nine decimal places, so they sort as strings. */
 const linePattern = /^(\d{4}-[\d-]{5}T[\d:]{8}\.\d{9}Z) (.*)$/s;
 
-/** The output of the container with this name, in batches. Following continues with each container that replaces it. */
+/**
+ * Yields the named container's output in batches. When following, it continues across container
+ * replacements.
+ */
 export async function* containerLogs(
   docker: Docker,
   name: string,
@@ -48,13 +54,13 @@ export async function* containerLogs(
   }
 }
 
-/** A line without a time is a message of the CLI. */
+/** Lines without a timestamp come from the CLI itself, and are skipped. */
 function parseLine(line: string): { time: string; text: string }[] {
   const [, time, text = ''] = linePattern.exec(line) ?? [];
   return time === undefined ? [] : [{ time, text }];
 }
 
-/** The lines that a command prints, as they arrive. It waits while they are not read. */
+/** Yields a command's output lines as they arrive, with backpressure. */
 async function* outputOf(docker: Docker, words: readonly string[], signal: AbortSignal) {
   const output = new PassThrough({ encoding: 'utf8' });
   const closing = new AbortController();

@@ -3,7 +3,7 @@ import { environmentOf, type Settings } from '../app/settings.js';
 import { splitEnvironment, volumeOption } from './arguments.js';
 import { type Docker, imageLabel } from './docker.js';
 
-/** A container of an app. */
+/** Describes a container to create for an app. */
 export interface ContainerPlan {
   readonly app: string;
   readonly name: string;
@@ -11,7 +11,7 @@ export interface ContainerPlan {
   readonly settings: Settings;
   /** Options of `docker create`, apart from the name, the environment and the app's volumes. */
   readonly options: readonly string[];
-  /** What follows the image. */
+  /** The arguments after the image name. */
   readonly command: readonly string[];
 }
 
@@ -24,16 +24,22 @@ const mountsSchema = z.tuple([
   z.array(z.string()).nullable(),
 ]);
 
-/** Creates a container with the app's environment and volumes, and does not start it. It replaces a leftover of the same name. */
+/**
+ * Creates a container with the app's environment and volumes, without starting it. Replaces any
+ * leftover with the same name.
+ */
 export async function createContainer(docker: Docker, plan: ContainerPlan, signal: AbortSignal) {
   const { shared } = plan.settings;
   await create(docker, plan, shared, signal);
-  // Only Docker knows which VOLUMEs of the image the options have left without a mount.
+  // Only Docker knows which of the image's VOLUMEs are not mounted by the options.
   const unnamed = await anonymousVolumes(docker, plan.name, signal);
   if (unnamed.length > 0) await create(docker, plan, [...shared, ...unnamed], signal);
 }
 
-/** Splits and expands an option of the app as the shell does. Secrets are not among its variables, because the words become arguments. */
+/**
+ * Splits and expands an app option using the shell. Secrets are not available as variables, because
+ * the words become command-line arguments.
+ */
 export async function expandWords(
   docker: Docker,
   option: 'docker_options' | 'command',
@@ -70,7 +76,8 @@ async function create(
     ...command,
   ];
   await docker.discard(name, signal);
-  // The command's own standard input may be a socket, which /dev/stdin cannot open.
+  // `cat` provides a pipe, because the shell's standard input may be a socket, which cannot be
+  // opened through /dev/stdin.
   await runCommand(`cat | docker create ${words.map(shellWord).join(' ')}`, {
     name: "'docker create'",
     input: Buffer.from(file),
@@ -80,14 +87,16 @@ async function create(
   });
 }
 
-/** The directories for which Docker has made new, anonymous volumes, although no `--mount` has asked for that. */
+/**
+ * Returns the directories for which Docker created anonymous volumes that no `--mount` asked for.
+ */
 async function anonymousVolumes(docker: Docker, name: string, signal: AbortSignal) {
   const inspect = (container: string) =>
     docker.inspect(container, mountsTemplate, mountsSchema, signal);
-  const [mounts, requested, lenders] = await inspect(name);
+  const [mounts, requested, sourceContainers] = await inspect(name);
   const taken = new Set(requested?.map(({ Target }) => Target));
-  for (const lender of lenders ?? []) {
-    const [borrowed] = await inspect(lender.replace(/:r[ow]$/, ''));
+  for (const source of sourceContainers ?? []) {
+    const [borrowed] = await inspect(source.replace(/:r[ow]$/, ''));
     for (const { Destination } of borrowed) taken.add(Destination);
   }
   return mounts

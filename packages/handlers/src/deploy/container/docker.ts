@@ -1,13 +1,13 @@
 import { type CommandOptions, readJson, runCommand, type z } from '@tserf/agent/plugin';
 import { StepError } from '@tserf/rollout';
 
-/** For commands that are stopped only by their time limit. */
+/** A signal that never aborts, for commands that only their timeout stops. */
 export const noSignal: AbortSignal = new AbortController().signal;
 
-/** Containers that a deploy has created have their image in this label. */
+/** The label that holds the image reference on containers created by a deploy. */
 export const imageLabel = 'tserf.image';
 
-/** Precedes each formatted line, because the CLI may print warnings, too. */
+/** Prefixes each formatted line, to distinguish it from the CLI's warnings. */
 const mark = 'tserf:';
 
 /** Runs the `docker` CLI. */
@@ -35,11 +35,14 @@ export class Docker {
   async inspect<T>(name: string, template: string, schema: z.ZodType<T>, signal: AbortSignal) {
     const [json = ''] = await this.format(['container', 'inspect', name], template, signal);
     const value = readJson(schema, json);
-    if (value === undefined) throw new StepError(`cannot read what Docker says about ${name}`);
+    if (value === undefined) throw new StepError(`cannot parse Docker's output for ${name}`);
     return value;
   }
 
-  /** The image of a container: undefined if there is no such container, and empty if it is from no deploy. */
+  /**
+   * Returns a container's image, undefined if there is no such container, or an empty string if a
+   * deploy did not create it.
+   */
   async imageIn(name: string, signal: AbortSignal): Promise<string | undefined> {
     const [image] = await this.#list(name, `{{.Label "${imageLabel}"}}`, signal);
     return image;
@@ -49,7 +52,10 @@ export class Docker {
     return (await this.#list(name, '{{.State}}', signal)).includes('running');
   }
 
-  /** Kills and deletes a container that a deploy has created, with its anonymous volumes. Named ones stay. */
+  /**
+   * Kills and deletes a container created by a deploy, along with its anonymous volumes. Named
+   * volumes are kept.
+   */
   async discard(name: string, signal: AbortSignal): Promise<void> {
     if (await this.imageIn(name, signal))
       await this.run(['rm', '--force', '--volumes', name], signal);

@@ -7,18 +7,20 @@ import { ReleaseList } from '../app/release-list.js';
 import { type Docker, noSignal } from './docker.js';
 import { digestSchema, imageContentSchema } from './protocol.js';
 
-/** Images may have gigabytes. */
+/** Images can be gigabytes in size. */
 export const downloadLimitMs = 60 * 60_000;
 
-/** The images of one app on this node. It deletes only those that it has downloaded. */
+/** Manages one app's images on this node. It deletes only images that it pulled. */
 export class Images {
   /** The releases, identified by `referenceOf`. */
   readonly list: ReleaseList;
-  /** The image of the last `lookUp`. Any member can ask for one, so only the last is kept. */
+  /**
+   * The image from the most recent `lookUp`. Any member can request a lookup, so only one is kept.
+   */
   readonly #lookedUp: ReleaseList;
   readonly #docker: Docker;
   readonly #repository: string;
-  readonly #inTurn = oneAtATime();
+  readonly #serialize = oneAtATime();
 
   constructor(docker: Docker, { name, stateDir }: AppContext, { image, keep }: ContainerOptions) {
     const keyOf = (release: Version) => this.referenceOf(release);
@@ -38,17 +40,17 @@ export class Images {
     });
   }
 
-  /** Docker uses the digest, and shows the tag. */
+  /** Docker pulls by the digest, and displays the tag. */
   referenceOf(release: Version): string {
     return `${this.#repository}:${release.version}@${digestOf(release)}`;
   }
 
-  /** Downloads what the tag of a version leads to now, and returns its digest. */
+  /** Pulls the image that a version's tag currently points to, and returns its digest. */
   lookUp(version: string, signal: AbortSignal): Promise<string> {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       const output = await this.#pull(`${this.#repository}:${version}`, signal);
       const digest = digestSchema.safeParse(/^Digest: (\S+)$/m.exec(output)?.[1]).data;
-      if (digest === undefined) throw new StepError("'docker pull' has printed no digest");
+      if (digest === undefined) throw new StepError("'docker pull' printed no digest");
       const release = { version, content: { digest } };
       if ((await this.#lookedUp.find(this.referenceOf(release))) === undefined)
         await this.#lookedUp.add(release, undefined);
@@ -56,17 +58,20 @@ export class Images {
     });
   }
 
-  /** Downloads the image of a spec, and lists it. */
+  /** Pulls a spec's image and adds it to the release list. */
   async add(spec: Spec, running: string | undefined, step: StepContext): Promise<void> {
     const isListed = (await this.list.find(this.referenceOf(spec))) !== undefined;
-    // Later, the tag may have moved. The spec is known to be good then, because its targets have checked it.
+    // Check the tag only during the original rollout. It may move later, but by then the targets
+    // have verified the spec.
     const isNew = !isListed && !step.isReconciling && !spec.isKept;
     if (isNew && spec.content?.['isFromTag']) await this.#checkTag(spec, step);
     if (!isListed) await this.list.add(spec, running);
     await this.ensure(spec, step);
   }
 
-  /** Downloads an image unless it is here. `docker image prune` deletes kept ones. */
+  /**
+   * Pulls an image if it is missing, which can happen to a kept release after `docker image prune`.
+   */
   async ensure(release: Version, { enter, signal }: StepContext): Promise<void> {
     const reference = this.referenceOf(release);
     if ((await this.#digestsOf(reference, signal)) !== undefined) return;
@@ -79,7 +84,7 @@ export class Images {
     const { releases } = await this.list.read();
     for (const release of releases) await this.#delete(release);
     await this.list.clear();
-    await this.#inTurn(() => this.#lookedUp.clear());
+    await this.#serialize(() => this.#lookedUp.clear());
   }
 
   async #checkTag(spec: Spec, { enter, signal }: StepContext): Promise<void> {
@@ -87,11 +92,11 @@ export class Images {
     const found = await this.lookUp(spec.version, signal);
     if (found === digestOf(spec)) return;
     throw new StepError(
-      `the tag ${spec.version} leads to ${found} here, and not to the deploy's ${digestOf(spec)}: choose the image with -checksum`,
+      `the tag ${spec.version} points to ${found} here, not to the deploy's ${digestOf(spec)}: choose the image with -checksum`,
     );
   }
 
-  /** Several versions can have the same image. */
+  /** Deletes an image unless another release uses it. Several versions can share one image. */
   async #deleteUnless(release: Version, counts: (other: Version) => boolean): Promise<void> {
     const { releases } = await this.list.read();
     if (!releases.some((other) => counts(other) && digestOf(other) === digestOf(release)))

@@ -4,15 +4,15 @@ import { commandWords, oneOffOptions } from './arguments.js';
 import { type ContainerPlan, createContainer, expandWords } from './create.js';
 import { type Docker, noSignal } from './docker.js';
 
-/** The name of the container in which an app's `migrate` runs. */
+/** The name of the container that runs an app's `migrate` command. */
 export function migrationName(app: string): string {
   return `${app}.tserf-migrate`;
 }
 
 /**
- * Runs `migrate` in a one-off container that is like the app's, but gets no traffic.
+ * Runs `migrate` in a one-off container that is configured like the app's but receives no traffic.
  *
- * @throws {InterruptedStepError} If it was killed, because of the time limit or the signal.
+ * @throws {InterruptedStepError} If it was killed by the timeout or the signal.
  */
 export async function runMigration(
   docker: Docker,

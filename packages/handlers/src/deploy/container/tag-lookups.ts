@@ -1,4 +1,5 @@
-// A coordinator may have neither Docker nor the registry's login, so a target looks up the digest of a tag.
+// The coordinator may have neither Docker nor registry credentials, so a target resolves the tag to
+// a digest.
 
 import { randomUUID } from 'node:crypto';
 import { type HandlerContext, type InputOf, pause, reasonOf } from '@tserf/agent/plugin';
@@ -13,10 +14,10 @@ const replyWaitMs = 1_000;
 
 const queryTimeoutMs = 10_000;
 
-/** How many nodes are tried. */
+/** Maximum number of nodes to try. */
 const nodesLimit = 3;
 
-/** This node's side of `lookUpTag`. It runs one lookup at a time for each app. */
+/** The responder's side of `lookUpTag`. Runs one lookup at a time per app. */
 export class TagLookups {
   readonly #last = new Map<string, { id: string; isDone: boolean; reply: Promise<LookupReply> }>();
 
@@ -37,9 +38,10 @@ export class TagLookups {
 }
 
 /**
- * Has one of these nodes look up the tag of a version. Resolves to the content of the spec, or to undefined if the app is no container.
+ * Asks one of these nodes to resolve a version's tag. Resolves to the spec's content, or to
+ * undefined if the app is not a container.
  *
- * @throws {Error} If no node can download the image.
+ * @throws {Error} If no node can pull the image.
  */
 export async function lookUpTag(
   context: HandlerContext,
@@ -59,13 +61,13 @@ export async function lookUpTag(
 async function awaitLookup(context: HandlerContext, node: string, request: LookupRequest) {
   const options = { nodes: [node], timeoutMs: queryTimeoutMs, signal: context.signal };
   for (const untilMs = performance.now() + downloadLimitMs; performance.now() < untilMs; ) {
-    let answer: LookupReply = { status: 'failed', reason: 'no answer' };
+    let answer: LookupReply = { status: 'failed', reason: 'no response' };
     for await (const reply of context.ask(containerProtocol.queries.lookUpTag, request, options))
       answer = reply.status === 'ok' ? reply.output : { status: 'failed', reason: reply.message };
     if (answer.status !== 'running') return answer;
     await pause(100, context.signal);
   }
-  return { status: 'failed', reason: 'the download takes too long' } as const;
+  return { status: 'failed', reason: 'the download timed out' } as const;
 }
 
 function replyOf(digest: Promise<string>): Promise<LookupReply> {

@@ -29,8 +29,8 @@ import { checkLinks, checkLinksWithShared } from './release-links.js';
 type Hook = 'build' | 'migrate' | 'before' | 'after';
 
 /**
- * An app in a directory, whose hooks run as the agent's user. `releases.json` lists its releases; directories that are not in the list are
- * never deleted.
+ * An app in a directory, whose hooks run as the agent's user. `releases.json` lists its releases;
+ * directories that are not in the list are never deleted.
  */
 export class HooksApp implements App {
   readonly service: string;
@@ -39,11 +39,14 @@ export class HooksApp implements App {
   readonly #dirs: ReleaseDirs;
   readonly #list: ReleaseList;
   readonly #settings: AppSettings;
-  /** The output of the last command. A service that does not become healthy often says why. */
-  #printed = '';
-  /** The ID of the spec whose release was last installed or verified, and has not run since. `prepare` runs twice for each. */
+  /** The output of the last hook, which often explains why a service fails to become healthy. */
+  #lastOutput = '';
+  /**
+   * The ID of the spec whose release was last installed or verified and has not run since. Avoids
+   * repeating the work, because `prepare` runs twice per spec.
+   */
   #prepared: string | undefined;
-  /** Whether the first release has failed, so that none runs. */
+  /** Set when the first release failed, so nothing is running. */
   #isGone = false;
 
   constructor(context: AppContext, options: HooksOptions) {
@@ -70,12 +73,12 @@ export class HooksApp implements App {
     if (problem !== undefined) return problem;
     const { current } = dirs;
     if ((await dirs.exists(current)) && (await dirs.target()) === undefined)
-      return `${current} must be a link: move it away (mv ${current} ${current}.old), and try again`;
+      return `${current} must be a link: move it aside (mv ${current} ${current}.old), and try again`;
     const releaseDir = dirs.pathOf(version);
     if (!(await dirs.exists(releaseDir))) return undefined;
     const known = await this.#list.find(version);
     if (known === undefined)
-      return `${releaseDir} is from no deploy: move it away, or choose a new version`;
+      return `${releaseDir} was not created by a deploy: move it elsewhere, or choose a new version`;
     return reuseProblem(spec, known, (await dirs.running())?.version);
   }
 
@@ -83,11 +86,11 @@ export class HooksApp implements App {
     const isInstalled = await this.#isInstalled(spec);
     if (isInstalled && this.#prepared === spec.id) return;
     const isRunning = (await this.#dirs.running())?.version === spec.version;
-    // A release that has never been healthy is built again, because `build` may have been corrected.
+    // Rebuild a release that has never been healthy, because `build` may have been fixed since.
     const isUnproven = !isRunning && (await this.#list.find(spec.version))?.state !== 'good';
     if (!isInstalled || (isUnproven && this.#options.build !== undefined))
       await this.#install(spec, step);
-    // The release that is in use is repaired by `activate`, when the node is drained.
+    // `activate` repairs the running release, once the node is drained.
     else if (isRunning) await step.fetchFiles();
     else await this.#repair(spec, step);
     this.#prepared = spec.id;
@@ -103,7 +106,7 @@ export class HooksApp implements App {
     const dirs = this.#dirs;
     const running = (await dirs.running())?.version;
     this.#prepared = undefined;
-    this.#printed = '';
+    this.#lastOutput = '';
     if (step.isRollingBack && running !== spec?.version) await this.#list.markFailed(running);
     if (spec === undefined) {
       const { before } = await this.#list.read();
@@ -132,7 +135,7 @@ export class HooksApp implements App {
   }
 
   get health(): ResourceHealth | undefined {
-    const health = healthOf(this.#options, () => this.#whereRunning(), this.#printed);
+    const health = healthOf(this.#options, () => this.#commandContext(), this.#lastOutput);
     if (this.#isGone || health === undefined) return undefined;
     return {
       ...health,
@@ -141,7 +144,7 @@ export class HooksApp implements App {
     };
   }
 
-  /** What other tools have installed at `current` counts as a release. */
+  /** Anything that another tool installed at `current` counts as a release. */
   isEmpty(): Promise<boolean> {
     return this.#dirs.isEmpty();
   }
@@ -172,7 +175,7 @@ export class HooksApp implements App {
   async difference({ version }: Spec): Promise<string | undefined> {
     const dirs = this.#dirs;
     const target = (await dirs.target()) ?? 'nothing';
-    if (target !== join('releases', version)) return `${dirs.current} leads to ${target}`;
+    if (target !== join('releases', version)) return `${dirs.current} points to ${target}`;
     if (!(await dirs.exists(dirs.current))) return `${dirs.pathOf(version)} is missing`;
     return this.#settings.pendingChange();
   }
@@ -208,9 +211,9 @@ export class HooksApp implements App {
   async *logs({ lines, follows, signal }: LogOptions): AsyncGenerator<LogLine> {
     const { log, command_timeout: timeoutMs } = this.#options;
     if (log === undefined)
-      throw new Error(`tserf does not run ${this.service}: set its option 'log' to see its output`);
-    if (follows) throw new Error("the output of the option 'log' cannot be followed");
-    const options = { ...(await this.#whereRunning()), signal, timeoutMs };
+      throw new Error(`tserf does not run ${this.service}: set its 'log' option to see its output`);
+    if (follows) throw new Error("the output of the 'log' command cannot be followed");
+    const options = { ...(await this.#commandContext()), signal, timeoutMs };
     const command = runCommand(log, { ...options, name: "the command in 'log'" });
     const printed = await this.#settings.masked(command);
     const output = (await this.#settings.masker())(printed);
@@ -238,10 +241,12 @@ export class HooksApp implements App {
     await dirs.create();
     await dirs.sweep();
     const running = (await dirs.running())?.version;
-    // The running release was deleted. Installing it again must not put it into service without its commands.
+    // The running release was deleted. Unlink it, so that reinstalling doesn't put it into service
+    // before its hooks have run.
     if (running === version && !(await dirs.exists(dirs.pathOf(version)))) await dirs.link(null);
     const previous = await this.#runningRelease();
-    // Before the directory exists: one that is not in the list would not be ours.
+    // List the release before creating its directory, because unlisted directories are treated as
+    // foreign.
     await this.#list.add({ version, content }, running, 'installing');
     const files = await step.fetchFiles();
     enter('installing');
@@ -284,12 +289,12 @@ export class HooksApp implements App {
     await checkLinks((await files.summary()).externalLinks, this.#dirs.pathOf(version), allowed);
   }
 
-  async #isInstalled(wanted: Version): Promise<boolean> {
-    const known = await this.#list.find(wanted.version);
-    return isComplete(known, wanted) && this.#dirs.exists(this.#dirs.pathOf(wanted.version));
+  async #isInstalled(desired: Version): Promise<boolean> {
+    const known = await this.#list.find(desired.version);
+    return isComplete(known, desired) && this.#dirs.exists(this.#dirs.pathOf(desired.version));
   }
 
-  /** Undefined unless `current` leads to a release from a deploy. */
+  /** Undefined unless `current` points to a release installed by a deploy. */
   async #runningRelease() {
     const running = await this.#dirs.running();
     const known = await this.#list.find(running?.version);
@@ -305,7 +310,10 @@ export class HooksApp implements App {
     return { files, releaseDir: dirs.pathOf(version), notesDir: dirs.notesOf(version), shared };
   }
 
-  /** What the command has written is part of the release: it must survive a power cut, and it is not drift. */
+  /**
+   * Runs a hook in the release. Its changes become part of the release, so they are synced to disk
+   * and don't count as drift.
+   */
   async #runInRelease(
     hook: Exclude<Hook, 'after'>,
     settings: Settings,
@@ -341,11 +349,11 @@ export class HooksApp implements App {
       leavesGroup: hook === 'before' || hook === 'after',
     });
     const output = await this.#settings.masked(running);
-    if (hook === 'before' || hook === 'after') this.#printed = output;
+    if (hook === 'before' || hook === 'after') this.#lastOutput = output;
   }
 
-  /** For the commands in `health` and `log`. */
-  async #whereRunning() {
+  /** The working directory and environment for the `health` and `log` commands. */
+  async #commandContext() {
     const running = await this.#dirs.running();
     if (running === undefined) return {};
     const settings = await this.#settings.of(running.version);

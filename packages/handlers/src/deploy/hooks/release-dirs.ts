@@ -12,21 +12,22 @@ import {
 } from '@tserf/agent/plugin';
 import { unlessMissing } from '../../shared/unless-missing.js';
 
-/** Releases cannot have names with these prefixes. */
+/** Versions cannot start with these prefixes. */
 const draftPrefix = '.tserf-new-';
 const trashPrefix = '.tserf-old-';
 
 const chmodLimitMs = 60_000;
 
-/** The release to which `current` leads. It may be one that other tools have installed. */
+/** The release that `current` points to, which another tool may have installed. */
 interface Running {
   readonly version: string;
   readonly releaseDir: string;
 }
 
 /**
- * The directory of an app: `releases/VERSION` for each release, `.tserf/VERSION` for what the agent knows about it, and `current`, a link to
- * the one that runs. Every change is atomic, and is on the disk when it resolves.
+ * An app's directory. It contains `releases/VERSION` for each release, `.tserf/VERSION` for the
+ * agent's metadata about it, and `current`, a link to the running release. Every change is atomic,
+ * and durable once it resolves.
  */
 export class ReleaseDirs {
   readonly current: string;
@@ -61,7 +62,7 @@ export class ReleaseDirs {
     );
   }
 
-  /** `current` is missing, or leads nowhere. */
+  /** Whether `current` is missing or dangling. */
   async isEmpty(): Promise<boolean> {
     try {
       await fromDisk(this.#dir, () => access(this.current));
@@ -72,7 +73,7 @@ export class ReleaseDirs {
     }
   }
 
-  /** Where `current` leads. Undefined if it is missing, or not a link. */
+  /** The target of `current`. Undefined if it is missing or not a link. */
   async target(): Promise<string | undefined> {
     try {
       return await fromDisk(this.#dir, () => readlink(this.current));
@@ -94,18 +95,18 @@ export class ReleaseDirs {
       await createPublicDir(this.releasesDir);
     } catch (cause) {
       if (errorCode(cause) !== 'EACCES') throw cause;
-      throw new Error(`${this.#dir} must belong to the user of the agent`, { cause });
+      throw new Error(`${this.#dir} must be owned by the agent's user`, { cause });
     }
   }
 
-  /** Has `write` create a directory under a temporary name, and then gives it the name of the release. */
+  /** Calls `write` to create the directory under a temporary name, then renames it into place. */
   async add(version: string, write: (draft: string) => Promise<void>): Promise<void> {
     const draft = this.#newPath(draftPrefix);
     try {
       await write(draft);
       await rename(draft, this.pathOf(version));
     } catch (error) {
-      // It may be what has filled the disk.
+      // The draft may be what filled the disk.
       await this.#delete(draft);
       throw error;
     }
@@ -113,7 +114,7 @@ export class ReleaseDirs {
     await syncDir(this.releasesDir);
   }
 
-  /** Points `current` at a target, or with null removes it. */
+  /** Points `current` at a target, or removes it if the target is null. */
   async link(target: string | null): Promise<void> {
     if (target === null) await rm(this.current, { force: true });
     else {
@@ -124,14 +125,17 @@ export class ReleaseDirs {
     await syncDir(this.#dir);
   }
 
-  /** The directory loses its name first, so that after a crash no half of a release has it. What cannot be deleted becomes a leftover. */
+  /**
+   * Renames the directory before deleting it, so that a crash never leaves a partial release under
+   * its name. Anything that cannot be deleted is recorded as a leftover.
+   */
   async remove(version: string): Promise<void> {
     if (await this.exists(this.pathOf(version))) {
       const trash = this.#newPath(`${trashPrefix}${version}-`);
       try {
         await rename(this.pathOf(version), trash);
       } catch (error) {
-        // For example, it is immutable, or a mount point.
+        // For example, the directory is immutable or a mount point.
         this.#leftovers.set(this.pathOf(version), reasonOf(error));
         return;
       }
@@ -145,7 +149,7 @@ export class ReleaseDirs {
     return removeDir(this.sharedDir);
   }
 
-  /** Tries again to delete what a crash, or an earlier attempt, has left behind. */
+  /** Retries deleting whatever a crash or an earlier attempt left behind. */
   async sweep(): Promise<void> {
     for (const path of await this.#temporaryPaths()) await this.#delete(path);
     this.#isSwept = true;
@@ -172,7 +176,10 @@ export class ReleaseDirs {
       .map((name) => join(this.releasesDir, name));
   }
 
-  /** Never rejects. Some tools, such as Go, make their directories read-only; those of other users cannot be helped. */
+  /**
+   * Never rejects. Retries after chmod, because tools such as Go make their directories read-only.
+   * Other users' files remain undeletable.
+   */
   async #delete(path: string): Promise<void> {
     this.#leftovers.delete(path);
     const options = { signal: new AbortController().signal, timeoutMs: chmodLimitMs };

@@ -6,7 +6,10 @@ import { unlessMissing } from '../../shared/unless-missing.js';
 import { describeDamage } from '../app/file-release.js';
 import { isShared } from '../app/shared-dirs.js';
 
-/** Python rewrites its bytecode cache when the modification time of the source differs, as it does after a deploy. */
+/**
+ * Python rewrites its bytecode cache when the modification time of the source differs, as it does
+ * after a deploy.
+ */
 const bytecodeCache = /(^|\/)__pycache__(\/|$)/;
 
 const expectedSchema = z.array(z.object({ path: z.string(), kind: z.string() }));
@@ -15,10 +18,10 @@ const words: Readonly<Record<Difference['kind'], string>> = {
   missing: 'is missing',
   type: 'was replaced',
   content: 'was changed',
-  mode: 'has another mode',
+  mode: 'has a different mode',
 };
 
-/** An installed release, and the directory for the agent's notes about it. */
+/** An installed release, and the directory for the agent's metadata about it. */
 export interface InstalledRelease {
   readonly files: Files;
   readonly releaseDir: string;
@@ -27,7 +30,10 @@ export interface InstalledRelease {
   readonly shared: readonly string[];
 }
 
-/** How a release differs from its manifest, apart from what its commands and `shared` have changed. */
+/**
+ * Returns how a release differs from its manifest, ignoring changes made by its hooks and by
+ * `shared`.
+ */
 export async function findDrift(
   { files, releaseDir, notesDir, shared }: InstalledRelease,
   signal: AbortSignal,
@@ -41,7 +47,10 @@ export async function findDrift(
   );
 }
 
-/** Records the present differences as intended. Call it after a command, which may rewrite a lock file or replace a directory by a link. */
+/**
+ * Records the current differences as intended. Call it after a hook, which may rewrite a lock file
+ * or replace a directory with a link.
+ */
 export async function acceptDifferences(
   { files, releaseDir, notesDir }: InstalledRelease,
   signal: AbortSignal,
@@ -52,7 +61,10 @@ export async function acceptDifferences(
   await replaceFile(expectedPath(notesDir), JSON.stringify(differences), 0o644);
 }
 
-/** Such as `the release is damaged: app.js was changed, and 2 more`. Undefined without differences. */
+/**
+ * Formats drift as `the release is damaged: app.js was changed, and 2 more`. Undefined if there is
+ * none.
+ */
 export function describeDrift(differences: readonly Difference[]): string | undefined {
   return describeDamage(differences.map(({ path, kind }) => `${path} ${words[kind]}`));
 }

@@ -4,7 +4,8 @@ import type { ExternalLink } from '@tserf/rollout';
 import { isShared } from '../app/shared-dirs.js';
 
 /**
- * Rejects if a link that leaves a release ends outside the allowed paths. The release need not exist yet.
+ * Rejects if a link points outside both the release and the allowed paths. The release need not
+ * exist yet.
  *
  * @param allowed Absolute paths of files and directories.
  */
@@ -13,24 +14,28 @@ export async function checkLinks(
   releaseDir: string,
   allowed: readonly string[],
 ): Promise<void> {
-  // The kernel applies `..` to the real directory, and the directory of the app may be a link.
+  // The kernel resolves `..` against the real directory, and the app's directory may be a link.
   const top = await physicalPath(releaseDir);
   const physical = await Promise.all(allowed.map(physicalPath));
   const accepted = new Set<string>();
   for (const { path, destination } of links) {
-    const end = resolve(top, destination);
-    if (accepted.has(end)) continue;
-    if (!isInside(end, [...allowed, ...physical]) && !isInside(await physicalPath(end), physical))
+    const resolved = resolve(top, destination);
+    if (accepted.has(resolved)) continue;
+    if (
+      !isInside(resolved, [...allowed, ...physical]) &&
+      !isInside(await physicalPath(resolved), physical)
+    )
       throw new Error(
-        `the link ${path} leads out of the release, to ${end} (to allow that, add it to the app's option 'links')`,
+        `the link ${path} points outside the release, to ${resolved} (to allow that, add it to the app's 'links' option)`,
       );
-    accepted.add(end);
+    accepted.add(resolved);
   }
 }
 
 /**
- * Rejects if a link of an installed release may lead elsewhere than its manifest says, once the shared directories have replaced parts of it.
- * That applies to a link that would be copied into one, and to a target with `..` after a name, which may pass through one.
+ * Rejects if a link in an installed release could resolve differently from what its manifest
+ * implies once shared directories are linked in. This applies to a link that would be copied into a
+ * shared directory, and to a target with `..` after a name, which may traverse one.
  */
 export async function checkLinksWithShared(
   releaseDir: string,
@@ -60,7 +65,7 @@ function isInside(path: string, places: readonly string[]): boolean {
   return places.some((place) => join(path, sep).startsWith(join(place, sep)));
 }
 
-/** The path without links, as far as it exists. */
+/** Resolves symbolic links in the part of the path that exists. */
 function physicalPath(path: string): Promise<string> {
   return realpath(path).catch(async () =>
     path === dirname(path) ? path : join(await physicalPath(dirname(path)), basename(path)),

@@ -8,13 +8,13 @@ export function logsSubject(app: string): Subject {
   return { action: 'logs', resource: app };
 }
 
-/** Maximum number of earlier lines from one node. */
+/** Maximum number of past lines per node. */
 export const linesLimit = 10_000;
 
-/** A longer line is cut. In characters. */
+/** Lines are truncated to this many characters. */
 export const lineLimit = 16_384;
 
-/** The fields that a signed command with the action `logs` adds. */
+/** The extra fields of a signed `logs` command. */
 export const termsSchema = z.object({
   lines: z.int().min(0).max(linesLimit),
   follows: z.boolean(),
@@ -22,10 +22,10 @@ export const termsSchema = z.object({
 
 export type LogsTerms = z.output<typeof termsSchema>;
 
-/** The output of a session has one of these on each line, as JSON. */
+/** Each line of a session's output is one of these records, as JSON. */
 export const recordSchema = z.union([
   z.object({ atMs: z.number().optional(), text: z.string().max(lineLimit + 1) }),
-  /** So many lines were left out here, because the reader was too slow. */
+  /** The number of lines dropped here because the reader was too slow. */
   z.object({ dropped: z.int().positive() }),
 ]);
 

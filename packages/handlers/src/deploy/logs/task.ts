@@ -11,16 +11,19 @@ export function logsTask(name: string, app: LogSource | undefined): SessionTask<
     subject: logsSubject(name),
     termsSchema,
     async run(terms, io) {
-      if (app === undefined) throw new Error(`this node has no app ${name} in its option 'apps'`);
+      if (app === undefined) throw new Error(`this node has no app ${name} in its 'apps' option`);
       await sendLines(app, terms, io).catch((error) => {
-        // Stopping is the normal way to finish.
+        // Aborting is the normal way to finish.
         if (!io.signal.aborted) throw error;
       });
     },
   };
 }
 
-/** The earlier lines wait for the reader. Later ones cannot, so they are dropped and counted while the buffer is full. */
+/**
+ * Past lines are sent with backpressure. Live lines cannot wait, so they are dropped and counted
+ * while the buffer is full.
+ */
 async function sendLines(app: LogSource, terms: LogsTerms, io: SessionIo): Promise<void> {
   const send = (record: LogRecord) => io.write(Buffer.from(`${JSON.stringify(record)}\n`));
   let count = 0;
@@ -34,7 +37,7 @@ async function sendLines(app: LogSource, terms: LogsTerms, io: SessionIo): Promi
   for await (const { atMs, text } of app.logs({ ...terms, signal: io.signal })) {
     count += 1;
     if (dropped > 0 || io.isFull) {
-      // The app may print nothing more, so the report does not wait for its next line.
+      // The app may never print again, so report the drop without waiting for its next line.
       if (dropped === 0) void caughtUp?.then(reportDropped);
       dropped += 1;
       continue;

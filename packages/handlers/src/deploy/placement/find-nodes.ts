@@ -9,13 +9,13 @@ import {
 import { appNameSchema } from '../app/options.js';
 import { placementProtocol } from './protocol.js';
 
-/** Where an app is. All lists are sorted. */
+/** The nodes that have an app. All lists are sorted. */
 export interface AppNodes {
   /** The nodes that have the app in their configuration. */
   readonly configured: readonly string[];
   /** The nodes where it was deployed, and then deleted from the configuration. */
   readonly orphaned: readonly string[];
-  /** The members that have the app, or may have it, but did not answer. */
+  /** The members that have the app, or may have it, but did not respond. */
   readonly unreachable: readonly UnreachableNode[];
 }
 
@@ -40,28 +40,30 @@ export async function findAppNodes(
   await findTargets(client, to);
   const members = (await client.members()).filter(await memberSelector(to));
   const ask = memberAsker(client, placementProtocol.queries.placement);
-  const answers = await Promise.all(
+  const replies = await Promise.all(
     members
       .toSorted((one, other) => byCodePoint(one.name, other.name))
       .map(async ({ name, status }) => {
         const reply = status === 'alive' ? await ask(name, { app }) : undefined;
         const lacksPlugin = reply?.status === 'error' && reply.code === 'NO_PLUGIN';
         const placement = reply?.status === 'ok' ? reply.output : undefined;
-        return { name, status, placement, hasAnswered: lacksPlugin || placement !== undefined };
+        return { name, status, placement, hasResponded: lacksPlugin || placement !== undefined };
       }),
   );
   const namesWith = (status: string) =>
-    answers.flatMap(({ name, placement }) => (placement?.status === status ? name : []));
-  const peerLists = answers.flatMap(({ placement }) =>
+    replies.flatMap(({ name, placement }) => (placement?.status === status ? name : []));
+  const peerLists = replies.flatMap(({ placement }) =>
     placement?.status === 'configured' && placement.peers !== undefined ? [placement.peers] : [],
   );
   const peers = new Set(peerLists.flat());
-  const unreachable = answers
-    .filter(({ name, hasAnswered }) => !hasAnswered && (peerLists.length === 0 || peers.has(name)))
+  const unreachable = replies
+    .filter(
+      ({ name, hasResponded }) => !hasResponded && (peerLists.length === 0 || peers.has(name)),
+    )
     .map(({ name, status }) => ({
       name,
       hasLeft: status === 'left',
-      reason: status === 'alive' ? 'no answer' : 'the node is down',
+      reason: status === 'alive' ? 'no response' : 'the node is down',
     }));
   return { configured: namesWith('configured'), orphaned: namesWith('orphaned'), unreachable };
 }

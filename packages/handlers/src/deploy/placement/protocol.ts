@@ -4,10 +4,13 @@ import { appNameSchema } from '../app/options.js';
 const placementSchema = z.discriminatedUnion('status', [
   z.object({
     status: z.literal('configured'),
-    /** The other members that have run the app, live or not. Missing if the node does not know them all. */
+    /**
+     * The other members that have run the app, live or not. Absent if the node's list is
+     * incomplete.
+     */
     peers: z.array(z.string().max(1_024)).max(1_024).readonly().optional(),
   }),
-  /** The app was deployed here and not removed, but its entry is gone from the option `apps`. */
+  /** The app was deployed here and not removed, but its entry is gone from the `apps` option. */
   z.object({ status: z.literal('orphaned') }),
   z.object({ status: z.literal('absent') }),
 ]);

@@ -3,14 +3,15 @@ import { findSigner } from '@tserf/command/signing';
 import { newTickets, type Subject } from '@tserf/signing';
 import { kind } from '../protocol.js';
 
-/** Signs the command for the sessions on an app's nodes. */
+/** Signs the command that opens sessions on an app's nodes. */
 type SessionSigner = (
   terms: Readonly<Record<string, unknown>>,
   to: Patterns,
 ) => Promise<{ readonly signedCommand: string; ticketFor(node: string): string }>;
 
 /**
- * Finds the user's key for a subject. With `unsigned: true` on the connected agent, commands are plain JSON instead.
+ * Finds the user's key for a subject. If the connected agent has `unsigned: true`, commands are
+ * sent as plain JSON instead.
  *
  * @throws {CommandError} If no key has the role, or the agent lacks the plugin.
  */

@@ -36,15 +36,15 @@ type NodeOutcome =
   | ({ readonly isRemoved: true } & Removal)
   | { readonly isRemoved: false; readonly reason: string };
 
-/** More output of one node is ignored. In characters. */
+/** Each node's output is truncated to this many characters. */
 const outputLimit = 16_384;
 
 export const removeCommand = defineAgentCommand({
   usage: 'deploy remove [options] app',
   description: [
-    "Takes an app out of its load balancers, stops it on all nodes for good, and deletes its releases. Its secrets and its data in 'shared' stay, and the command says where. Afterwards, you can delete the app's entry from the nodes' configuration, or deploy it again.",
+    "Drains an app, stops it permanently on all nodes, and deletes its releases. Its secrets and its data in 'shared' are kept, and the command prints where. Afterward, you can delete the app's entry from the nodes' configuration, or deploy it again.",
     'Your SSH key needs the role deploy.APP@tserf, and with -delete-data also delete-data.APP@tserf and, if it has secrets, secret.APP/*@tserf.',
-    'Exits with 1 if the app may still be on a node, such as one that is down. Repeating the command is harmless.',
+    'Exits with 1 if the app may still be on a node, such as one that is down. The command is safe to rerun.',
   ],
   flags: {
     'delete-data': bool(
@@ -71,17 +71,17 @@ export const removeCommand = defineAgentCommand({
     if (nodes.configured.length === 0) throw new CommandError(absenceText(app, nodes));
     if (request.deletesData && !flags.yes && io.onKey === undefined)
       throw new CommandError(
-        '-delete-data needs a confirmation, and there is no terminal: add -yes',
+        '-delete-data requires confirmation, but there is no terminal: add -yes',
       );
     // This also brings the agent's list of secrets up to date.
     await refuseDuringRollout(client, app);
-    // A missing role must show before anything has changed.
+    // Detect a missing role before changing anything.
     const sign = await findSessionSigner(context, client, removalSubject(request));
     const submitters = await openSubmitters(context, client, request);
     const question = `Delete ${app} with all its data and secrets on ${countNodes(nodes.configured.length)}? This cannot be undone.`;
     if (request.deletesData && !(await isConfirmed(io, question, flags.yes))) return 1;
 
-    // A rollout may have begun while the user was asked.
+    // A rollout may have started while the user was being prompted.
     if (request.deletesData) await refuseDuringRollout(client, app);
     for (const submitter of submitters) await submitter.forget({ mayBeUnknown: true });
     const signed = await sign({ verb: 'remove' } satisfies RemovalTerms, {});
@@ -97,12 +97,15 @@ export const removeCommand = defineAgentCommand({
       }),
     );
     const keepsSecrets = !request.deletesData && (await secretNames(client, app)).length > 0;
-    const note = keepsSecrets ? `Its secrets stay, too (see "tserf secret list ${app}")` : '';
+    const note = keepsSecrets ? `Its secrets were kept (see "tserf secret list ${app}")` : '';
     return { ...resultOf(request, outcomes), note };
   },
 });
 
-/** One for each resource that is forgotten. The app comes first, so that no node restarts it without its secrets. */
+/**
+ * Opens a submitter for each resource to forget. The app comes first, so that no node restarts it
+ * without its secrets.
+ */
 async function openSubmitters(
   context: SignerContext,
   client: RpcClient,
@@ -159,7 +162,7 @@ function skippedNodes(app: string, { orphaned, unreachable }: AppNodes): Map<str
   const outcomes = new Map<string, NodeOutcome>();
   for (const name of orphaned) outcomes.set(name, { isRemoved: false, reason: orphanText(app) });
   for (const { name, reason } of unreachable) {
-    const remedy = 'it keeps the app if it has it; repeat this command when it is back';
+    const remedy = 'it may still have the app; rerun this command when it is back';
     outcomes.set(name, { isRemoved: false, reason: `${reason} (${remedy})` });
   }
   return outcomes;
@@ -168,12 +171,14 @@ function skippedNodes(app: string, { orphaned, unreachable }: AppNodes): Map<str
 function absenceText(app: string, { orphaned, unreachable }: AppNodes): string {
   if (orphaned.length > 0) return `${orphaned.join(', ')}: ${orphanText(app)}`;
   const silent = unreachable.map(({ name }) => name).join(', ');
-  return `no node has an app '${app}'${silent && ` (no answer from ${silent})`}`;
+  return `no node has an app '${app}'${silent && ` (no response from ${silent})`}`;
 }
 
-/** Without its entry, a node neither knows where the app is, nor lets operators act on it. */
+/**
+ * Without the entry, a node neither knows where the app is installed nor lets operators act on it.
+ */
 function orphanText(app: string): string {
-  return `${app} is still installed, but no longer in the option 'apps': put its entry back, run "tserf reload" there, and repeat this command`;
+  return `${app} is still installed, but no longer in the 'apps' option: restore its entry, run "tserf reload" there, and rerun this command`;
 }
 
 function resultOf({ app }: RemovalRequest, outcomes: ReadonlyMap<string, NodeOutcome>): Result {
@@ -203,6 +208,6 @@ function resultOf({ app }: RemovalRequest, outcomes: ReadonlyMap<string, NodeOut
 function outcomeText(outcome: NodeOutcome): string {
   if (!outcome.isRemoved) return outcome.reason;
   const data =
-    outcome.keptData === undefined ? 'no data is left' : `its data stays in ${outcome.keptData}`;
+    outcome.keptData === undefined ? 'no data is left' : `its data is kept in ${outcome.keptData}`;
   return outcome.mayStillRun ? `${data}. tserf does not run this app, so stop it yourself` : data;
 }

@@ -8,17 +8,20 @@ const requestSchema = z.object({ app: appNameSchema, deletesData: z.boolean() })
 
 export type RemovalRequest = z.output<typeof requestSchema>;
 
-/** A key that may deploy an app may also remove it. Deleting its data needs the role `delete-data.APP@tserf`. */
+/**
+ * A key that may deploy an app may also remove it. Deleting its data needs the role
+ * `delete-data.APP@tserf`.
+ */
 export function removalSubject({ app, deletesData }: RemovalRequest): Subject {
   return { action: deletesData ? 'delete-data' : kind.action, resource: app };
 }
 
-/** Tells a removal from the other commands that are signed with the role `deploy.APP@tserf`. */
+/** Distinguishes a removal from other commands signed with the role `deploy.APP@tserf`. */
 export const termsSchema = z.object({ verb: z.literal('remove') });
 
 export type RemovalTerms = z.output<typeof termsSchema>;
 
-/** The output of a successful session, as JSON: a `Removal`. */
+/** The JSON output of a successful session, which is a `Removal`. */
 export const removalSchema = z.object({
   keptData: z.string().optional(),
   mayStillRun: z.boolean().optional(),

@@ -3,7 +3,9 @@ import type { SessionTask } from '../../shared/sessions/sessions.js';
 import type { App } from '../app/app.js';
 import { type RemovalRequest, type RemovalTerms, removalSubject, termsSchema } from './protocol.js';
 
-/** Removes an app from this node. Once it has begun, it continues without the CLI. */
+/**
+ * Removes an app from this node. Once started, it runs to completion even if the CLI disconnects.
+ */
 export function removalTask(
   request: RemovalRequest,
   app: App | undefined,
@@ -14,7 +16,7 @@ export function removalTask(
     subject: removalSubject(request),
     termsSchema,
     async run(_terms, io) {
-      if (app === undefined) throw new Error(`this node has no app ${name} in its option 'apps'`);
+      if (app === undefined) throw new Error(`this node has no app ${name} in its 'apps' option`);
       await rollouts.uninstall(name, async (signal) => {
         const removal = await app.remove({ deletesData, signal });
         await io.write(Buffer.from(JSON.stringify(removal)));

@@ -21,18 +21,22 @@ const rounds = { count: 3, pauseMs: 1_000 };
 
 export type FileKeyRequest = InputOf<typeof secretsProtocol.queries.fileKey>;
 
-/** Checks the signature of a secret or a grant against the present operators, also with `signatures: log`. */
+/**
+ * Verifies a secret's or grant's signature against the current operators, even with `signatures:
+ * log`.
+ */
 export async function verdictOn(
   { operators }: Pick<HandlerContext, 'operators'>,
   { resource, envelope }: Spec,
 ): Promise<Verdict> {
-  if (operators === undefined) return { refusal: "the agent has no setting 'operators'" };
+  if (operators === undefined) return { refusal: "the agent has no 'operators' setting" };
   return operators.verify(signedText(envelope.spec), { action: secretAction, resource });
 }
 
 /**
- * Whether a committed grant lets this key read a committed secret of the same app. It covers no later value, so removing a recipient and
- * setting the secret again revokes the access. It expires with its signer, who could otherwise backdate one.
+ * Whether a committed grant lets this key read a committed secret of the same app. A grant doesn't
+ * cover later values, so removing a recipient and setting the secret again revokes access. It
+ * expires with its signer, who could otherwise backdate one.
  */
 export async function isGranted(
   context: Pick<HandlerContext, 'operators'>,
@@ -44,14 +48,15 @@ export async function isGranted(
   return refusal === undefined && Date.now() < (signerExpiry?.atMs ?? Number.POSITIVE_INFINITY);
 }
 
-/** The reply to a request that a grant covers. */
+/** Encrypts a file key for the requester. Call it only if a grant covers the request. */
 export async function wrapFileKey(request: FileKeyRequest, fileKey: Uint8Array): Promise<string> {
   const { bytes } = await encryptSecret(labelOf(request), fileKey, [request.key]);
   return Buffer.from(bytes).toString('base64');
 }
 
 /**
- * Asks the other members for the file key of a secret. A reply counts only if it opens this very file, so no member can substitute a value.
+ * Asks the other members for a secret's file key. A reply is accepted only if it decrypts this
+ * exact file, so no member can substitute a value.
  *
  * @throws {ContentUnavailableError} If no member sends it.
  */
@@ -76,16 +81,16 @@ export async function fetchFileKey(
     }
   }
   throw new ContentUnavailableError(
-    'no live node can pass on this secret (start one that has it, or set it again)',
+    'no live node can share this secret (start one that has it, or set it again)',
   );
 }
 
-/** No secret or file has this name. */
+/** This label cannot collide with the name of a secret or file. */
 function labelOf({ resource }: FileKeyRequest): string {
   return `the file key of ${resource}`;
 }
 
-/** In random order, so that the load is spread. */
+/** Shuffled, to spread the load. */
 function otherMembers({ members, self }: Pick<HandlerContext, 'members' | 'self'>): string[] {
   return members()
     .filter(({ name, status }) => status === 'alive' && name !== self.name)

@@ -9,17 +9,20 @@ import { grantName, nameProblem, parseResource, resourceOf } from './names.js';
 import { secretContentSchema } from './protocol.js';
 import { type FileKey, SecretStore } from './secret-store.js';
 
-/** What secrets need from their plugin. */
+/** The parts of the plugin that secrets depend on. */
 export interface SecretsHost {
   readonly context: Pick<HandlerContext, 'ask' | 'dir' | 'members' | 'operators' | 'self'>;
   readonly rollouts: Pick<Rollouts, 'desired' | 'refresh'>;
   key(): Promise<NodeKey>;
 }
 
-/** A message lists this many names. */
+/** Maximum number of names listed in a message. */
 const namesLimit = 5;
 
-/** The committed specs for the secrets of an app, by name. One without content means that the secret is gone. */
+/**
+ * Returns the committed specs for an app's secrets, by name. A spec without content means that the
+ * secret was deleted.
+ */
 export function desiredSecrets(
   { rollouts }: Pick<SecretsHost, 'rollouts'>,
   app: string,
@@ -37,7 +40,7 @@ export class NodeSecrets implements AppSecrets {
   readonly app: string;
   readonly host: SecretsHost;
   readonly store: SecretStore;
-  /** For each secret, the key of the version that was prepared last. */
+  /** For each secret, the file key of the most recently prepared version. */
   readonly prepared = new Map<string, FileKey>();
 
   /** @param app A name from the configuration. */
@@ -57,8 +60,9 @@ export class NodeSecrets implements AppSecrets {
       lacking.push(name);
       if (!(await this.canDecrypt(name, spec))) ungranted.push(name);
     }
-    if (ungranted.length > 0) return `this node cannot read ${listed(ungranted)}: ${this.remedy}`;
-    return lacking.length > 0 ? `waiting for ${listed(lacking)}` : undefined;
+    if (ungranted.length > 0)
+      return `this node cannot read ${describeSecrets(ungranted)}: ${this.remedy}`;
+    return lacking.length > 0 ? `waiting for ${describeSecrets(lacking)}` : undefined;
   }
 
   async values(): Promise<Readonly<Record<string, string>>> {
@@ -69,7 +73,7 @@ export class NodeSecrets implements AppSecrets {
     );
   }
 
-  /** A node that has missed several secrets restarts its app once, when it has all of them. */
+  /** A node that missed several secrets restarts its app only once, after it has all of them. */
   async wasMissed(): Promise<boolean> {
     await this.removeForgotten();
     return (await this.store.read()).isMissed && (await this.missing()) === undefined;
@@ -79,7 +83,7 @@ export class NodeSecrets implements AppSecrets {
     return this.store.markApplied();
   }
 
-  /** What to do about a secret that this node cannot decrypt. */
+  /** The suggested fix for a secret that this node cannot decrypt. */
   get remedy(): string {
     return `run "tserf secret grant ${this.app}"`;
   }
@@ -96,7 +100,10 @@ export class NodeSecrets implements AppSecrets {
     );
   }
 
-  /** A key is known only after it has decrypted a file that was made for this app and name. */
+  /**
+   * A file key is stored only after it has decrypted a file that was encrypted for this app and
+   * name.
+   */
   async fileKey(name: string, manifest: string): Promise<Uint8Array | undefined> {
     const stored = await this.store.find(name);
     const keys = [stored?.current, stored?.previous, this.prepared.get(name)];
@@ -104,8 +111,11 @@ export class NodeSecrets implements AppSecrets {
     return found && Buffer.from(found.fileKey, 'base64');
   }
 
-  /** Answers another member. Only the committed value is passed on, and only to a key that a grant covers. */
-  async passOn(name: string, request: FileKeyRequest): Promise<string | null> {
+  /**
+   * Responds to another member's file key request. Only the committed value is shared, and only
+   * with a key that a grant covers.
+   */
+  async shareFileKey(name: string, request: FileKeyRequest): Promise<string | null> {
     const secret = desiredSecrets(this.host, this.app).get(name);
     if (secret === undefined || manifestOf(secret) !== request.manifest) return null;
     const fileKey = await this.fileKey(name, request.manifest);
@@ -113,18 +123,24 @@ export class NodeSecrets implements AppSecrets {
     return wrapFileKey(request, fileKey);
   }
 
-  /** Deletes the secrets that are no longer managed. A node that was away never sees the `unset` that came before. */
+  /**
+   * Deletes secrets that are no longer managed. A node that was offline never sees the preceding
+   * `unset`.
+   */
   async removeForgotten(): Promise<void> {
     for (const [name, { content, atMs }] of desiredSecrets(this.host, this.app))
       if (content === undefined) await this.store.remove(name, atMs, true);
   }
 
-  /** Has the app restarted if it has missed a change. */
+  /** Triggers a restart of the app if it missed a change. */
   async refreshApp(): Promise<void> {
     if (await this.wasMissed()) this.host.rollouts.refresh();
   }
 
-  /** During a rollout, the node is ahead of the desired state. */
+  /**
+   * A newer stored value also counts, because the node is ahead of the desired state during a
+   * rollout.
+   */
   async #has(name: string, spec: Spec): Promise<boolean> {
     const manifest = manifestOf(spec);
     if (manifest === undefined) return true;
@@ -139,7 +155,7 @@ export class NodeSecrets implements AppSecrets {
   }
 }
 
-function listed(names: readonly string[]): string {
+function describeSecrets(names: readonly string[]): string {
   const shown = names.toSorted().slice(0, namesLimit).join(', ');
   const more = names.length > namesLimit ? ` and ${names.length - namesLimit} more` : '';
   return `the ${names.length === 1 ? 'secret' : 'secrets'} ${shown}${more}`;

@@ -8,15 +8,21 @@ export const grantLimit = 100;
 /** The content of a secret's spec. */
 export const secretContentSchema = z.union([
   z.strictObject({
-    /** One file: the value, encrypted for its recipients and bound to the resource. */
+    /**
+     * The manifest of a single file, which holds the value, encrypted for its recipients and bound
+     * to the resource.
+     */
     manifest: sha256Schema,
-    /** Hints at the keys of the recipients. */
+    /** Hints that identify the recipients' keys. */
     secretFor: z.string(),
   }),
   z.strictObject({ isUnset: z.literal(true) }),
 ]);
 
-/** The content of a grant's spec: these keys may read the secrets that the app had when it was signed. */
+/**
+ * The content of a grant's spec. These keys may read the secrets that the app had when the grant
+ * was signed.
+ */
 export const grantContentSchema = z.strictObject({
   keys: z.array(publicKeySchema).max(grantLimit),
 });
@@ -25,7 +31,7 @@ const { resource, version } = specSchema.shape;
 
 const secretSummarySchema = z.object({
   name: z.string(),
-  /** It comes from the encrypted file, so it does not help to guess the value. */
+  /** Derived from the ciphertext, so it reveals nothing about the value. */
   version,
   /** The verified signer, if there is one. */
   by: z.string(),
@@ -34,7 +40,7 @@ const secretSummarySchema = z.object({
 
 export type SecretSummary = Readonly<z.output<typeof secretSummarySchema>>;
 
-/** What secrets need, in addition to the protocol of all rollouts. */
+/** The calls that secrets add to the common rollout protocol. */
 export const secretsProtocol = defineProtocol({
   plugin: 'deploy',
   requests: {
@@ -60,7 +66,10 @@ export const secretsProtocol = defineProtocol({
       input: z.object({ app: resource }),
       output: claimSchema.nullable(),
     },
-    /** The file key of a secret, encrypted for `key`, in base64. Null unless the node has it, and a grant covers that key. */
+    /**
+     * Returns a secret's file key, encrypted for `key`, in base64. Null unless the node has it and
+     * a grant covers `key`.
+     */
     fileKey: {
       permission: 'member',
       input: z.object({ resource, manifest: sha256Schema, key: publicKeySchema }),

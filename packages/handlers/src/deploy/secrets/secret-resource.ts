@@ -6,7 +6,7 @@ import type { NodeSecrets } from './node-secrets.js';
 import { grantContentSchema, secretContentSchema } from './protocol.js';
 import type { StoredSecret } from './secret-store.js';
 
-/** A grant changes nothing on a node: it takes effect by being committed. */
+/** A grant changes nothing on a node. It takes effect when it is committed. */
 export const grantResource: Resource = {
   refuses: ({ content }) =>
     grantContentSchema.safeParse(content).success ? undefined : 'this node cannot read the grant',
@@ -55,7 +55,7 @@ export class SecretResource implements Resource {
     await this.#secrets.refreshApp();
   }
 
-  /** After the store was lost, the node fetches the secret again. */
+  /** If the store was lost, this makes the node fetch the secret again. */
   async isEmpty(): Promise<boolean> {
     return (await this.#secrets.store.find(this.#name)) === undefined;
   }
@@ -93,13 +93,15 @@ export class SecretResource implements Resource {
       name === this.#name ? [] : (current?.value ?? []),
     );
     if (others.length >= secretsLimit)
-      throw new Error(`${app} has ${secretsLimit} secrets already`);
+      throw new Error(`${app} already has ${secretsLimit} secrets`);
     if (Buffer.byteLength([...others, value].join('')) > totalLimitBytes)
-      throw new Error(`the secrets of ${app} may have ${totalLimitBytes / 1_024} KiB together`);
+      throw new Error(
+        `the secrets of ${app} are limited to ${totalLimitBytes / 1_024} KiB in total`,
+      );
   }
 }
 
-/** The limits of the plugin are meant for releases, so the size is checked before the content is fetched. */
+/** The plugin's limits are sized for releases, so check the size before fetching the content. */
 async function fetchEncrypted(step: StepContext): Promise<Uint8Array> {
   const { fileCount, sizeBytes } = await (await step.fetchFiles({ isListOnly: true })).summary();
   if (fileCount !== 1 || sizeBytes > encryptedLimitBytes)

@@ -5,7 +5,7 @@ import { unlessMissing } from '../../shared/unless-missing.js';
 
 const fileKeySchema = z.object({
   manifest: z.string(),
-  /** In base64. It decrypts the file of this manifest, and nothing else. */
+  /** Base64. It decrypts only this manifest's file. */
   fileKey: z.string(),
 });
 
@@ -13,11 +13,14 @@ export type FileKey = Readonly<z.output<typeof fileKeySchema>>;
 
 const storedSchema = z.object({
   name: z.string(),
-  /** The time of the spec that has brought this state. */
+  /** The timestamp of the spec that produced this state. */
   atMs: z.number(),
-  /** Missing after `unset`. */
+  /** Absent after `unset`. */
   current: fileKeySchema.extend({ value: z.string() }).optional(),
-  /** For a rollback. A node that got the previous value through a grant could not decrypt it otherwise. */
+  /**
+   * Kept for rollbacks, because a node that got the previous value through a grant could not
+   * otherwise decrypt it.
+   */
   previous: fileKeySchema.optional(),
 });
 
@@ -25,16 +28,21 @@ export type StoredSecret = Readonly<z.output<typeof storedSchema>>;
 
 const stateSchema = z.object({
   secrets: z.array(storedSchema),
-  /** A value has changed without an operator's restart, and the app has not started since. */
+  /**
+   * A value changed without an operator-initiated restart, and the app has not been started since.
+   */
   isMissed: z.boolean(),
 });
 
 type State = Readonly<z.output<typeof stateSchema>>;
 
-/** The secrets of one app on this node, in a file that only the agent can read. A change is on the disk before it is visible. */
+/**
+ * Stores one app's secrets on this node, in a file that only the agent can read. Changes are
+ * persisted before they become visible.
+ */
 export class SecretStore {
   readonly #file: string;
-  readonly #inTurn = oneAtATime();
+  readonly #serialize = oneAtATime();
   #state: State | undefined;
 
   constructor(file: string) {
@@ -66,13 +74,15 @@ export class SecretStore {
     });
   }
 
-  /** Deletes every trace of a secret, unless it was stored from a spec that is newer than `untilMs`. */
+  /**
+   * Deletes every trace of a secret, unless it was stored from a spec that is newer than `untilMs`.
+   */
   remove(name: string, untilMs: number, isUnattended: boolean): Promise<void> {
     return this.#change(name, isUnattended, (old) => (old && old.atMs > untilMs ? old : undefined));
   }
 
   markApplied(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       const state = await this.read();
       if (state.isMissed) await this.#save({ ...state, isMissed: false });
     });
@@ -83,7 +93,7 @@ export class SecretStore {
     isUnattended: boolean,
     update: (old: StoredSecret | undefined) => StoredSecret | undefined,
   ): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       const { secrets, isMissed } = await this.read();
       const old = secrets.find((each) => each.name === name);
       const next = update(old);

@@ -39,7 +39,7 @@ export class Secrets {
     const parts = parseResource(resource);
     if (parts === undefined) return undefined;
     const { app, name } = parts;
-    if (!this.#hasApp(app)) return `this node has no app ${app} in its option 'apps'`;
+    if (!this.#hasApp(app)) return `this node has no app ${app} in its 'apps' option`;
     if (name === grantName) return grantResource;
     return nameProblem(name) ?? new SecretResource(name, this.of(app));
   }
@@ -58,7 +58,7 @@ export class Secrets {
     fileKey: (request) => {
       const parts = parseResource(request.resource);
       if (parts === undefined || !this.#hasApp(parts.app)) return null;
-      return this.of(parts.app).passOn(parts.name, request);
+      return this.of(parts.app).shareFileKey(parts.name, request);
     },
   };
 

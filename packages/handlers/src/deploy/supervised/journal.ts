@@ -1,7 +1,9 @@
 import { controlLines, readJson, z } from '@tserf/agent/plugin';
 import type { LogLine, LogOptions } from '../app/app.js';
 
-/** The JSON form of `journalctl`. A message with control characters is an array of bytes. */
+/**
+ * The JSON output of `journalctl`. A message that contains control characters is an array of bytes.
+ */
 const entrySchema = z.object({
   __REALTIME_TIMESTAMP: z.string(),
   _PID: z.string().optional(),
@@ -9,7 +11,7 @@ const entrySchema = z.object({
 });
 
 export interface JournalEntry extends LogLine {
-  /** systemd has written it about the unit. */
+  /** The entry was logged by systemd about the unit, not by the app. */
   readonly isFromSystemd: boolean;
 }
 
@@ -37,7 +39,10 @@ export async function* readJournal(
   }
 }
 
-/** What explains an unhealthy app, since it was last restarted on purpose: the output of the last process that exited, or else all of it. */
+/**
+ * Picks the output that explains why an app is unhealthy: that of the last process to exit or, if
+ * none has, everything since the last deliberate restart.
+ */
 export function failureOutput(entries: readonly JournalEntry[]): string[] {
   let runs: string[][] = [[]];
   let isCrashLoop = false;

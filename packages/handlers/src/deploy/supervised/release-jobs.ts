@@ -6,7 +6,10 @@ import { describeDamage } from '../app/file-release.js';
 import { linkSharedScript } from '../app/shared-dirs.js';
 import type { AppUnits } from './units.js';
 
-/** Lists the current directory: types, modes and link targets, and then a hash of each file. Python rewrites its bytecode cache at will. */
+/**
+ * Lists the current directory's types, modes and link targets, followed by each file's hash. Skips
+ * Python's bytecode cache, which can change at any time.
+ */
 const inventoryFunction = `inventory() {
   find . -name __pycache__ -prune -o -printf '%y%m%l\\t%P\\n'
   find . -name __pycache__ -prune -o -type f -printf '%P\\0' | xargs -0 -r sha256sum -- | sed 's/  /\\t/'
@@ -18,7 +21,10 @@ const deleteFunction = `delete() {
   rm -rf "$1"
 }`;
 
-/** The app's user could not copy the agent's private files. This opens them, and lists them in `modes/MODE`, so that the job can close them. */
+/**
+ * The app's user cannot copy the agent's private files. This makes them readable, and lists them in
+ * `modes/MODE` so that the job can restore their modes.
+ */
 const openScript = `set -e
 mkdir -m 755 modes
 cd files
@@ -28,12 +34,13 @@ for mode in $(find . ! -type l \\( ! -perm -444 -o -type d ! -perm -555 \\) -pri
   xargs -0 chmod a+rX <"../modes/$mode"
 done`;
 
-/** For jobs that only their time limit stops. */
+/** A signal that never aborts, for jobs that only their timeout stops. */
 const noSignal = new AbortController().signal;
 
 /**
- * Installs, verifies and deletes the releases of a supervised app, in jobs that run as its user. Beside each release is its inventory,
- * taken after the build. The running app cannot write to either, so any later difference is damage.
+ * Installs, verifies and deletes a supervised app's releases, in jobs that run as its user. Each
+ * release has an inventory next to it, taken after the build. The running app cannot write to
+ * either, so any later difference is damage.
  */
 export class ReleaseJobs {
   readonly #units: AppUnits;
@@ -44,7 +51,10 @@ export class ReleaseJobs {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Writes a release to its final place, because a build may store absolute paths. A directory that is there is set aside. */
+  /**
+   * Copies a release to its final location, because a build may embed absolute paths. An existing
+   * directory is moved aside.
+   */
   async copy(spec: Spec, shared: readonly string[], step: StepContext): Promise<void> {
     const { enter, signal } = step;
     const staging = join(this.#units.controlDir, 'incoming');
@@ -53,7 +63,8 @@ export class ReleaseJobs {
     await removeDir(staging);
     try {
       const onProgress = (fraction: number) => enter(`installing ${Math.floor(100 * fraction)} %`);
-      // It inherits the app's group, and keeps all other users out, as does its copy.
+      // The staging directory inherits the app's group and excludes all other users, as does its
+      // copy.
       await mkdir(staging);
       await chmod(staging, 0o750);
       await files.install(join(staging, 'files'), { modifiedMs: spec.atMs, signal, onProgress });
@@ -82,13 +93,13 @@ ${linkSharedScript(this.#units.sharedDir, shared)}`;
     await this.#run('syncing the release', version, 'seal\ndelete "$aside"', signal);
   }
 
-  /** Puts back the directory that `copy` has set aside. */
+  /** Restores the directory that `copy` moved aside. */
   async restore(version: string): Promise<void> {
     const script = 'if [ -e "$aside" ]; then delete "$release"; mv -T "$aside" "$release"; fi';
     await this.#run('restoring the release', version, script, noSignal);
   }
 
-  /** Adds the links for directories that were not shared yet when the release was installed. */
+  /** Adds links for directories that were added to `shared` after the release was installed. */
   async link(version: string, shared: readonly string[], signal: AbortSignal): Promise<void> {
     if (shared.length === 0) return;
     const script = `cd "$release"
@@ -97,7 +108,10 @@ ${linkSharedScript(this.#units.sharedDir, shared)}
     await this.#run("linking 'shared'", version, script, signal);
   }
 
-  /** Describes how the release differs from its inventory; undefined if it doesn't. Additional files are not damage. */
+  /**
+   * Describes how the release differs from its inventory; undefined if it doesn't. Additional files
+   * are not damage.
+   */
   async verify(version: string, signal: AbortSignal): Promise<string | undefined> {
     const script = `[ -e "$inventory" ] || { printf '1\\nits inventory is missing\\n'; exit; }
 cd "$release"
@@ -117,7 +131,7 @@ done`;
   }
 
   #run(name: string, version: string, body: string, signal: AbortSignal): Promise<string> {
-    // No version begins with a dot.
+    // These prefixes cannot collide, because versions never start with a dot.
     const pathOf = (prefix: string) => shellWord(join(this.#units.releasesDir, prefix + version));
     const script = `set -e
 export LC_ALL=C

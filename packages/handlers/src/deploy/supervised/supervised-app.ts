@@ -19,10 +19,16 @@ import { failureOutput, type JournalEntry, readJournal } from './journal.js';
 import { ReleaseJobs } from './release-jobs.js';
 import { AppUnits, commandScript, type JobOptions, startScript } from './units.js';
 
-/** Without `health`, an app is healthy while its process runs. This only supplies the schedule. */
+/**
+ * Without `health`, an app is healthy while its process is running. This check only supplies the
+ * schedule.
+ */
 const processCheck = checkSchema.parse({ command: 'true', every: '5s' });
 
-/** A process in a crash loop never gets this old. Meanwhile, another one on the same port might answer the health check. */
+/**
+ * A process in a crash loop never reaches this uptime. Until then, another process on the same port
+ * could be passing the health check.
+ */
 const startedMs = 2_000;
 
 const shownLines = 20;
@@ -30,7 +36,7 @@ const shownLines = 20;
 /** In characters. */
 const shownLineLimit = 2_000;
 
-/** An app that systemd runs as a user of its own. All its commands run as that user too. */
+/** An app that systemd runs as its own user. All its commands also run as that user. */
 export class SupervisedApp implements App {
   readonly service: string;
   readonly #context: AppContext;
@@ -39,11 +45,14 @@ export class SupervisedApp implements App {
   readonly #jobs: ReleaseJobs;
   readonly #list: ReleaseList;
   readonly #settings: AppSettings;
-  /** The spec that was last prepared, and has not run since. `prepare` runs twice for each. */
+  /**
+   * The spec that was last prepared and has not run since. Avoids repeating the work, because
+   * `prepare` runs twice per spec.
+   */
   #prepared: { readonly id: string; readonly damage: string | undefined } | undefined;
-  /** When this agent last started the app, by the monotonic clock. */
+  /** When this agent last started the app, on the monotonic clock. */
   #startedAtMs = Number.NEGATIVE_INFINITY;
-  /** Whether the first release has failed, so that none runs. */
+  /** Set when the first release failed, so nothing is running. */
   #isGone = false;
 
   constructor(context: AppContext, options: SupervisedOptions) {
@@ -79,16 +88,17 @@ export class SupervisedApp implements App {
     await step.fetchFiles();
     const current = await this.#units.current();
     if (current === version && !(await this.isEmpty())) {
-      // The release is in use, so `activate` repairs it, when the node is drained.
+      // The release is in use, so `activate` repairs it once the node is drained.
       step.enter('verifying');
       this.#prepared = { id, damage: await this.verify(spec, step) };
       return;
     }
-    // A release that has never been healthy is built again, because `build` may have been corrected.
+    // Rebuild a release that has never been healthy, because `build` may have been fixed since.
     const isKept = isInstalled && (await this.#list.find(version))?.state === 'good';
     if (isKept) await this.#repair(spec, await this.verify(spec, step), step);
     else {
-      // Its directory was deleted. systemd must not start what is only half installed.
+      // The current release's directory was deleted. systemd must not start it while it is half
+      // installed.
       if (current === version) await this.#units.deselect();
       await this.#list.add(spec, current, 'installing');
       await this.#install(spec, step).catch(async (error) => {
@@ -106,7 +116,8 @@ export class SupervisedApp implements App {
     return async ({ version }, { signal }) => {
       const settings = await this.#settings.desired(version);
       await this.#run(migrate, settings, { name: "'migrate'", signal, isUninterruptible: true });
-      // It may have written to the release, as Rails does. That it has succeeded is what counts.
+      // The migration may have written to the release, as Rails does, so seal it again. A failure
+      // here must not fail the migration.
       await this.#jobs
         .seal(version, signal)
         .catch((error) => this.#context.log.warn(`${this.service}: ${reasonOf(error)}`));
@@ -144,7 +155,7 @@ export class SupervisedApp implements App {
     this.#startedAtMs = performance.now();
   }
 
-  /** The process must run, and pass the check of the options, if there is one. */
+  /** The process must be running, and must pass the configured check, if any. */
   get health(): ResourceHealth | undefined {
     const { health = processCheck } = this.#options;
     const service = healthOf({ ...this.#options, health });
@@ -241,12 +252,15 @@ export class SupervisedApp implements App {
     await this.#jobs.seal(spec.version, signal);
   }
 
-  /** A failed release stays for inspection, unless it has filled the disk. */
+  /** A failed release is kept for inspection, unless the disk is nearly full. */
   async #freeDisk(version: string): Promise<void> {
     if (await this.#units.isDiskNearlyFull()) await this.#jobs.delete(version);
   }
 
-  /** Installs and builds a damaged release again. If that fails, the damaged one is better than none. */
+  /**
+   * Reinstalls and rebuilds a damaged release. If that fails, the damaged one is restored, which is
+   * better than none.
+   */
   async #repair(spec: Spec, damage: string | undefined, step: StepContext): Promise<void> {
     if (damage === undefined) return;
     try {
@@ -286,9 +300,9 @@ export class SupervisedApp implements App {
     return failureOutput(entries).slice(-shownLines).join('\n');
   }
 
-  async #isInstalled(wanted: Version): Promise<boolean> {
-    const known = await this.#list.find(wanted.version);
-    return isComplete(known, wanted) && this.#units.hasRelease(wanted.version);
+  async #isInstalled(desired: Version): Promise<boolean> {
+    const known = await this.#list.find(desired.version);
+    return isComplete(known, desired) && this.#units.hasRelease(desired.version);
   }
 
   #dirOf(version: string): string {

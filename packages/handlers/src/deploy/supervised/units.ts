@@ -17,25 +17,27 @@ import {
 } from '@tserf/agent/plugin';
 import { unlessMissing } from '../../shared/unless-missing.js';
 
-/** Where the apps are, and how root is asked. */
+/** The apps directory, and the function that sends requests to the root helper. */
 interface AppSystem {
   readonly appsDir: string;
   readonly request: typeof requestControl;
 }
 
-/** The units and the root script `tserf-control` have the same paths. */
+/** This path must match the units and the root script `tserf-control`. */
 const systemd: AppSystem = { appsDir: '/var/lib/tserf-apps', request: requestControl };
 
-/** A `job` may write to releases. A `check` is a health command, which must not wait for a build. */
+/**
+ * A `job` may write to releases. A `check` is a health command, which must not wait for a build.
+ */
 type Slot = 'job' | 'check';
 
 export interface JobOptions {
-  /** What errors call the job, such as `'build'`. */
+  /** The job's name in error messages, such as `'build'`. */
   readonly name: string;
   readonly slot?: Slot;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
-  /** The job runs on when the signal aborts, because stopping it halfway would do harm. */
+  /** Keep the job running when the signal aborts, because stopping it halfway would be harmful. */
   readonly isUninterruptible?: boolean;
 }
 
@@ -48,30 +50,34 @@ interface JobFailure {
 const busyStatus = 75;
 const busyRetryMs = 500;
 
-/** For this long after that status, the job that runs is presumed to be the earlier one. */
+/** For this long after a busy status, assume that the running job is still the earlier one. */
 const busyPresumedMs = 3_000;
 
-/** Space that is set aside for scripts. Without one, a full disk could neither be cleaned up nor rolled back from. */
+/**
+ * Disk space reserved for scripts. Without a script, the agent could neither clean up a full disk
+ * nor roll back.
+ */
 const reserveBytes = 1_024 ** 2;
 
-/** With less free space, the next deploy may not even be able to begin. */
+/** With less free space than this, the next deploy might not even start. */
 const nearlyFullBytes = 64 * 1_024 ** 2;
 
 const outputLimitBytes = 64 * 1_024;
 
-/** By app and slot. They outlive an `AppUnits`, which a reload replaces. */
+/** Keyed by app and slot. The queues outlive `AppUnits` instances, which a reload replaces. */
 const queues = new Map<string, ReturnType<typeof oneAtATime>>();
 
 /**
- * The user, directories and systemd units of one app. The agent writes scripts to `control`, and asks root to have the app's user run them.
- * It never opens or deletes anything below `releases` and `shared`, where the app could have planted links.
+ * The user, directories and systemd units of one app. The agent writes scripts to `control`, and
+ * asks root to run them as the app's user. It never opens or deletes anything under `releases` or
+ * `shared`, where the app could have planted links.
  */
 export class AppUnits {
   /** Writable by the agent, and readable by the app. */
   readonly controlDir: string;
   /** Writable by jobs. */
   readonly releasesDir: string;
-  /** Writable by the app, and its home directory. */
+  /** Writable by the app. Also its home directory. */
   readonly sharedDir: string;
   readonly #app: string;
   readonly #dir: string;
@@ -92,7 +98,7 @@ export class AppUnits {
   async create(): Promise<void> {
     await this.#request('add');
     if ((await unlessMissing(lstat(this.#reserve)))?.size === reserveBytes) return;
-    // Random, because some file systems compress.
+    // Use random data, because some file systems compress.
     await writeFile(this.#reserve, randomBytes(reserveBytes)).catch((error) => {
       if (!isDiskFull(error)) throw error;
     });
@@ -111,13 +117,16 @@ export class AppUnits {
     return (await unlessMissing(lstat(join(this.releasesDir, version)))) !== undefined;
   }
 
-  /** The version that starts next, and at boot. */
+  /** The version that the next start or boot will run. */
   async current(): Promise<string | undefined> {
     const target = await unlessMissing(readlink(join(this.controlDir, 'current')));
     return target && basename(target);
   }
 
-  /** Sets the script that starts the app. The link `current` is for web servers that serve the release's static files. */
+  /**
+   * Sets the script that starts the app. The `current` link is for web servers that serve the
+   * release's static files.
+   */
   async select(version: string, script: string): Promise<void> {
     const next = join(this.controlDir, 'current.new');
     await this.#writeScript('run', script);
@@ -127,12 +136,14 @@ export class AppUnits {
     await syncDir(this.controlDir);
   }
 
-  /** Starts or restarts the app, and enables it for the next boot. It also succeeds if the app exits at once. */
+  /**
+   * Starts or restarts the app, and enables it at boot. Succeeds even if the app exits immediately.
+   */
   async start(): Promise<void> {
     await this.#request('start');
   }
 
-  /** Stops the app, also for the next boot. */
+  /** Stops the app, and disables it at boot. */
   async stop(): Promise<void> {
     await this.#request('stop');
   }
@@ -149,7 +160,10 @@ export class AppUnits {
     await this.#request('destroy');
   }
 
-  /** How long the app's process has been running; undefined if it isn't. systemd deletes the runtime directory when the process exits. */
+  /**
+   * How long the app's process has been running; undefined if it isn't. systemd deletes the runtime
+   * directory when the process exits.
+   */
   async uptimeMs(): Promise<number | undefined> {
     const stats = await unlessMissing(lstat(`/run/tserf-app-${this.#app}/.started`));
     // The clock may have been set back.
@@ -157,16 +171,17 @@ export class AppUnits {
   }
 
   /**
-   * Runs a shell script as the app's user, and resolves to the end of its output. Processes that it leaves behind are killed.
+   * Runs a shell script as the app's user, and resolves to the tail of its output. Any processes
+   * that it leaves behind are killed.
    *
    * @throws {ShellCommandError} If it fails or times out.
    */
   run(script: string, options: JobOptions): Promise<string> {
     const { slot = 'job', signal } = options;
     const key = `${this.#app} ${slot}`;
-    const inTurn = queues.get(key) ?? oneAtATime();
-    queues.set(key, inTurn);
-    return inTurn(async () => {
+    const serialize = queues.get(key) ?? oneAtATime();
+    queues.set(key, serialize);
+    return serialize(async () => {
       signal.throwIfAborted();
       // The script contains secrets, so it is deleted afterward.
       await this.#writeScript(slot, script);
@@ -193,13 +208,13 @@ export class AppUnits {
     }
   }
 
-  /** Resolves to how the job has failed, or to undefined. */
+  /** Resolves to the job's failure, or to undefined on success. */
   async #runScript(slot: Slot, options: JobOptions): Promise<JobFailure | undefined> {
     const { signal, timeoutMs } = options;
     let busyUntilMs = 0;
     return withSignal([signal], timeoutMs, async (limited) => {
       try {
-        // A job from before a restart of the agent may still be running.
+        // A job started before the agent restarted may still be running.
         while (!(await this.#runUnlessBusy(slot, limited))) {
           busyUntilMs = performance.now() + busyPresumedMs;
           await pause(busyRetryMs, limited);
@@ -208,7 +223,7 @@ export class AppUnits {
         return undefined;
       } catch (error) {
         if (!limited.aborted) return failureOf(error);
-        // The earlier job may be a migration, which only the time limit stops.
+        // The earlier job may be a migration, which only the timeout may stop.
         const isSpared = options.isUninterruptible || performance.now() < busyUntilMs;
         if (!signal.aborted || !isSpared) await this.#request('cancel', [slot]);
         signal.throwIfAborted();
@@ -233,7 +248,7 @@ export class AppUnits {
   }
 }
 
-/** A script that runs a command from the configuration in a directory. */
+/** Builds a script that runs a configured command in a directory. */
 export function commandScript(
   command: string,
   dir: string,
@@ -242,17 +257,19 @@ export function commandScript(
   const exports = Object.entries(environment).map(
     ([name, value]) => `export ${name}=${shellWord(value)}`,
   );
-  // With -e, a failing line fails a command of several lines.
+  // With -e, any failing line fails a multiline command.
   const lines = [`cd ${shellWord(dir)}`, ...exports, `exec /bin/sh -ec ${shellWord(command)}`];
   return `set -e\n${lines.join('\n')}\n`;
 }
 
-/** The script that starts the app. It leaves the mark that `uptimeMs` reads. */
+/** Builds the script that starts the app. It creates the marker file that `uptimeMs` reads. */
 export function startScript(...args: Parameters<typeof commandScript>): string {
   return `: >"$RUNTIME_DIRECTORY/.started"\n${commandScript(...args)}`;
 }
 
-/** Reads the properties of the failed unit, which `tserf-control` has printed. Rethrows other errors. */
+/**
+ * Parses the failed unit's properties from the output of `tserf-control`. Rethrows other errors.
+ */
 function failureOf(error: unknown): JobFailure {
   const text = error instanceof ControlError ? error.message : '';
   const result = /^Result=(.+)$/m.exec(text)?.[1];
@@ -267,7 +284,7 @@ function failureOf(error: unknown): JobFailure {
   return { text: reasons[result] ?? `stopped by systemd: ${result}`, wasKilled: true };
 }
 
-/** The log of a job has no size limit. */
+/** Reads only the tail, because a job's log has no size limit. */
 async function tail(path: string): Promise<string> {
   try {
     const file = await open(path, 'r');

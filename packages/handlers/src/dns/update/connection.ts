@@ -15,12 +15,12 @@ interface Waiting {
   readonly reject: (error: unknown) => void;
 }
 
-/** A TCP connection to a DNS server, for any number of signed requests at the same time. */
+/** A TCP connection to a DNS server that multiplexes signed requests. */
 export class DnsConnection {
   readonly #socket: Socket;
   readonly #server: string;
   readonly #key: TsigKey;
-  /** By the id of the request. */
+  /** Keyed by request ID. */
   readonly #waiting = new Map<number, Waiting>();
   #nextId = 0;
 
@@ -29,15 +29,16 @@ export class DnsConnection {
     this.#server = `DNS server ${joinHostPort(host, port)}`;
     this.#socket = addAbortSignal(signal, connect({ host, port }));
     this.#socket.setTimeout(silenceLimitMs, () =>
-      this.#socket.destroy(new Error(`no answer within ${silenceLimitMs / 1_000} seconds`)),
+      this.#socket.destroy(new Error(`no response within ${silenceLimitMs / 1_000} seconds`)),
     );
     void this.#receive();
   }
 
   /**
-   * Sends a message without an id and resolves to the answers in the response, which has the code `NOERROR` or `NXDOMAIN`.
+   * Assigns an ID to a message, sends it, and resolves to the answers in a `NOERROR` or `NXDOMAIN`
+   * response.
    *
-   * @throws {Error} when the server refuses the message or does not answer
+   * @throws {Error} If the server refuses the message or does not respond.
    */
   async ask(message: Buffer): Promise<Answer[]> {
     const id = this.#nextId;
@@ -52,13 +53,13 @@ export class DnsConnection {
       if (problem !== undefined) throw new Error(problem);
       return answers;
     } catch (cause) {
-      const isCutOff = cause instanceof RangeError;
-      const reason = isCutOff ? 'it sent a malformed response' : systemErrorText(cause);
+      const isTruncated = cause instanceof RangeError;
+      const reason = isTruncated ? 'it sent a malformed response' : systemErrorText(cause);
       throw new Error(`${this.#server}: ${reason}`, { cause });
     }
   }
 
-  /** Requests without a response are rejected. */
+  /** Closes the connection and rejects all pending requests. */
   close(): void {
     this.#socket.destroy();
   }
@@ -71,7 +72,7 @@ export class DnsConnection {
     });
   }
 
-  /** When the connection ends, the requests without a response are rejected. */
+  /** Dispatches responses. Rejects all pending requests when the connection closes. */
   async #receive(): Promise<void> {
     try {
       for await (const response of messagesOf(this.#socket)) {

@@ -1,7 +1,7 @@
 import { formatGoDuration } from '@tserf/agent/plugin';
 import type { SignatureReport, TsigKey } from './tsig.js';
 
-/** What the errors about a signature mean (RFC 8945 §5.2). */
+/** Explains a TSIG error (RFC 8945 §5.2). */
 function explainSignature({ error, serverTime }: SignatureReport, key: TsigKey): string {
   switch (error) {
     case 16:
@@ -9,7 +9,7 @@ function explainSignature({ error, serverTime }: SignatureReport, key: TsigKey):
     case 17:
       return `it has no key '${key.name}' for ${key.algorithm} (BADKEY): compare update.key.name and update.key.algorithm with the server's configuration`;
     case 18:
-      return `the clocks of this machine and of the server differ${differenceTo(serverTime)} (BADTIME): set the wrong one, for example with NTP`;
+      return `the clocks of this machine and of the server differ${differenceTo(serverTime)} (BADTIME): correct the one that is off, for example with NTP`;
     default:
       return `it rejects the signature (TSIG error ${error})`;
   }
@@ -17,19 +17,21 @@ function explainSignature({ error, serverTime }: SignatureReport, key: TsigKey):
 
 const explanations: Readonly<Record<number, string>> = {
   1: 'it cannot read the request (FORMERR)',
-  2: 'it cannot carry out the request (SERVFAIL): its log has the reason. Common ones are a zone that it could not load, a directory that it cannot write to, and too many records at one name',
+  2: 'it cannot carry out the request (SERVFAIL): see its log. Common causes are a zone that failed to load, an unwritable directory, and too many records for one name',
   4: 'it does not support updates (NOTIMP)',
   5: 'it refuses the request (REFUSED): check that it has the zone and that the key may update and query it (in BIND: allow-update or update-policy)',
   9: 'it is not the primary server of the zone, or does not accept the key (NOTAUTH): check the name of the zone, update.server and update.key',
-  10: 'a record is outside of the zone (NOTZONE)',
+  10: 'a record is outside the zone (NOTZONE)',
 };
 
-/** Returns why a response means that the request failed, or undefined if it succeeded. `code` is the response code. */
+/**
+ * Explains why a request failed, or returns undefined if it succeeded. `code` is the response code.
+ */
 export function explain(code: number, report: SignatureReport, key: TsigKey): string | undefined {
   if (report.error !== 0) return explainSignature(report, key);
   const noSuchName = 3;
   if (code !== 0 && code !== noSuchName)
-    return explanations[code] ?? `it reports the error ${code}`;
+    return explanations[code] ?? `it returned error code ${code}`;
   return report.isSigned
     ? undefined
     : 'the response has no signature: check that the server supports TSIG';
@@ -37,7 +39,7 @@ export function explain(code: number, report: SignatureReport, key: TsigKey): st
 
 function differenceTo(serverTime: number | undefined): string {
   if (serverTime === undefined) return '';
-  // Servers accept five minutes, so seconds do not matter.
+  // Servers tolerate five minutes of skew, so round to minutes.
   const minutes = Math.round(Math.abs(serverTime * 1_000 - Date.now()) / 60_000);
   return ` by ${formatGoDuration(minutes * 60_000)}`;
 }

@@ -2,10 +2,10 @@ import { type Answer, encode } from 'dns-packet';
 import type { ZoneRecord } from '../records.js';
 import { recordBytes } from '../wire.js';
 
-/** Well below the limit of 65,535 bytes, so that a server answers within seconds. */
-const longestUpdateBytes = 16_384;
+/** Well below the limit of 65,535 bytes, so that the server responds within seconds. */
+const maxUpdateBytes = 16_384;
 const updateOpcode = 5 << 11;
-/** Deletes one record and leaves others of the same name and type (RFC 2136 §2.5.4). */
+/** Deletes one record, leaving others with the same name and type (RFC 2136 §2.5.4). */
 const classNone = 254;
 
 export interface Change {
@@ -13,25 +13,25 @@ export interface Change {
   readonly record: Answer;
 }
 
-/** A question for the records of one name and type. */
+/** Builds a query for one name and type. */
 export function queryMessage(name: string, type: ZoneRecord['type']): Buffer {
   return encode({ type: 'query', questions: [{ name, type, class: 'IN' }] });
 }
 
-/** An update of a zone (RFC 2136 §2). The server makes all changes or none. */
+/** Builds a zone update (RFC 2136 §2), which the server applies atomically. */
 export function updateMessage(zone: string, changes: readonly Change[]): Buffer {
   const header = encode({ flags: updateOpcode, questions: [{ name: zone, type: 'SOA' }] });
   header.writeUInt16BE(changes.length, 8);
   return Buffer.concat([header, ...changes.map(changeBytes)]);
 }
 
-/** Divides groups of changes into batches, each for one message. A group is never divided. */
+/** Packs groups of changes into batches of one message each, never splitting a group. */
 export function batchesOf(groups: readonly (readonly Change[])[]): Change[][] {
   const batches: Change[][] = [];
   let bytes = Number.POSITIVE_INFINITY;
   for (const group of groups) {
     const groupBytes = Buffer.concat(group.map(changeBytes)).length;
-    if (bytes + groupBytes > longestUpdateBytes) {
+    if (bytes + groupBytes > maxUpdateBytes) {
       batches.push([]);
       bytes = 0;
     }
@@ -44,7 +44,8 @@ export function batchesOf(groups: readonly (readonly Change[])[]): Change[][] {
 function changeBytes({ action, record }: Change): Buffer {
   const bytes = recordBytes(record);
   if (action === 'add') return bytes;
-  // The library cannot write this class. The name is followed by the type, the class and the TTL, which must be 0.
+  // The library cannot encode this class, so patch it in. The name is followed by the type, the
+  // class and the TTL, which must be 0.
   const classAt = record.name.length + 4;
   bytes.writeUInt16BE(classNone, classAt);
   bytes.writeUInt32BE(0, classAt + 2);

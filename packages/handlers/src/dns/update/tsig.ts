@@ -8,27 +8,27 @@ export type TsigKey = UpdateOptions['key'];
 
 export interface SignedMessage {
   readonly bytes: Buffer;
-  /** The response is signed together with it. */
+  /** The response's signature covers this MAC. */
   readonly mac: Buffer;
 }
 
-/** What a server says about the signature of a request. */
+/** The server's verdict on a request's signature. */
 export interface SignatureReport {
   /** 0, or a code such as 18 for BADTIME. */
   readonly error: number;
-  /** The server's clock in seconds since 1970, if the error is BADTIME. */
+  /** The server's Unix time in seconds, if the error is BADTIME. */
   readonly serverTime: number | undefined;
-  /** False if the response has no signature: servers do not sign errors about the key. */
+  /** False if the response is unsigned. Servers don't sign errors about the key. */
   readonly isSigned: boolean;
 }
 
-/** The position of the number of additional records in the header. */
+/** The offset of the additional record count in the header. */
 const additionalCountAt = 10;
-/** By how many seconds the clocks may differ; the value that RFC 8945 §10 recommends. */
+/** The allowed clock skew, as recommended by RFC 8945 §10. */
 const toleranceSeconds = 300;
 const classAny = 255;
 
-/** Adds a signature to an encoded DNS message (RFC 8945 §4). `nowMs` is the time since 1970. */
+/** Signs an encoded DNS message (RFC 8945 §4). `nowMs` is in milliseconds since the epoch. */
 export function sign(message: Buffer, key: TsigKey, nowMs: number): SignedMessage {
   const time = Buffer.concat([uint(Math.floor(nowMs / 1_000), 6), uint(toleranceSeconds, 2)]);
   const noError = uint(0, 4);
@@ -48,7 +48,8 @@ export function sign(message: Buffer, key: TsigKey, nowMs: number): SignedMessag
 }
 
 /**
- * Checks the signature of a response (RFC 8945 §5.3). Throws an Error if it is wrong, and a RangeError if the record is incomplete.
+ * Verifies a response's signature (RFC 8945 §5.3). Throws an Error if it is invalid, or a
+ * RangeError if the record is truncated.
  */
 export function verify(
   response: Buffer,
@@ -58,7 +59,8 @@ export function verify(
   if (signature?.type !== 'TSIG') return { error: 0, serverTime: undefined, isSigned: false };
 
   const { data } = signature;
-  // The algorithm is the first field and the only one of variable length, apart from the signature itself.
+  // The algorithm is the first field and the only one of variable length, apart from the signature
+  // itself.
   const timeAt = nameBytes(key.algorithm).length;
   const macAt = timeAt + 10;
   const macEnd = macAt + data.readUInt16BE(timeAt + 8);
@@ -75,11 +77,11 @@ export function verify(
   ]);
   const mac = data.subarray(macAt, macEnd);
   if (mac.length !== expected.length || !timingSafeEqual(mac, expected))
-    throw new Error('the response has a wrong signature');
+    throw new Error('the response has an invalid signature');
   return { error, serverTime, isSigned: true };
 }
 
-/** The fields of the signature record that are signed, too (RFC 8945 §4.3.3). */
+/** The TSIG variables, which the MAC also covers (RFC 8945 §4.3.3). */
 function variables(key: TsigKey, time: Buffer, errorAndOther: Buffer): Buffer {
   const classAndTtl = Buffer.concat([uint(classAny, 2), uint(0, 4)]);
   return Buffer.concat([

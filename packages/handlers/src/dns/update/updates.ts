@@ -13,12 +13,12 @@ import { groupOf, ZoneUpdater } from './zone-updater.js';
 
 /** Changes within this time are sent together. */
 const batchMs = 500;
-/** The time between two updates, however often members change. A drain doesn't wait for it. */
+/** The minimum time between updates, however often membership changes. A drain skips the wait. */
 const pauseMs = 5_000;
-/** After an error: doubled each time. */
+/** The initial retry delay, with exponential backoff. */
 const firstRetryMs = 1_000;
-const longestRetryMs = 60_000;
-/** How often all records are compared with the server. */
+const maxRetryMs = 60_000;
+/** How often all records are reconciled with the server. */
 const refreshMs = 600_000;
 
 /** Keeps the zones of a DNS server up to date until the handler is stopped. */
@@ -29,9 +29,9 @@ export function startUpdates(
   const { options, members, signal, log } = context;
   const zones = [options.zone, ...options.reverse_zones];
   const updaters = zones.map((zone) => new ZoneUpdater({ ...update, zone, ttl: options.ttl }));
-  /** Aborted when members change, and at the end. */
+  /** Aborted when membership changes, or when the handler stops. */
   let change = new AbortController();
-  /** Aborted when a `drain` tag changes, and at the end. */
+  /** Aborted when a `drain` tag changes, or when the handler stops. */
   let drainChange = new AbortController();
   const drains = new DrainWatch();
   signal.addEventListener('abort', () => {
@@ -48,7 +48,7 @@ export function startUpdates(
 
   async function run(): Promise<void> {
     let retryMs = firstRetryMs;
-    // Until then, this agent may not know all members.
+    // Delay the first cleanup, because this agent may not know all members yet.
     let refreshAtMs = performance.now() + update.cleanup_after * 1_000;
     while (!signal.aborted) {
       change = new AbortController();
@@ -64,28 +64,28 @@ export function startUpdates(
         await pause(batchMs, signal);
       } else {
         await pause(retryMs, signal);
-        retryMs = Math.min(retryMs * 2, longestRetryMs);
+        retryMs = Math.min(retryMs * 2, maxRetryMs);
       }
     }
   }
 
-  /** Returns false if a zone could not be updated. The others are updated nevertheless. */
+  /** Returns false if any zone could not be updated. The other zones are still updated. */
   async function updateAll(): Promise<boolean> {
     const { records, problems } = recordsOf(members(), options);
     const notes = [...problems];
-    /** The zones that could not be updated, by the reason. */
+    /** The zones that could not be updated, keyed by reason. */
     const errors = new Map<string, string[]>();
     for (const updater of updaters) {
       const { zone } = updater;
-      const wanted = records.filter(({ name }) => zoneOf(name, zones) === zone);
+      const desired = records.filter(({ name }) => zoneOf(name, zones) === zone);
       const connection = new DnsConnection(update, signal);
       try {
-        const { added, deleted, foreign, omitted } = await updater.update(connection, wanted);
+        const { added, deleted, foreign, omitted } = await updater.update(connection, desired);
         if (added + deleted > 0) log.info(`records in ${zone}: ${added} added, ${deleted} deleted`);
         for (const name of foreign)
-          notes.push(`'${name}' is left alone: it has records that somebody else has written`);
+          notes.push(`'${name}' is left alone: it has records that this cluster did not write`);
         for (const group of new Set(omitted.map(groupOf)))
-          notes.push(`not all records fit into '${group}' (update.max_records)`);
+          notes.push(`not all records fit in '${group}' (update.max_records)`);
       } catch (error) {
         if (signal.aborted) return false;
         const reason = errorText(error);

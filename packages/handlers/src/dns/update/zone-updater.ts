@@ -2,11 +2,11 @@ import { createHash } from 'node:crypto';
 import { type Answer, decode, encode } from 'dns-packet';
 import type { Options, UpdateOptions } from '../options.js';
 import { answerOf, recordOf, recordText, type ZoneRecord, zoneOf } from '../records.js';
-import { longestText } from '../wire.js';
+import { maxTxtBytes } from '../wire.js';
 import type { DnsConnection } from './connection.js';
 import { batchesOf, type Change, queryMessage, updateMessage } from './messages.js';
 
-/** Servers limit the number of records at one name, so the registry has many names. */
+/** Servers limit the number of records per name, so the registry is sharded across many names. */
 const shards = Array.from({ length: 256 }, (_, index) => index.toString(16).padStart(2, '0'));
 
 type ZoneOptions = Pick<Options, 'zone' | 'ttl'> & Pick<UpdateOptions, 'owner' | 'max_records'>;
@@ -14,25 +14,26 @@ type ZoneOptions = Pick<Options, 'zone' | 'ttl'> & Pick<UpdateOptions, 'owner' |
 export interface UpdateReport {
   readonly added: number;
   readonly deleted: number;
-  /** Names that somebody else uses. They are left alone. */
+  /** Names that are in use by someone else, and were left alone. */
   readonly foreign: readonly string[];
-  /** Records that exceed the limit for their name. They follow when others are deleted. */
+  /** Records that exceed the per-name limit. They are added once others are deleted. */
   readonly omitted: readonly string[];
 }
 
 /**
- * Keeps the records of a cluster in one zone of a DNS server.
+ * Keeps a cluster's records up to date in one zone of a DNS server.
  *
- * For each record that it adds, it adds a text record `RECORD` at `NN._OWNER.ZONE`, in the same message. This registry tells all agents,
- * also after a restart, which records belong to the cluster. Nothing else is ever deleted, and names of others get no records. Adding and deleting twice has no effect, so
- * several agents can do the same work.
+ * Each record is added together with a TXT record that describes it, at `NN._OWNER.ZONE`. This
+ * registry tells all agents, even after a restart, which records belong to the cluster. Nothing
+ * else is ever deleted, and no records are added to names that others own. Updates are idempotent,
+ * so several agents can do the same work.
  */
 export class ZoneUpdater {
   readonly zone: string;
   readonly #options: ZoneOptions;
-  /** The records in the registry, as texts; undefined if it must be read. */
+  /** The registered records in text form, or undefined if the registry must be reread. */
   #registered: Set<string> | undefined;
-  /** The records of the last update, as texts. */
+  /** The previous update's records, in text form. */
   #previous: ReadonlySet<string> = new Set();
   #cleansUp = false;
 
@@ -41,25 +42,26 @@ export class ZoneUpdater {
     this.#options = options;
   }
 
-  /** The next update compares all records with the server, in case that somebody has changed them. */
+  /** Makes the next update compare all records with the server, in case someone changed them. */
   refresh(): void {
     this.#registered = undefined;
     this.#cleansUp = true;
   }
 
   /**
-   * Makes the zone contain exactly these records of the cluster. Until the first `refresh`, it deletes only records of the previous update.
+   * Makes these the only records that the cluster has in the zone. Until the first `refresh`, only
+   * records from the previous update are deleted.
    *
-   * @throws {Error} when the server refuses a request or does not answer
+   * @throws {Error} If the server refuses a request or does not respond.
    */
   async update(connection: DnsConnection, records: readonly ZoneRecord[]): Promise<UpdateReport> {
-    const wanted = new Set(records.map(recordText));
+    const desired = new Set(records.map(recordText));
     const known = this.#registered;
     const registered = known ?? (await this.#readRegistry(connection, shards));
-    // After an error it is unknown what the server has done.
+    // If this update fails, the server's state is unknown.
     this.#registered = undefined;
 
-    const checked = [...wanted].filter((text) => !known?.has(text));
+    const checked = [...desired].filter((text) => !known?.has(text));
     const existing = await this.#lookUp(connection, checked);
     // Other agents may have written some of them since the registry was read.
     const unexpected = [...existing.keys()].filter((text) => !registered.has(text));
@@ -67,12 +69,12 @@ export class ZoneUpdater {
     for (const text of await this.#readRegistry(connection, [...touched])) registered.add(text);
 
     const deleted = [...registered].filter(
-      (text) => !wanted.has(text) && (this.#cleansUp || this.#previous.has(text)),
+      (text) => !desired.has(text) && (this.#cleansUp || this.#previous.has(text)),
     );
     const foreign = foreignNames(unexpected, registered);
     const missing = checked
       .filter((text) => !existing.has(text) && !foreign.has(nameOf(text)))
-      // A service must not lead to the machine of somebody else.
+      // An SRV record must not point to someone else's machine.
       .filter((text) => !foreign.has(parseRecord(text).data.split(' ').at(-1) ?? ''))
       .sort();
     const added = this.#select(missing, [...existing.keys()], new Set(deleted));
@@ -89,7 +91,7 @@ export class ZoneUpdater {
     for (const text of deleted) registered.delete(text);
     for (const text of added) registered.add(text);
     this.#registered = registered;
-    this.#previous = wanted;
+    this.#previous = desired;
     return {
       added: added.size,
       deleted: deleted.length,
@@ -98,7 +100,9 @@ export class ZoneUpdater {
     };
   }
 
-  /** Returns all records that exist at the names of these records and have the same type, with their TTL. */
+  /**
+   * Returns all existing records with the same name and type as one of these, mapped to their TTL.
+   */
   async #lookUp(connection: DnsConnection, texts: readonly string[]): Promise<Map<string, number>> {
     const queries = new Map(texts.map((text) => [groupOf(text), parseRecord(text)]));
     const responses = await Promise.all(
@@ -113,7 +117,7 @@ export class ZoneUpdater {
     return existing;
   }
 
-  /** Chooses the missing records that fit into the limit for their name. */
+  /** Selects the missing records that fit within the per-name limit. */
   #select(
     missing: readonly string[],
     existing: readonly string[],
@@ -140,7 +144,10 @@ export class ZoneUpdater {
     return new Set(texts.filter((text) => this.#isRecord(text)));
   }
 
-  /** Ignores texts that somebody else wrote into the registry: the server would refuse a whole update for one invalid record. */
+  /**
+   * Filters out foreign entries in the registry, because the server would refuse a whole update
+   * over one invalid record.
+   */
   #isRecord(text: string): boolean {
     try {
       const { answers } = decode(encode({ answers: [answerOf(parseRecord(text), 0)] }));
@@ -155,13 +162,13 @@ export class ZoneUpdater {
     }
   }
 
-  /** The record and its entry in the registry. */
+  /** The changes for a record and its registry entry. */
   #changes(action: Change['action'], text: string): readonly Change[] {
     const { ttl } = this.#options;
     const bytes = Buffer.from(text);
     const data: Buffer[] = [];
-    for (let at = 0; at < bytes.length; at += longestText)
-      data.push(bytes.subarray(at, at + longestText));
+    for (let at = 0; at < bytes.length; at += maxTxtBytes)
+      data.push(bytes.subarray(at, at + maxTxtBytes));
     const entry: Answer = { type: 'TXT', name: this.#registryName(shardOf(text)), ttl, data };
     return [
       { action, record: answerOf(parseRecord(text), ttl) },
@@ -174,7 +181,10 @@ export class ZoneUpdater {
   }
 }
 
-/** The names that only have records from elsewhere. TXT records are ignored, because they contain no addresses. */
+/**
+ * Returns the names that have only foreign records. TXT records are ignored, because they contain
+ * no addresses.
+ */
 function foreignNames(unexpected: readonly string[], registered: ReadonlySet<string>): Set<string> {
   const own = new Set([...registered].map(nameOf));
   const others = unexpected.filter(

@@ -26,10 +26,10 @@ import { readStdin, stdinFlag } from './stdin.js';
 export const command = defineAgentCommand({
   usage: 'exec [options] command ...',
   description: [
-    'Runs a command on all nodes, or on some, and shows its output live. Equal outputs appear once. Write -- before the command. A single argument is a line for the shell; several are an executable and its arguments.',
+    'Runs a command on all nodes, or on some, and shows its output live. Identical output from several nodes is shown once. Put -- before the command. A single argument is run by the shell; several are run as an executable and its arguments.',
     'Standard input from a pipe or a file goes to the command on every node, up to 32 KiB. In a "while read" loop, use -stdin=none.',
-    'The nodes need the plugin "@tserf/handlers/exec", and your SSH key needs the role exec@tserf.',
-    'Ctrl-C kills the command everywhere. Exits with 0 if it has succeeded on all selected nodes, with 130 after Ctrl-C, and otherwise with 1.',
+    'The nodes must run the "@tserf/handlers/exec" plugin, and your SSH key needs the role exec@tserf.',
+    'Ctrl-C kills the command everywhere. Exits with 0 if it succeeded on all selected nodes, with 130 after Ctrl-C, and otherwise with 1.',
   ],
   flags: {
     ...toFlag,
@@ -41,26 +41,26 @@ export const command = defineAgentCommand({
     ...signerFlags,
   },
   examples: [
-    ['tserf exec -to role=web -- df -h /', 'See how full the disks of the web servers are.'],
-    ["tserf exec -- 'ps ax | wc -l'", 'Use the shell of each node.'],
+    ['tserf exec -to role=web -- df -h /', 'Check disk usage on the web servers.'],
+    ["tserf exec -- 'ps ax | wc -l'", 'Run a shell pipeline on each node.'],
     ['tserf exec -- sh < cleanup.sh', 'Run a local script.'],
   ],
   isProgram: true,
   failure: 'Error running the command',
-  check: ({ flags }) => ((flags.timeout ?? 1) > 0 ? undefined : '-timeout must be longer than 0'),
+  check: ({ flags }) => ((flags.timeout ?? 1) > 0 ? undefined : '-timeout must be greater than 0'),
   async run(context, client) {
     const { args, flags, io } = context;
     const { names } = await findTargets(client, flags.to);
     const isSelected = await memberSelector(flags.to);
-    const ends = new Map<string, SessionEnd>();
+    const outcomes = new Map<string, SessionEnd>();
     for (const member of await client.members())
       if (member.status === 'failed' && isSelected(member))
-        ends.set(member.name, { result: 'failed', reason: 'the node is down' });
+        outcomes.set(member.name, { result: 'failed', reason: 'the node is down' });
 
     const commandLine = args.length === 1 ? args.join('') : [...args];
     if (Buffer.byteLength(args.join(' ')) > commandLimitBytes)
       throw new CommandError(
-        `it has more than ${commandLimitBytes} bytes (send a script with "tserf push")`,
+        `it is longer than ${commandLimitBytes} bytes (send a script with "tserf push")`,
       );
     const stdin = await readStdin(flags.stdin, io);
     const { ticketKey, ticketFor } = newTickets();
@@ -87,25 +87,28 @@ export const command = defineAgentCommand({
     };
     await Promise.all(
       names.map(async (node) => {
-        ends.set(node, await follow(node, sessions));
+        outcomes.set(node, await follow(node, sessions));
       }),
     );
-    const code = printEnds(context, ends);
+    const code = printOutcomes(context, outcomes);
     return sessions.signal?.aborted ? 130 : code;
   },
 });
 
-/** With its escapes and its signature, the command must fit into one query. */
+/** The escaped command and its signature must fit in one query. */
 const commandLimitBytes = 8_000;
 
 /** Returns the exit code. */
-function printEnds({ flags, io }: FormatContext, ends: ReadonlyMap<string, SessionEnd>): number {
-  const succeeded = [...ends.values()].filter(({ result }) => result === 'succeeded').length;
-  for (const { nodes, value } of groupNodes(ends)) {
+function printOutcomes(
+  { flags, io }: FormatContext,
+  outcomes: ReadonlyMap<string, SessionEnd>,
+): number {
+  const succeeded = [...outcomes.values()].filter(({ result }) => result === 'succeeded').length;
+  for (const { nodes, value } of groupNodes(outcomes)) {
     if (flags.format === 'json') printLine(io.stdout, formatJsonLine(toJson({ nodes, ...value })));
     else if (value.result !== 'succeeded')
       printLine(io.stderr, showValue(`${nodes.join(', ')}: ${value.result}: ${value.reason}`));
   }
-  printLine(io.stderr, `Succeeded on ${succeeded} of ${countNodes(ends.size)}`);
-  return succeeded === ends.size ? 0 : 1;
+  printLine(io.stderr, `Succeeded on ${succeeded} of ${countNodes(outcomes.size)}`);
+  return succeeded === outcomes.size ? 0 : 1;
 }

@@ -9,16 +9,21 @@ import {
 } from '@tserf/command';
 import type { SessionOutput } from '../../shared/sessions/follow.js';
 
-/** How long lines wait for equal ones of other nodes. */
+/** How long lines are held back, so that identical ones from other nodes can be merged. */
 const waitMs = 1_000;
 
-/** More characters of one node do not wait, even if they are a single line. */
+/**
+ * A node's output is flushed once this many characters are buffered, even in the middle of a line.
+ */
 const waitingLimit = 256 * 1_024;
 
-/** A longer list of names stands once above the lines, not before each. */
+/** A longer list of names is printed once above the lines instead of before each one. */
 const labelLimit = 40;
 
-/** Prints the output of many nodes as it arrives. What several print at about the same time appears once. */
+/**
+ * Prints output from many nodes as it arrives, merging identical output that arrives at about the
+ * same time.
+ */
 export class MergedOutput implements SessionOutput {
   readonly #context: FormatContext;
   readonly #running: Set<string>;
@@ -44,7 +49,7 @@ export class MergedOutput implements SessionOutput {
     this.#schedule(isEverywhere || waiting.length > waitingLimit);
   }
 
-  /** After the last node, everything has been printed. */
+  /** Flushes everything once the last node has finished. */
   end(node: string): void {
     this.#running.delete(node);
     if (this.#waiting.size > 0) this.#schedule(this.#running.size === 0);
@@ -61,8 +66,8 @@ export class MergedOutput implements SessionOutput {
     const due = new Map<string, string>();
     for (const [node, text] of this.#waiting) {
       const linesEnd = text.lastIndexOf('\n') + 1;
-      const mayGoOn = this.#running.has(node) && text.length - linesEnd <= waitingLimit;
-      const end = mayGoOn ? linesEnd : text.length;
+      const mayContinue = this.#running.has(node) && text.length - linesEnd <= waitingLimit;
+      const end = mayContinue ? linesEnd : text.length;
       if (end > 0) due.set(node, text.slice(0, end));
       if (end < text.length) this.#waiting.set(node, text.slice(end));
       else this.#waiting.delete(node);
@@ -76,7 +81,7 @@ export class MergedOutput implements SessionOutput {
   }
 }
 
-/** Each line has a label, so that a node cannot print in the name of another. */
+/** Labels every line, so that one node cannot impersonate another. */
 function textOf(nodes: readonly string[], output: string): string {
   const names = showValue(nodes.join(', '));
   const isShort = nodes.length === 1 || names.length <= labelLimit;

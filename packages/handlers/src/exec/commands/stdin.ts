@@ -1,24 +1,27 @@
 import { after, errorText } from '@tserf/agent/plugin';
 import { CommandError, choice, type FlagTable, type Io, printLine } from '@tserf/command';
 
-/** Together with the signed command, the input must fit into one query. */
+/** The input and the signed command must fit in one query together. */
 const limitBytes = 32 * 1_024;
 
-/** An inherited pipe may never be closed. A slow producer looks the same, so running the command without its input would be a guess. */
+/**
+ * An inherited pipe may never be closed. That looks the same as a slow producer, so fail after this
+ * time instead of running the command without its input.
+ */
 const silenceLimitMs = 5_000;
 
 export const stdinFlag = {
   stdin: choice(
     'MODE',
-    'auto: send standard input unless it is a terminal, and fail if it is silent for 5s; wait: read it to its end; none: leave it alone.',
+    'auto: send standard input unless it is a terminal, and fail if it is silent for 5s; wait: read it until EOF; none: do not read it.',
     ['auto', 'wait', 'none'],
   ),
 } satisfies FlagTable;
 
 /**
- * Reads the input for the command, as `-stdin` says.
+ * Reads the command's input according to `-stdin`.
  *
- * @throws {CommandError} If it is too large, unreadable or silent.
+ * @throws {CommandError} If the input is too large, is unreadable, or stalls.
  */
 export async function readStdin(mode: 'auto' | 'wait' | 'none', io: Io): Promise<Uint8Array> {
   if (mode === 'none' || (mode === 'auto' && io.onKey !== undefined)) return new Uint8Array();
@@ -37,7 +40,7 @@ export async function readStdin(mode: 'auto' | 'wait' | 'none', io: Io): Promise
       bytes = Buffer.concat([bytes, chunk]);
       if (bytes.length > limitBytes)
         throw new Error(
-          `it has more than ${limitBytes / 1_024} KiB (send a file with "tserf push")`,
+          `it is larger than ${limitBytes / 1_024} KiB (send a file with "tserf push")`,
         );
       timer?.cancel();
       timer = watch();

@@ -18,21 +18,21 @@ interface HaproxyOptions {
   readonly state?: string | undefined;
 }
 
-/** A change takes three steps, and twice as many when servers must leave first to make room for others. */
+/** A change takes three steps, or six if servers must be removed first to free up slots. */
 const stepLimit = 10;
 
 /** Only HAProxy and the agent need this file. HAProxy reads it as root. */
 const stateFileMode = 0o640;
 
-/** A backend of HAProxy, changed through the runtime API without a reload. */
+/** An HAProxy backend, updated through the runtime API without a reload. */
 export function haproxyBackend({ socket, backend, state }: HaproxyOptions): PoolTarget {
   const held: HeldStates = new Map();
   let savedServers = '';
-  // HAProxy forgets its servers when it restarts without a state file.
+  // Poll often, because HAProxy forgets its servers when it restarts without a state file.
   return { name: 'haproxy', intervalMs: 1_000, apply };
 
   async function apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean> {
-    let answers = '';
+    let responses = '';
     for (let step = 0; step < stepLimit; step += 1) {
       const text = await askHaproxy(socket, `show servers state ${backend}`, signal);
       const servers = parseServers(text, backend);
@@ -43,12 +43,12 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
         checkSize(servers, backEnds);
         return step > 0;
       }
-      answers = '';
-      for (const command of commands) answers += await askHaproxy(socket, command, signal);
+      responses = '';
+      for (const command of commands) responses += await askHaproxy(socket, command, signal);
     }
-    const reasons = new Set(answers.split('\n').filter((line) => line !== ''));
+    const reasons = new Set(responses.split('\n').filter((line) => line !== ''));
     const hint = reasons.has('Permission denied') ? " (the stats socket needs 'level admin')" : '';
-    throw new Error(`HAProxy refuses a change: ${[...reasons].join('; ')}${hint}`);
+    throw new Error(`HAProxy refused a change: ${[...reasons].join('; ')}${hint}`);
   }
 
   function checkSize(servers: readonly HaproxyServer[], backEnds: readonly BackEnd[]): void {
@@ -60,7 +60,10 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
     );
   }
 
-  /** HAProxy reads this file at its start, so a restart or reload loses no server, and no state that an operator has set. */
+  /**
+   * HAProxy reads this file on startup, so servers and operator-set states survive a restart or
+   * reload.
+   */
   async function save(servers: readonly HaproxyServer[], text: string): Promise<void> {
     const key = JSON.stringify(servers);
     if (state === undefined || key === savedServers) return;

@@ -4,10 +4,13 @@ import type { HaproxyServer } from './servers.js';
 /** The address of a server that has never been used. */
 const unusedHost = '0.0.0.0';
 
-/** The states that an operator has set, by the address of the server. */
+/** The states that an operator has set, keyed by server address. */
 export type HeldStates = Map<string, 'drain' | 'maint'>;
 
-/** Notes them, until the operator sets a server to `ready`. After a reload, HAProxy has forgotten them. */
+/**
+ * Records operator-set states until the server is set to `ready` again, because HAProxy forgets
+ * them on reload.
+ */
 export function noteHeldStates(held: HeldStates, servers: readonly HaproxyServer[]): void {
   for (const server of servers) {
     if (isHeld(server)) held.set(addressOf(server), server.isDisabled ? 'maint' : 'drain');
@@ -16,11 +19,12 @@ export function noteHeldStates(held: HeldStates, servers: readonly HaproxyServer
 }
 
 /**
- * What must be sent to HAProxy next, so that its servers become the back ends. Pure. A change takes up to three steps, so call it with the
- * new state of HAProxy until it returns nothing.
+ * Returns the next commands that bring HAProxy's servers in line with the back ends. It is pure. A
+ * change takes up to three steps, so call it with HAProxy's new state until it returns nothing.
  *
- * A free server is in maintenance and has the weight 0, or no address. The plugin sets the weight 0 before each maintenance of its own, so
- * any other server in maintenance or draining was put into this state by an operator, and is left alone.
+ * A free server slot is in maintenance and has weight 0 or no address. The plugin always sets the
+ * weight to 0 before putting a server into maintenance, so any other server in maintenance or
+ * draining was put there by an operator, and is left alone.
  */
 export function nextCommands(
   servers: readonly HaproxyServer[],
@@ -39,14 +43,14 @@ export function nextCommands(
   ];
   if (additions.length > 0) return additions;
 
-  // The old servers stay until a new one is ready.
+  // Keep the old servers until a new one is ready.
   if (!isUsable && without.length === 0) return [];
   return servers
     .filter((server) => !used.has(server) && !isFree(server) && !isHeld(server))
     .map(remove);
 }
 
-/** The back ends for which HAProxy has no server left. */
+/** Returns the back ends for which HAProxy has no slot left. */
 export function unservedBackEnds(
   servers: readonly HaproxyServer[],
   backEnds: readonly BackEnd[],
@@ -54,10 +58,10 @@ export function unservedBackEnds(
   return match(servers, backEnds).without;
 }
 
-/** Finds the server of each back end by its address. */
+/** Matches back ends to servers by address. */
 function match(servers: readonly HaproxyServer[], backEnds: readonly BackEnd[]) {
   const byAddress = new Map<string, HaproxyServer>();
-  // A free server keeps its last address. One that is not free has priority, and is therefore set last.
+  // A free slot keeps its last address. Slots in use take priority, so they are inserted last.
   for (const server of servers.toSorted((a, b) => Number(isFree(b)) - Number(isFree(a))))
     byAddress.set(addressOf(server), server);
   const used = new Map<HaproxyServer, BackEnd>();
@@ -70,29 +74,33 @@ function match(servers: readonly HaproxyServer[], backEnds: readonly BackEnd[]) 
   return { used, without };
 }
 
-/** The first step: a free server gets the address. */
+/** Step one assigns the address to a free slot. */
 function assign(server: HaproxyServer | undefined, { host, port }: BackEnd): string[] {
   if (server === undefined) return [];
   const { name } = server;
   return [`set server ${name} weight 0;set server ${name} addr ${host} port ${port}`];
 }
 
-/** The second step: the server gets requests. Later, its weight may change. */
+/** Step two enables the server. After that, only its weight changes. */
 function update(server: HaproxyServer, { weight }: BackEnd, isUsable: boolean): string[] {
   const { name } = server;
   const setWeight = `set server ${name} weight ${weight}`;
   if (!isFree(server)) return isHeld(server) || server.weight === weight ? [] : [setWeight];
-  // The service may start later than the agent: requests wait for its first successful check, unless there is no other server.
+  // The service may start later than the agent, so hold traffic until its first successful check,
+  // unless there is no other server.
   const health = server.hasChecks && isUsable ? [`set server ${name} health down`] : [];
   return [[`set server ${name} state ready`, ...health, setWeight].join(';')];
 }
 
-/** Instead of the second step. Without a weight, the server would be free. */
+/**
+ * Replaces step two for a server that an operator has held. It needs a nonzero weight, or the slot
+ * would count as free.
+ */
 function hold({ name }: HaproxyServer, state: 'drain' | 'maint'): string {
   return `set server ${name} state ${state};set server ${name} weight 1`;
 }
 
-/** Connections go on during maintenance, and requests that wait for this server go to others. */
+/** Existing connections survive maintenance, and requests queued for this server go to others. */
 function remove({ name }: HaproxyServer): string {
   return `set server ${name} weight 0;set server ${name} state maint`;
 }

@@ -2,16 +2,16 @@ import { connect } from 'node:net';
 import { addAbortSignal } from 'node:stream';
 import { systemErrorText } from '@tserf/agent/plugin';
 
-/** HAProxy answers within milliseconds. */
-const answerLimitMs = 5_000;
+/** HAProxy normally responds within milliseconds. */
+const responseLimitMs = 5_000;
 
 /** Far more than the state of thousands of servers. */
-const answerLimitCharacters = 16 * 1024 * 1024;
+const responseLimitCharacters = 16 * 1024 * 1024;
 
 /**
- * Sends commands, separated by `;`, to the stats socket of HAProxy, and resolves to the answer.
+ * Sends `;`-separated commands to HAProxy's stats socket, and resolves to the response.
  *
- * @throws {Error} when HAProxy cannot be reached or does not answer
+ * @throws {Error} If HAProxy is unreachable or does not respond.
  */
 export async function askHaproxy(
   socketPath: string,
@@ -19,16 +19,16 @@ export async function askHaproxy(
   signal: AbortSignal,
 ): Promise<string> {
   const socket = addAbortSignal(signal, connect(socketPath)).setEncoding('utf8');
-  socket.setTimeout(answerLimitMs, () => socket.destroy(new Error('no answer')));
+  socket.setTimeout(responseLimitMs, () => socket.destroy(new Error('no response')));
   socket.on('connect', () => socket.write(`${commands}\n`));
   try {
-    let answer = '';
-    // HAProxy closes the connection after its answer.
+    let response = '';
+    // HAProxy closes the connection after responding.
     for await (const text of socket) {
-      answer += text;
-      if (answer.length > answerLimitCharacters) throw new Error('its answer is too long');
+      response += text;
+      if (response.length > responseLimitCharacters) throw new Error('its response is too long');
     }
-    return answer;
+    return response;
   } catch (cause) {
     throw new Error(`cannot reach HAProxy at ${socketPath}: ${systemErrorText(cause)}`, { cause });
   }

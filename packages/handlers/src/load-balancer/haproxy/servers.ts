@@ -1,20 +1,21 @@
 /** One server of a backend, as `show servers state` lists it. */
 export interface HaproxyServer {
-  /** With the name of its backend: `web/web1`. */
+  /** Qualified with its backend, as in `web/web1`. */
   readonly name: string;
   readonly host: string;
   readonly port: number;
   readonly weight: number;
-  /** In maintenance: it gets no requests and no health checks. */
+  /** The server is in maintenance, so it gets no requests or health checks. */
   readonly isDisabled: boolean;
-  /** It gets only requests of clients that are bound to it. */
+  /** The server only gets requests from clients with a sticky session. */
   readonly isDraining: boolean;
   readonly isUp: boolean;
   readonly hasChecks: boolean;
 }
 
 /**
- * The host name in the `server-template` line. It marks the servers that belong to this plugin; HAProxy never resolves it.
+ * The host name in the `server-template` line. It marks the servers that belong to this plugin;
+ * HAProxy never resolves it.
  */
 const templateHost = 'tserf';
 
@@ -24,15 +25,16 @@ const forcedDrain = 0x08;
 const checksEnabled = 0x04;
 
 /**
- * Reads the answer to `show servers state BACKEND`, without servers that do not come from the template of this plugin.
+ * Parses the output of `show servers state BACKEND`, keeping only the servers from this plugin's
+ * template.
  *
- * @throws {Error} with HAProxy's answer when it is no table, or when there is no such server
+ * @throws {Error} If the output is not a table, or contains no such servers.
  */
-export function parseServers(answer: string, backend: string): HaproxyServer[] {
-  const [, header = '', ...rows] = answer.split('\n');
+export function parseServers(response: string, backend: string): HaproxyServer[] {
+  const [, header = '', ...rows] = response.split('\n');
   const columns = header.replace(/^# /, '').split(' ');
   if (!columns.includes('srv_name'))
-    throw new Error(`cannot read backend '${backend}': ${answer.trim() || 'empty answer'}`);
+    throw new Error(`cannot read backend '${backend}': ${response.trim() || 'empty response'}`);
   const servers = rows
     .filter((row) => row.trim() !== '')
     .map((row) => {

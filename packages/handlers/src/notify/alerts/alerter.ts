@@ -4,9 +4,9 @@ import type { Now, Periods } from './periods.js';
 import { Stopwatches } from './stopwatches.js';
 import { bySeverity, keyOf, type Subject } from './subject.js';
 
-/** The difference between the cluster's status and what the channel has been told. */
+/** The difference between the cluster's status and what has been reported to the channel. */
 export interface Changes {
-  /** Worst first. */
+  /** Most severe first. */
   readonly opened: readonly Opening[];
   readonly closed: readonly Closing[];
 }
@@ -19,64 +19,74 @@ export interface Opening {
 export interface Closing {
   readonly subject: Subject;
   readonly outcome: Outcome;
-  /** False if the problem ended before any node could deliver its alert. */
+  /** False if the problem was resolved before any node could deliver its alert. */
   readonly wasReported: boolean;
 }
 
 export const noChanges: Changes = { opened: [], closed: [] };
 
-/** While problems keep appearing, a message waits for at most this many `collect` periods. */
+/**
+ * While new problems keep appearing, a message is delayed by at most this many `collect` periods.
+ */
 const collectLimit = 4;
 
-/** Alerts that were sent within this time of each other probably have one cause. */
+/** Alerts sent within this time of each other probably share a cause. */
 const sameCauseMs = 120_000;
 
-/** How long a recovery waits for the others with the same cause. */
+/** How long a recovery waits for others with the same cause. */
 const stragglerMs = 60_000;
 
 /** A node that fails this often within `quiet` is not just rebooting. */
 const repeatedFailures = 3;
 
-/** Other alerts leave this many entries of the ledger to outages. */
+/** The number of ledger entries reserved for outages. */
 const outageReserve = 1_000;
 
 /**
- * Decides what to tell a channel, and when. It is level-triggered: each call compares the present problems with the ledger, so it doesn't
- * matter which node has sent what, or which events this node has missed. Its own state is only how long each difference has lasted.
+ * Decides what to send to a channel, and when. It is level-triggered: each call compares the
+ * current problems with the ledger, so it doesn't matter which node sent what, or which events this
+ * node missed. Its only state is how long each difference has lasted.
  */
 export class Alerter {
   readonly #periods: Periods;
-  /** By key: since when a problem has been visible. */
+  /** How long each problem has been visible. */
   readonly #seen = new Stopwatches();
-  /** By key: since when a problem has deserved an alert. */
+  /** How long each problem has warranted an alert. */
   readonly #opening = new Stopwatches();
-  /** By key: since when the problem of an open alert has been gone. */
+  /** How long each open alert's problem has been gone. */
   readonly #closing = new Stopwatches();
-  /** By key: when a node has failed within the last `quiet`. */
+  /** The times at which each node failed within the last `quiet` period. */
   readonly #failures = new Map<string, readonly number[]>();
-  /** By key: alerts that this node failed to deliver, with the time of the ledger's entry back then. */
+  /**
+   * Alerts that this node failed to deliver, with the timestamp that their ledger entry had at that
+   * point.
+   */
   readonly #undelivered = new Map<string, { subject: Subject; entryAtMs: number | undefined }>();
 
   constructor(periods: Periods) {
     this.#periods = periods;
   }
 
-  /** The changes to send now. Call it about once a second. It returns them again until the ledger has them. */
+  /**
+   * Returns the changes to send now. Call it about once a second. It keeps returning them until
+   * they are in the ledger.
+   */
   due(assessment: Assessment, ledger: Ledger, now: Now): Changes {
     const { collectMs } = this.#periods;
     const unreported = this.#unreported(assessment, ledger, now);
-    const ripe = unreported.filter((problem) => this.#isRipe(problem, now));
-    const agesMs = this.#opening.run(keysOf(ripe), now);
+    const alertable = unreported.filter((problem) => this.#isAlertable(problem, now));
+    const agesMs = this.#opening.run(keysOf(alertable), now);
     const closed = this.#closings(assessment, ledger, now);
-    if (ripe.length === 0) return { opened: [], closed };
+    if (alertable.length === 0) return { opened: [], closed };
 
     const hasSettled =
       agesMs.every((ageMs) => ageMs >= collectMs) ||
       agesMs.some((ageMs) => ageMs >= collectLimit * collectMs);
     if (!hasSettled) return noChanges;
-    // What would be reported later is probably the cause of an outage, so it belongs in the same message.
-    const hasOutage = ripe.some(({ subject }) => subject.type === 'outage');
-    const subjects = (hasOutage ? unreported : ripe).map(({ subject }) => subject);
+    // Problems that are not due yet probably caused the outage, so include them in the same
+    // message.
+    const hasOutage = alertable.some(({ subject }) => subject.type === 'outage');
+    const subjects = (hasOutage ? unreported : alertable).map(({ subject }) => subject);
     const opened = subjects.map((subject) => ({
       subject,
       isFlapping: this.#isFlapping(keyOf(subject), ledger, now),
@@ -84,7 +94,9 @@ export class Alerter {
     return { opened, closed };
   }
 
-  /** Notes a failed delivery, so that a problem that ends before the next one is still mentioned. */
+  /**
+   * Records a failed delivery, so that a problem that clears before the retry is still mentioned.
+   */
   deliveryFailed({ opened }: Changes, ledger: Ledger): void {
     for (const { subject } of opened) {
       const key = keyOf(subject);
@@ -93,7 +105,7 @@ export class Alerter {
     }
   }
 
-  /** The problems without an open alert, worst first, as far as the ledger has room for them. */
+  /** Returns the problems without an open alert, most severe first, up to the ledger's capacity. */
   #unreported({ problems }: Assessment, ledger: Ledger, now: Now): Problem[] {
     this.#countFailures(problems, now);
     const noticeable = problems.filter(({ urgency }) => urgency !== 'with-outage');
@@ -118,10 +130,10 @@ export class Alerter {
         this.#failures.set(key, [...(this.#failures.get(key) ?? []), monotonicMs]);
   }
 
-  #isRipe({ subject, urgency }: Problem, now: Now): boolean {
+  #isAlertable({ subject, urgency }: Problem, now: Now): boolean {
     if (urgency !== 'if-it-lasts') return urgency === 'now';
     const key = keyOf(subject);
-    // `collect` follows, so the message is sent after `failed_for`.
+    // Subtract `collect`, which is added later, so that the message goes out after `failed_for`.
     const waitMs = this.#periods.failedForMs - this.#periods.collectMs;
     return this.#seen.ageMs(key, now) >= waitMs || this.#failsRepeatedly(key);
   }
@@ -135,7 +147,7 @@ export class Alerter {
     return sinceRecoveryMs < this.#periods.quietMs || this.#failsRepeatedly(key);
   }
 
-  /** The alerts whose problem has been gone for long enough. */
+  /** Returns the alerts whose problem has been gone for long enough. */
   #closings(assessment: Assessment, ledger: Ledger, now: Now): Closing[] {
     const { collectMs, quietMs } = this.#periods;
     const entries = [...ledger.openEntries(), ...this.#undeliveredEntries(assessment, ledger, now)];
@@ -170,7 +182,7 @@ export class Alerter {
   }
 
   #undeliveredEntries({ problems }: Assessment, ledger: Ledger, { wallMs }: Now): Entry[] {
-    // What a cut-off node saw was wrong, and the others have reported the node itself.
+    // An isolated node's observations were wrong, and the other nodes have already reported it.
     if (problems.some(({ subject }) => subject.type === 'isolation')) this.#undelivered.clear();
     for (const [key, { subject, entryAtMs }] of this.#undelivered)
       if (subject.type === 'isolation' || ledger.entry(key)?.atMs !== entryAtMs)

@@ -5,9 +5,12 @@ import { keyOf, type Subject } from './subject.js';
 export interface Problem {
   readonly subject: Subject;
   /**
-   * - `now`: it deserves an alert.
-   * - `if-it-lasts`: it may be a machine that was reset, and is booting.
-   * - `with-outage`: it is within its grace period, and only worth mentioning as the possible cause of an outage.
+   * When to alert:
+   *
+   * - `now`: immediately.
+   * - `if-it-lasts`: only if it persists, because the machine may just be rebooting.
+   * - `with-outage`: only as the possible cause of an outage, because it is within its grace
+   *   period.
    */
   readonly urgency: 'now' | 'if-it-lasts' | 'with-outage';
 }
@@ -15,7 +18,7 @@ export interface Problem {
 /** Why an alert can be closed. */
 export type Outcome = 'recovered' | 'maintenance' | 'removed';
 
-/** What a status means for alerts. */
+/** A cluster status, interpreted for alerting. */
 export interface Assessment {
   readonly problems: readonly Problem[];
   /** Undefined while the subject still has its problem, or it is too early to tell. */
@@ -32,7 +35,7 @@ export function assess(status: ClusterStatus, self: string, ledger: Ledger): Ass
   const outcomeOf = outcomesIn(status);
   if (!isCutOff(status, self, ledger)) return { problems, outcomeOf };
 
-  // All that this node can tell is that it is alone, and how its own services are.
+  // An isolated node can only vouch for its own isolation and its own services.
   const isLocal = (subject: Subject) =>
     (subject.type === 'service' || subject.type === 'warning') && subject.node === self;
   const isolation: Problem = { subject: { type: 'isolation', node: self }, urgency: 'if-it-lasts' };
@@ -54,7 +57,8 @@ function serviceProblems({ name: service, state, isInGrace, nodes }: ServiceSumm
   const problems = nodes
     .filter(({ state }) => state === 'down')
     .map(({ node }): Problem => ({ subject: { type: 'service', service, node }, urgency: 'now' }));
-  // A rollout may briefly drain the only node of a service. A drain that lasts is an outage like any other.
+  // A rollout may briefly drain the only node of a service. A drain that lasts is an outage like
+  // any other.
   const isBroken = nodes.some(({ state }) => state === 'down' || state === 'offline');
   if (state !== 'outage' || (isInGrace && !isBroken)) return problems;
   const urgency = isInGrace ? 'with-outage' : 'now';
@@ -78,7 +82,7 @@ function nodeProblems({ name: node, state, isOverdue, warnings }: NodeSummary): 
   }
 }
 
-/** When several nodes fail and none is left, the likeliest cause is this node's own network. */
+/** If several nodes fail and none remain, the most likely cause is this node's own network. */
 function isCutOff({ nodes }: ClusterStatus, self: string, ledger: Ledger): boolean {
   const others = nodes.filter(({ name }) => name !== self);
   if (others.some(({ isAlive }) => isAlive)) return false;
@@ -107,7 +111,8 @@ function outcomesIn(status: ClusterStatus): Assessment['outcomeOf'] {
     }
     const node = nodes.get(subject.node);
     if (node === undefined) return 'removed';
-    // A node is back when its services are. Until then, its checks haven't raised their warnings again either.
+    // A node counts as back only once its services have started. Before that, its checks haven't
+    // re-raised their warnings either.
     const isBack = node.state === 'alive' && !starting.has(node.name);
     if (subject.type === 'warning')
       return isBack && !node.warnings.includes(subject.warning) ? 'recovered' : undefined;

@@ -4,21 +4,22 @@ import type { Ledger } from './ledger.js';
 import type { Now } from './periods.js';
 import { keyOf } from './subject.js';
 
-/** The member list keeps a failed member for as long. */
-const patienceMs = 24 * 3_600_000;
+/** Matches how long the member list keeps a failed member. */
+const retentionMs = 24 * 3_600_000;
 
 /**
- * An agent that restarts forgets the failed members that are not in the inventory, such as Serf agents. That looks like their removal, which
- * would close their alerts. So a node counts as removed only if this agent has seen it disappear, or has not seen it for a day.
+ * A restarted agent forgets failed members that are not in the inventory, such as Serf agents. That
+ * looks like a removal, which would close their alerts. So a node counts as removed only if this
+ * agent saw it disappear, or has not seen it for a day.
  */
 export class ForgottenNodes {
   #seen: ReadonlySet<string> = new Set();
   #startedMs: number | undefined;
 
-  /** Call it with every status. Returns the assessment without the removals that are in doubt. */
+  /** Call this with every status. Returns the assessment without doubtful removals. */
   correct(assessment: Assessment, status: ClusterStatus, ledger: Ledger, now: Now): Assessment {
     this.#startedMs ??= now.monotonicMs;
-    if (now.monotonicMs - this.#startedMs > patienceMs) return assessment;
+    if (now.monotonicMs - this.#startedMs > retentionMs) return assessment;
     const isOpen = (node: string) => ledger.isOpen(keyOf({ type: 'node', node }));
     const seen = new Set([
       ...status.nodes.map(({ name }) => name),

@@ -4,18 +4,19 @@ import type { Entry, Ledger } from './ledger.js';
 import { bySeverity, keyOf, type Subject } from './subject.js';
 import { groupBy } from './text.js';
 
-/** What sending some changes does. */
+/** The effects of sending a set of changes. */
 export interface Effects {
   readonly incidents: readonly IncidentChange[];
-  /** What the ledger gets once they are sent. */
+  /** The entries to add to the ledger once the changes are sent. */
   readonly entries: Entry[];
 }
 
 /**
- * Groups alerts into incidents. The problems of one message are one incident, and its warnings another. An incident is named after its
- * worst subject, and resolved with it. What is left of it then becomes a new incident, whose summary is true again.
+ * Groups alerts into incidents. The problems in one message form one incident, and its warnings
+ * another. An incident is named after its most severe subject, and is resolved with it. Any
+ * remaining alerts then become a new incident with an accurate summary.
  *
- * @param describe Returns the lines about some open problems.
+ * @param describe Returns the lines that describe some open problems.
  */
 export function effectsOf(
   { opened, closed }: Changes,

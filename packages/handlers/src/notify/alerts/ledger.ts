@@ -1,17 +1,20 @@
 import { byCodePoint, z } from '@tserf/agent/plugin';
 import { keyOf, subjectSchema } from './subject.js';
 
-/** Maximum number of entries. Beyond it, the oldest closed ones are forgotten. */
+/** Maximum number of entries. Beyond this, the oldest closed ones are evicted. */
 export const entryLimit = 3_000;
 
-/** Maximum number of remembered notices. Beyond it, the oldest are forgotten. */
+/** Maximum number of remembered notices. Beyond this, the oldest are evicted. */
 export const sentNoticeLimit = 2_000;
 
-/** A node that was away for longer than this may repeat a recovery message. */
+/** A node that was offline for longer than this may repeat a recovery message. */
 const keepClosedMs = 30 * 24 * 3_600_000;
 const keepNoticesMs = 24 * 3_600_000;
 
-/** A peer whose clock is further ahead is not believed, so that there is always a later time that supersedes its entries. */
+/**
+ * Peer timestamps further in the future are ignored, so that there is always a later time that can
+ * supersede an entry.
+ */
 const futureLimitMs = 365 * 24 * 3_600_000;
 
 /** Milliseconds since the epoch. */
@@ -19,12 +22,18 @@ const time = z.int().min(0);
 
 const entrySchema = z.object({
   subject: subjectSchema,
-  /** When the last message about the subject was sent. It always increases, even if the senders' clocks disagree. */
+  /**
+   * When the last message about the subject was sent. It always increases, even if the senders'
+   * clocks disagree.
+   */
   atMs: time,
   /** Present while the alert is open. */
   alert: z
     .object({
-      /** The key of the worst subject of its message, which names their common incident. */
+      /**
+       * The key of the most severe subject in the same message, which identifies their shared
+       * incident.
+       */
       incident: z.string().max(2_100),
       /** Whether the problem came back soon after a recovery. */
       isFlapping: z.boolean(),
@@ -34,16 +43,16 @@ const entrySchema = z.object({
 
 export type Entry = z.output<typeof entrySchema>;
 
-/** The form of a ledger on disk and between nodes. */
+/** A ledger's format on disk and on the wire. */
 export const ledgerSchema = z.object({
   entries: z.array(entrySchema).max(entryLimit),
-  /** When notices were sent, by the hash of their id and of their text. */
+  /** When each notice was sent, keyed by the hashes of its ID and of its text. */
   notices: z.array(z.tuple([z.string().max(32), time])).max(sentNoticeLimit),
 });
 
 export type LedgerData = z.output<typeof ledgerSchema>;
 
-/** The plausible part of a peer's ledger. */
+/** Drops the entries of a peer's ledger that are implausibly far in the future. */
 export function withoutFuture({ entries, notices }: LedgerData, wallMs: number): LedgerData {
   const isPlausible = (atMs: number) => atMs - wallMs < futureLimitMs;
   return {
@@ -53,8 +62,8 @@ export function withoutFuture({ entries, notices }: LedgerData, wallMs: number):
 }
 
 /**
- * What a channel has been told, by any node. The newest entry for each subject wins, so ledgers can be merged in any order and any number
- * of times.
+ * Records what any node has sent to a channel. The newest entry for each subject wins, so merging
+ * is commutative and idempotent.
  */
 export class Ledger {
   #entries = new Map<string, Entry>();
@@ -76,7 +85,7 @@ export class Ledger {
     return this.#notices.get(hash);
   }
 
-  /** Adds what this node or another has sent, and forgets what is too old. */
+  /** Merges what this node or a peer has sent, and evicts expired records. */
   merge({ entries, notices }: LedgerData, wallMs: number): void {
     for (const entry of entries) {
       const key = keyOf(entry.subject);
@@ -116,7 +125,8 @@ function mergedEntry(key: string, one: Entry, other: Entry): Entry {
   const order = one.atMs - other.atMs || byCodePoint(JSON.stringify(one), JSON.stringify(other));
   const newer = order > 0 ? one : other;
   const older = order > 0 ? other : one;
-  // Two senders may have grouped the same problems differently. Both of their incidents must be resolved.
+  // Two senders may have grouped the same problems differently, and both of their incidents must be
+  // resolved.
   if (newer.alert === undefined || older.alert?.incident !== key) return newer;
   return { ...newer, alert: { ...newer.alert, incident: key } };
 }

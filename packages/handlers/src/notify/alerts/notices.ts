@@ -24,14 +24,17 @@ interface Waiting extends Notice {
 export interface NoticeBatch {
   readonly ids: readonly string[];
   readonly lines: readonly string[];
-  /** What the ledger gets once they are sent. */
+  /** The records to add to the ledger once the notices are sent. */
   readonly records: LedgerData['notices'];
 }
 
-/** Beyond it, the oldest are dropped. The ledger has two records for each. */
+/** Beyond this, the oldest notices are dropped. Each one takes two ledger records. */
 const waitingLimit = sentNoticeLimit / 2;
 
-/** Ids repeat when a cluster restarts without snapshots, so a much older record is about another event. */
+/**
+ * IDs repeat when a cluster restarts without snapshots, so a much older record belongs to a
+ * different event.
+ */
 const sameNoticeMs = 600_000;
 
 const textLimit = 500;
@@ -59,7 +62,10 @@ export class NoticeQueue {
     if (this.#waiting.length > waitingLimit) this.#waiting.shift();
   }
 
-  /** The notices to send now. A repeated text waits for its quiet period, unless its topic has other news. */
+  /**
+   * Returns the notices to send now. A repeated text waits out its quiet period, unless its topic
+   * also has a new one.
+   */
   due(ledger: Ledger, now: Now): NoticeBatch {
     this.#dropSent(ledger);
     const { collectMs, quietMs } = this.#periods;
@@ -75,13 +81,16 @@ export class NoticeQueue {
     );
   }
 
-  /** Every notice that waits, for an agent that stops. */
+  /** Returns all pending notices, for an agent that is stopping. */
   all(ledger: Ledger, now: Now): NoticeBatch {
     this.#dropSent(ledger);
     return batchOf(this.#waiting, now);
   }
 
-  /** Removes the notices of a batch. One with the same id that has arrived since is a repetition of the same event. */
+  /**
+   * Removes a batch's notices. Any that arrived since with the same ID are duplicates, and are
+   * removed as well.
+   */
   remove({ ids }: NoticeBatch): void {
     const sent = new Set(ids);
     this.#waiting = this.#waiting.filter(({ id }) => !sent.has(id));

@@ -1,4 +1,4 @@
-/** The options `collect`, `failed_for` and `quiet`. */
+/** The `collect`, `failed_for` and `quiet` options. */
 export interface Periods {
   readonly collectMs: number;
   readonly failedForMs: number;
@@ -6,8 +6,8 @@ export interface Periods {
 }
 
 export interface Now {
-  /** For waiting: it never jumps. */
+  /** Used for delays, because it never jumps. */
   readonly monotonicMs: number;
-  /** For the ledger, which other nodes read. */
+  /** Used in the ledger, which other nodes read. */
   readonly wallMs: number;
 }

@@ -1,10 +1,10 @@
 import type { Now } from './periods.js';
 
-/** Measures for how long each of a changing set of keys has been in the set. */
+/** Measures how long each key has been in a changing set. */
 export class Stopwatches {
   #startsMs = new Map<string, number>();
 
-  /** Starts those that are new, forgets those that are missing, and returns the age of each. */
+  /** Starts timing new keys, forgets absent ones, and returns each key's age. */
   run(keys: readonly string[], now: Now): number[] {
     this.#startsMs = new Map(keys.map((key) => [key, this.#startsMs.get(key) ?? now.monotonicMs]));
     return keys.map((key) => this.ageMs(key, now));

@@ -17,7 +17,10 @@ export const subjectSchema = z.discriminatedUnion('type', [
 
 export type Subject = z.output<typeof subjectSchema>;
 
-/** Identifies a subject in the ledger, and an incident at PagerDuty. All versions of tserf must agree on it. */
+/**
+ * Identifies a subject in the ledger, and an incident at PagerDuty. All versions of tserf must
+ * agree on it.
+ */
 export function keyOf(subject: Subject): string {
   switch (subject.type) {
     case 'outage':
@@ -40,7 +43,7 @@ const worstFirst: readonly Subject['type'][] = [
   'warning',
 ];
 
-/** Sorts what users notice most to the front, in the same order on every node. */
+/** Sorts the most user-visible subjects first, in the same order on every node. */
 export function bySeverity(one: Subject, other: Subject): number {
   const difference = worstFirst.indexOf(one.type) - worstFirst.indexOf(other.type);
   return difference || byCodePoint(keyOf(one), keyOf(other));

@@ -1,6 +1,8 @@
 const shownNames = 10;
 
-/** A name without characters that could be a link, a mention or other markup in any service. */
+/**
+ * Replaces characters that any chat service could interpret as a link, a mention or other markup.
+ */
 export function plainName(name: string): string {
   return name.replace(/[^\p{L}\p{M}\p{N} ._+-]/gu, '?');
 }

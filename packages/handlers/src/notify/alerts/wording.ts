@@ -4,16 +4,19 @@ import type { Outcome } from './assessment.js';
 import { keyOf, type Subject } from './subject.js';
 import { groupBy, nameList, plainName } from './text.js';
 
-/** Why checks fail and what warnings say, by the key of their subject. */
+/** Check failure reasons and warning messages, by subject key. */
 export type Reasons = ReadonlyMap<string, string>;
 
-/** Up to this many nodes or warnings with the same news get a line each. More share one. */
+/**
+ * Up to this many nodes or warnings with the same change get a line each. Beyond that, they share
+ * one.
+ */
 const ownLines = 3;
 
-/** Maximum number of services that the line about a node lists. */
+/** Maximum number of services listed in a node's line. */
 const shownServices = 5;
 
-/** The lines of an alert, with what users notice first. */
+/** The lines of an alert, with the most user-visible problems first. */
 export function alertLines(
   opened: readonly Opening[],
   status: ClusterStatus,
@@ -36,18 +39,18 @@ export function alertLines(
   });
   const isolationLines = ofType(opened, 'isolation').map(({ subject: { node } }) => {
     const others = [...nodes.keys()].filter((name) => name !== node);
-    return `${plainName(node)} reaches no other node (${nameList(others)}): it is cut off, or they are down`;
+    return `${plainName(node)} cannot reach any other node (${nameList(others)}): it is cut off, or they are down`;
   });
   const nodeLines = batches(ofType(opened, 'node'), ({ subject }) => verbOf(subject.node)).map(
     (all) => {
       const names = nodesOf(all);
       const [first = ''] = names;
-      const awayMs = status.atMs - (nodes.get(first)?.sinceMs ?? status.atMs);
-      const news =
+      const offlineMs = status.atMs - (nodes.get(first)?.sinceMs ?? status.atMs);
+      const change =
         names.length === 1
-          ? `${plainName(first)} ${verbOf(first)} ${durationText(awayMs)} ago`
+          ? `${plainName(first)} ${verbOf(first)} ${durationText(offlineMs)} ago`
           : `${names.length} nodes ${verbOf(first)}: ${nameList(names)}`;
-      return `${news}${impact(status, names, isOut)}${flapping(all)}`;
+      return `${change}${impact(status, names, isOut)}${flapping(all)}`;
     },
   );
   const instanceLines = [...instances]
@@ -66,7 +69,7 @@ export function alertLines(
 export function recoveryLines(closed: readonly Closing[], status: ClusterStatus): string[] {
   const outages = ofType(closed, 'outage');
   const wasOut = (service: string) => outages.some(({ subject }) => subject.service === service);
-  // The other nodes call a node failed that calls itself cut off.
+  // A node that reports itself as isolated is reported as failed by the others, so merge the two.
   const nodes = new Map(
     [...ofType(closed, 'isolation'), ...ofType(closed, 'node')].map((each) => [
       each.subject.node,
@@ -84,19 +87,19 @@ export function recoveryLines(closed: readonly Closing[], status: ClusterStatus)
   const nodeLines = batches([...nodes.values()], ({ outcome }) => outcome).map((all) => {
     const names = nodesOf(all);
     const words = nodeWords[all[0].outcome];
-    const news =
+    const change =
       names.length === 1
         ? `${nameList(names)} ${words.one}`
         : `${names.length} nodes ${words.many}: ${nameList(names)}`;
-    return `${news}${impact(status, names, wasOut)}`;
+    return `${change}${impact(status, names, wasOut)}`;
   });
   const instanceLines = [
     ...groupBy(instances, ({ subject, outcome }) => `${outcome} ${subject.service}`).values(),
   ].map((all) => {
     const [{ subject, outcome }] = all;
     const share = serving(status, subject.service);
-    const news = `${serviceWords[outcome]} on ${nameList(nodesOf(all))}`;
-    return `${plainName(subject.service)}: ${share ? `${share}; ` : ''}${news}`;
+    const change = `${serviceWords[outcome]} on ${nameList(nodesOf(all))}`;
+    return `${plainName(subject.service)}: ${share ? `${share}; ` : ''}${change}`;
   });
   const warningLines = batches(ofType(closed, 'warning'), ({ subject }) => subject.warning).map(
     (all) => `resolved: ${warningAbout(all)}`,
@@ -134,9 +137,9 @@ function ofType<T extends { readonly subject: Subject }, Type extends Subject['t
   return all.filter((each): each is T & About<Type> => each.subject.type === type);
 }
 
-/** The items of each line. */
-function batches<T>(all: readonly T[], newsOf: (each: T) => string): [T, ...T[]][] {
-  return [...groupBy(all, newsOf).values()].flatMap((group) =>
+/** Groups items into lines. */
+function batches<T>(all: readonly T[], changeOf: (each: T) => string): [T, ...T[]][] {
+  return [...groupBy(all, changeOf).values()].flatMap((group) =>
     group.length > ownLines ? [group] : group.map((each): [T] => [each]),
   );
 }
@@ -159,7 +162,9 @@ function serving({ services }: ClusterStatus, service: string): string {
   return summary === undefined ? '' : `${summary.serving} of ${summary.total} serving`;
 }
 
-/** `; notes: 2 of 3 serving` for the services of some nodes, except those that have a line of their own. */
+/**
+ * Formats `; notes: 2 of 3 serving` for each service on these nodes that has no line of its own.
+ */
 function impact(
   status: ClusterStatus,
   nodes: readonly string[],

@@ -1,8 +1,8 @@
-/** What one delivery says. */
+/** The content of one delivery. */
 export interface Report {
-  /** For people, the most important line first. */
+  /** Human-readable lines, most important first. */
   readonly lines: readonly string[];
-  /** The same news for a service that keeps a list of open incidents. */
+  /** The same information, for services that track open incidents. */
   readonly incidents: readonly IncidentChange[];
 }
 
@@ -14,25 +14,27 @@ export interface IncidentChange {
   readonly summary: string;
 }
 
-/** Where messages go. */
+/** A destination for messages. */
 export interface Channel {
   /** The name of its option, such as `slack`. */
   readonly type: string;
-  /** For the log, without secrets. */
+  /** A name for the log. It contains no secrets. */
   readonly name: string;
-  /** Whether it gets the incidents of a report instead of its lines. */
+  /** Whether it receives a report's incidents instead of its lines. */
   readonly isIncident: boolean;
-  /** Equal on the nodes that send to the same destination. It contains secrets. */
+  /** The same on all nodes that send to the same destination. It contains secrets. */
   readonly identity: string;
-  /** Rejects with a `RefusedError` when another attempt makes no sense, except with a short message. */
+  /**
+   * Rejects with a `RefusedError` if retrying is pointless, except perhaps with a short message.
+   */
   send(report: Report, how: { isShort?: boolean; signal: AbortSignal }): Promise<void>;
 }
 
-/** The size of a short message, which fits everywhere. */
+/** The size of a short message, which every service accepts. */
 export const shortBytes = 500;
 
-/** The time limit of one delivery. */
+/** The timeout for one delivery. */
 export const sendLimitMs = 20_000;
 
-/** The channel will not accept this message, however often it is sent. */
+/** The channel will never accept this message, so it should not be retried. */
 export class RefusedError extends Error {}

@@ -14,7 +14,7 @@ export const mailOptions = z
         if (server === undefined)
           context.addIssue({
             code: 'custom',
-            message: 'expected smtp://HOST or smtps://HOST, with an optional login and port',
+            message: 'expected smtp://HOST or smtps://HOST, with optional credentials and port',
           });
         return server ?? z.NEVER;
       })
@@ -59,7 +59,7 @@ export const mailOptions = z
     return { ...rest, host: server.host, port, startsWithTls, user, password };
   })
   .refine(({ user, password }) => (user === undefined) === (password === undefined), {
-    error: 'a login needs both a user and a password',
+    error: 'authentication needs both a user and a password',
   })
   .refine(({ ca, insecure }) => ca === undefined || !insecure, {
     error: "'ca' has no effect with 'insecure'; remove one of them",
@@ -67,7 +67,7 @@ export const mailOptions = z
 
 type MailOptions = z.output<typeof mailOptions>;
 
-/** Sends each message as a mail. */
+/** Sends each message as an email. */
 export function mail(options: MailOptions, node: string): Channel {
   const { host, port, from, to, subject, user, password } = options;
   return {
@@ -104,14 +104,15 @@ export function mail(options: MailOptions, node: string): Channel {
 async function transportOptions(socket: Socket, options: MailOptions) {
   const { host, port, startsWithTls, user, password, ca, insecure } = options;
   const isLocal = isToThisMachine(socket);
-  // A stock Postfix or Exim offers STARTTLS with a self-signed certificate, and would also take this mail in plain text.
+  // A stock Postfix or Exim offers STARTTLS with a self-signed certificate, and would accept this
+  // mail in plain text anyway.
   const isLocalRelay = isLocal && !startsWithTls && user === undefined && ca === undefined;
   return {
     connection: socket,
     host,
     port,
     secure: startsWithTls,
-    // Otherwise an attacker could hide STARTTLS and read the password.
+    // Otherwise an attacker could strip STARTTLS and read the password.
     requireTLS: ca !== undefined || (user !== undefined && !isLocal && !insecure),
     tls: await tlsOptions(host, { caFile: ca, insecure: insecure || isLocalRelay }),
     ...(user !== undefined && { auth: { user, pass: password ?? '' } }),
@@ -125,7 +126,10 @@ function isToThisMachine({ localAddress, remoteAddress }: Socket): boolean {
   );
 }
 
-/** The login extends to the last `@`, because providers issue user names with `@` and passwords with `/`, and people paste them as they are. */
+/**
+ * The credentials extend to the last `@`, because providers issue user names with `@` and passwords
+ * with `/`, and people paste them unescaped.
+ */
 function parseServer(text: string) {
   const [, scheme, login, address] = /^(smtps?):\/\/(?:(.*)@)?([^@/?#]+)\/?$/is.exec(text) ?? [];
   if (scheme === undefined || !URL.canParse(`http://${address}`)) return undefined;

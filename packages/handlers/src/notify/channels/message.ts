@@ -1,22 +1,22 @@
-/** What is sent. */
+/** A rendered message. */
 export interface Message {
   /** One line. */
   readonly title: string;
   readonly text: string;
 }
 
-/** What a service accepts as text. */
+/** A service's constraints on message text. */
 export interface Form {
   /** Maximum length in bytes. */
   readonly limit?: number | undefined;
-  /** Escapes the characters that the service would read as markup. */
+  /** Escapes characters that the service would interpret as markup. */
   readonly plain?: ((text: string) => string) | undefined;
 }
 
-/** Room for the last line. */
+/** Space reserved for the final "and N more" line. */
 const moreBytes = 20;
 
-/** Joins as many lines as fit into `limit` bytes, and counts the rest. */
+/** Joins as many lines as fit in `limit` bytes, and counts the rest. */
 export function messageOf(
   lines: readonly string[],
   { limit = Number.POSITIVE_INFINITY, plain = (text) => text }: Form = {},

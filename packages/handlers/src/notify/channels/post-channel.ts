@@ -4,10 +4,10 @@ import { type Channel, type IncidentChange, RefusedError, shortBytes } from './c
 import { type Message, messageOf } from './message.js';
 import type { Post } from './webhooks.js';
 
-/** How long to wait for the text of an error. */
+/** How long to wait for the body of an error response. */
 const textLimitMs = 2_000;
 
-/** A shorter word in an address is hardly a secret. */
+/** Shorter words in a URL are unlikely to be secrets. */
 const secretLength = 5;
 
 /** Posts messages to a URL. */
@@ -19,7 +19,7 @@ export function webhook(type: string, post: Post, node: string): Channel {
     .filter((word) => word.length >= secretLength)
     .concat(loginSecrets(new URL(url)))
     .sort((one, other) => other.length - one.length);
-  /** Some errors and answers repeat the address or a header. */
+  /** Redacts secrets, because some errors and responses echo the URL or a header. */
   const withoutSecrets = (text: string) =>
     printable(secrets.reduce((rest, word) => rest.replaceAll(word, '…'), text).slice(0, 300));
 
@@ -30,15 +30,15 @@ export function webhook(type: string, post: Post, node: string): Channel {
       method: 'POST',
       headers: { 'content-type': isText ? 'text/plain' : 'application/json', ...headers },
       body: isText ? content : JSON.stringify(content),
-      // The message would not follow to the new address.
+      // Following a redirect would drop the request body.
       redirects: 'none',
       signal,
     }).catch((error) => {
       throw new Error(withoutSecrets(reasonOf(error)));
     });
     if (response.status >= 200 && response.status < 300) return response.close();
-    // The status matters more than the text, which may never end.
-    const text = await within(textLimitMs, beginningOf(response.body), '').catch(() => '');
+    // The status matters more than the body, which may never finish.
+    const text = await within(textLimitMs, readStart(response.body), '').catch(() => '');
     response.close();
     const reason = withoutSecrets(`HTTP ${response.status} ${text}`.trim());
     const isFinal = response.status < 500 && response.status !== 408 && response.status !== 429;
@@ -48,7 +48,7 @@ export function webhook(type: string, post: Post, node: string): Channel {
     type,
     name: `${type} (${host})`,
     isIncident,
-    // The body has a part of the destination, such as a topic or a chat.
+    // The body can hold part of the destination, such as a topic or a chat.
     identity: JSON.stringify([url, headers, post.body({ title: '', text: '', node: '' })]),
     async send({ lines, incidents }, { isShort = false, signal }) {
       const form = { limit: isShort ? shortBytes : limit, plain };
@@ -59,14 +59,14 @@ export function webhook(type: string, post: Post, node: string): Channel {
   };
 }
 
-/** The password in a URL, and the whole login as Basic authentication sends it. */
+/** Returns a URL's password, and its credentials as encoded for Basic authentication. */
 function loginSecrets({ username, password }: URL): string[] {
   if (username === '' && password === '') return [];
   const basic = Buffer.from(percentDecode(`${username}:${password}`)).toString('base64');
   return password === '' ? [basic] : [basic, percentDecode(password)];
 }
 
-async function beginningOf(body: AsyncIterable<Uint8Array>): Promise<string> {
+async function readStart(body: AsyncIterable<Uint8Array>): Promise<string> {
   const decoder = new TextDecoder();
   let text = '';
   for await (const chunk of body) {

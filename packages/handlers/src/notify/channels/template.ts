@@ -4,7 +4,7 @@ import type { Message } from './message.js';
 
 const liquid = new Liquid({ ownPropertyOnly: true, strictFilters: true, templates: {} });
 
-/** What templates may use. */
+/** The variables available in templates. */
 export interface Variables extends Message {
   /** The name of this node. */
   readonly node: string;
@@ -12,27 +12,29 @@ export interface Variables extends Message {
 
 const names: readonly string[] = ['title', 'text', 'node'] satisfies (keyof Variables)[];
 
-/** Fills in all texts of a value, at any depth. */
+/** Recursively renders every string in a value. */
 export function render(value: unknown, variables: Variables): unknown {
-  return mapTexts(value, (text) => liquid.parseAndRenderSync(text, variables));
+  return mapStrings(value, (text) => liquid.parseAndRenderSync(text, variables));
 }
 
-/** A text, or any JSON, with templates in its texts. */
+/** A string, or any JSON value, whose strings are templates. */
 export const template = z.unknown().superRefine((value, context) => {
   try {
-    mapTexts(value, (text) => {
+    mapStrings(value, (text) => {
       const unknown = liquid.globalVariablesSync(text).find((name) => !names.includes(name));
       if (unknown !== undefined)
-        throw new Error(`unknown variable '${unknown}' (there are: ${names.join(', ')})`);
+        throw new Error(`unknown variable '${unknown}' (available: ${names.join(', ')})`);
     });
   } catch (error) {
     context.addIssue(errorText(error));
   }
 });
 
-function mapTexts(value: unknown, map: (text: string) => unknown): unknown {
+function mapStrings(value: unknown, map: (text: string) => unknown): unknown {
   if (typeof value === 'string') return map(value);
-  if (Array.isArray(value)) return value.map((each) => mapTexts(each, map));
+  if (Array.isArray(value)) return value.map((each) => mapStrings(each, map));
   if (typeof value !== 'object' || value === null) return value;
-  return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, mapTexts(each, map)]));
+  return Object.fromEntries(
+    Object.entries(value).map(([key, each]) => [key, mapStrings(each, map)]),
+  );
 }

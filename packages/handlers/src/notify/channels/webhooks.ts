@@ -3,24 +3,24 @@ import type { IncidentChange } from './channel.js';
 import type { Form } from './message.js';
 import { render, template, type Variables } from './template.js';
 
-/** How a service takes messages. */
+/** Describes how to post messages to a service. */
 export interface Post extends Form {
   readonly url: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** A text, or an object that is sent as JSON. */
+  /** Returns a string, or an object that is sent as JSON. */
   body(message: Variables, incident?: IncidentChange): unknown;
   /** The service gets one request for each incident that opens or closes, and no other messages. */
   readonly isIncident?: boolean;
-  /** A secret in the body. Errors never contain it, nor what is in `url` and `headers`. */
+  /** A secret that appears in the body. It is redacted from errors, as are `url` and `headers`. */
   readonly secret?: string;
 }
 
-const address = z.url({ protocol: /^https?$/, error: 'expected an http or https address' });
+const address = z.url({ protocol: /^https?$/, error: 'expected an http or https URL' });
 const server = (byDefault: string) =>
   address.default(byDefault).transform((url) => url.replace(/\/+$/, ''));
-const word = z.string().regex(/^\S+$/, 'expected a text without spaces');
+const word = z.string().regex(/^\S+$/, 'expected a string without spaces');
 
-/** The services that messages can be posted to, by the name of their option. */
+/** The services that messages can be posted to, keyed by option name. */
 export const webhooks = {
   slack: address
     .transform(
@@ -37,7 +37,7 @@ export const webhooks = {
     .transform(
       (url): Post => ({
         url,
-        // The flag turns off previews of links.
+        // This flag suppresses link previews.
         body: ({ text }) => ({ content: text, allowed_mentions: { parse: [] }, flags: 4 }),
         limit: 2_000,
         plain: (text) => text.replace(/[\\*_~`|>#[\]()<:@]/g, '\\$&'),
@@ -72,14 +72,14 @@ export const webhooks = {
       ({ topic, token, server }): Post => ({
         url: server,
         headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
-        // A phone would show the same line twice.
+        // Omit a title that equals the text, or a phone would show the same line twice.
         body: ({ title, text }) => ({
           topic,
           title: title === text ? undefined : title,
           message: text,
         }),
         limit: 4_096,
-        // The topic works like a password: it is enough to read the messages.
+        // The topic acts as a password, because anyone who knows it can read the messages.
         secret: topic,
       }),
     )

@@ -10,7 +10,7 @@ import { protocol } from '../protocol.js';
 const test = defineAgentCommand({
   usage: 'notify test [options] [handler]',
   description:
-    'Sends a test message to each channel of the agent\'s plugin notify, and shows whether it was accepted. Exits with 1 if one was not. An agent with several such handlers needs the name of one, as "tserf handlers" shows it.',
+    'Sends a test message to each channel of the agent\'s notify plugin, and shows whether it was accepted. Exits with 1 if any was not. If the agent has several notify handlers, name one as shown by "tserf handlers".',
   flags: {},
   examples: [['tserf notify test', 'Send a test message to all channels.']],
   failure: 'Error sending a test message',
@@ -29,7 +29,7 @@ const test = defineAgentCommand({
 
 export const command = defineCommandGroup({
   name: 'notify',
-  description: 'Tests the messages that the plugin notify sends to people.',
+  description: 'Tests the channels of the notify plugin.',
   commands: commandTable({
     test: ['Sends a test message to each channel', async () => ({ command: test })],
   }),

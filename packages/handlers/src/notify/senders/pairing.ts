@@ -8,13 +8,15 @@ import {
 } from 'node:crypto';
 
 /**
- * Lets two nodes find out whether they have the same channel, without revealing it. This is SPEKE (Jablon, 1996) over X25519: a
- * Diffie-Hellman exchange whose base point is the hash of the channel's secrets. Two nodes derive the same key only if their secrets are
- * equal. Unlike a hash, a share is useless for offline guessing: it tells one bit, whether the point is on the curve or on its twist.
+ * Lets two nodes find out whether they have the same channel, without revealing it. This is SPEKE
+ * (Jablon, 1996) over X25519: a Diffie-Hellman exchange whose base point is the hash of the
+ * channel's secrets. Two nodes derive the same key only if their secrets are equal. Unlike a hash,
+ * a share is useless for offline guessing. It leaks only one bit: whether the point is on the curve
+ * or on its twist.
  */
 export class Pairing {
   readonly #privateKey = generateKeyPairSync('x25519').privateKey;
-  /** The public half of the exchange, in base64url. It is new at each start. */
+  /** The public half of the exchange, in base64url. It is regenerated at each start. */
   readonly share: string;
 
   constructor(identity: string) {
@@ -22,7 +24,10 @@ export class Pairing {
     this.share = this.#multiply(base.digest('base64url')).toString('base64url');
   }
 
-  /** The key in common with the owner of `share`. Undefined for an invalid share, such as a point of low order. */
+  /**
+   * Derives the key shared with the owner of `share`. Returns undefined for an invalid share, such
+   * as a low-order point.
+   */
   keyWith(share: string): PairKey | undefined {
     try {
       return new PairKey(this.#multiply(share));

@@ -4,8 +4,9 @@
  *   first contact   → {}                                        ← { share }
  *   after that      → { share, proof, body: state and nonce }   ← { share, proof, body: state, and the ledger if the digests differ }
  *
- * A response without a proof means that the responder has another channel, or a new share. A responder whose digest differs makes the same
- * request in return. So ledgers only travel in responses, which may be large.
+ * A response without a proof means that the responder has a different channel, or a new share. A
+ * responder whose digest differs makes the same request in return. So ledgers only travel in
+ * responses, which may be large.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -44,7 +45,7 @@ export type SenderState = z.output<typeof stateSchema>;
 
 export interface PeersHost extends Pick<HandlerContext, 'members' | 'request'> {
   readonly node: string;
-  /** The name of the request. */
+  /** The name under which the request is registered. */
   readonly requestName: string;
   state(): SenderState;
   ledger(): LedgerData;
@@ -56,10 +57,10 @@ type Contact =
   | { readonly type: 'peer'; readonly share: string; readonly peer: Peer }
   /** It did not respond to the first request. */
   | { readonly type: 'uncertain'; readonly askAgainMs: number }
-  /** It doesn't have the channel. With `share`, it has another one of the same type. */
+  /** It doesn't have this channel. If `share` is set, it has a different one of the same type. */
   | { readonly type: 'stranger'; readonly askAgainMs: number; readonly share?: string | undefined };
 
-/** A node keeps in touch with this many peers: those whose turn comes first. */
+/** A node stays in contact with this many peers, choosing those that are first in line. */
 export const peerLimit = 4;
 
 /** Maximum number of members that are contacted in the background at a time. */
@@ -67,12 +68,17 @@ const backgroundLimit = 8;
 
 const requestLimitMs = 3_000;
 
-/** A node that gets the channel introduces itself, so strangers are asked again only as a safety net. */
+/**
+ * A node that adds the channel introduces itself, so strangers are retried only as a safety net.
+ */
 const strangerMs = 600_000;
-/** A member that doesn't respond gets a second chance after this time. Members that run Serf never respond. */
+/** An unresponsive member is retried once after this time. Serf members never respond. */
 const secondChanceMs = 10_000;
 
-/** Each wrong proof may be a guess at the channel's secret. Beyond this many in a minute, no new shares are examined. */
+/**
+ * Each invalid proof may be a guess at the channel's secret. Beyond this many per minute, new
+ * shares are refused.
+ */
 const guessLimit = 60;
 
 /** The other nodes that send to one channel. */
@@ -90,7 +96,7 @@ export class Peers {
     this.#pairing = new Pairing(identity);
   }
 
-  /** The live peers whose turn comes first. */
+  /** Returns the live peers that are first in line. */
   first(): Peer[] {
     return this.#liveMembers()
       .flatMap((name) => {
@@ -101,7 +107,7 @@ export class Peers {
       .slice(0, peerLimit);
   }
 
-  /** Whether members that come before some of `first` may still turn out to be peers. */
+  /** Whether some member could still turn out to be a peer that belongs in `first`. */
   get isSearching(): boolean {
     return this.#candidates().some((name) => this.#contacts.get(name)?.type !== 'stranger');
   }
@@ -111,7 +117,10 @@ export class Peers {
     await Promise.all(this.first().map(({ name }) => this.#contact(name)));
   }
 
-  /** Asks the next few members whether they have the channel. It runs in the background, since some never respond. */
+  /**
+   * Asks the next few members whether they have the channel. Runs in the background, because some
+   * never respond.
+   */
   search(): void {
     const members = new Set(this.#host.members().map(({ name }) => name));
     for (const name of this.#contacts.keys()) if (!members.has(name)) this.#contacts.delete(name);
@@ -126,7 +135,7 @@ export class Peers {
     for (const name of due) this.#contactInBackground(name);
   }
 
-  /** Answers the request of any member. */
+  /** Responds to a request from any member. */
   respond({ from, text }: Pick<IncomingRequest, 'from' | 'text'>): Envelope {
     const { node, state, ledger, members } = this.#host;
     const ownShare = this.#pairing.share;
@@ -137,7 +146,8 @@ export class Peers {
     const nowMs = performance.now();
     this.#guessesMs = this.#guessesMs.filter((atMs) => nowMs - atMs < 60_000);
     const isPaired = contact?.type === 'peer' && contact.share === share;
-    if (!isPaired && this.#guessesMs.length >= guessLimit) throw new Error('too many wrong proofs');
+    if (!isPaired && this.#guessesMs.length >= guessLimit)
+      throw new Error('too many invalid proofs');
     const key = this.#pairing.keyWith(share);
     const isProven = key?.verifies(signed.proof, ['request', from, node, signed.body]);
     const request = isProven ? readJson(requestSchema, signed.body) : undefined;
@@ -173,7 +183,8 @@ export class Peers {
   }
 
   #contactInBackground(name: string, isInReturn = false): void {
-    // Members that never respond must not keep a peer's news waiting.
+    // Unresponsive members must not delay fetching a peer's ledger, so return requests get extra
+    // slots.
     const limit = isInReturn ? 2 * backgroundLimit : backgroundLimit;
     if (this.#inBackground.has(name) || this.#inBackground.size >= limit) return;
     this.#inBackground.add(name);
@@ -185,7 +196,8 @@ export class Peers {
     const contact = await this.#pair(name, before, isInReturn).catch((error) =>
       contactAfterError(before, error),
     );
-    // It may have made a request of its own meanwhile, which is newer.
+    // If this attempt failed, keep any newer contact that the member's own request created in the
+    // meantime.
     if (contact.type === 'peer' && !contact.peer.isSilent) this.#contacts.set(name, contact);
     else if (this.#contacts.get(name) === before) this.#contacts.set(name, contact);
   }
@@ -193,7 +205,7 @@ export class Peers {
   async #pair(name: string, before: Contact | undefined, isInReturn: boolean): Promise<Contact> {
     let share = before?.type === 'peer' ? before.share : (await this.#request(name, {})).share;
     let wrongShare = before?.type === 'stranger' ? before.share : undefined;
-    // The second attempt is for a peer that has restarted, and has a new share.
+    // The second attempt handles a peer that has restarted with a new share.
     for (let attempt = 0; attempt < 2; attempt += 1) {
       if (share === undefined || share === wrongShare) break;
       const result = await this.#exchange(name, share, isInReturn);
@@ -204,7 +216,7 @@ export class Peers {
     return { type: 'stranger', askAgainMs: performance.now() + strangerMs, share: wrongShare };
   }
 
-  /** Resolves to the member's state, or to its whole response if that has no valid proof. */
+  /** Resolves to the member's state, or to the raw response if it has no valid proof. */
   async #exchange(
     name: string,
     share: string,

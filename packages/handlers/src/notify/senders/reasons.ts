@@ -8,13 +8,16 @@ import {
 import { keyOf, type Subject } from '../alerts/subject.js';
 import { downInstances, type Reasons } from '../alerts/wording.js';
 
-/** Maximum number of nodes that are asked. A message has no room for more reasons. */
+/** Maximum number of nodes to query. A message has no room for more reasons. */
 const nodeLimit = 20;
 
 const reasonLimit = 200;
 const timeoutMs = 2_000;
 
-/** Asks why services are down and what warnings say. Has only what the nodes tell in time, and never rejects. */
+/**
+ * Queries nodes for failure reasons and warning messages. Returns whatever arrives in time, and
+ * never rejects.
+ */
 export async function askReasons(
   subjects: readonly Subject[],
   status: ClusterStatus,

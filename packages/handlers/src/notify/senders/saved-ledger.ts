@@ -10,7 +10,10 @@ import {
 } from '@tserf/agent/plugin';
 import { Ledger, type LedgerData, ledgerSchema } from '../alerts/ledger.js';
 
-/** Where a ledger survives restarts. Neither function rejects: a full disk must not stop the alert about it. */
+/**
+ * Persists a ledger across restarts. Neither method rejects, because a full disk must not block the
+ * alert about it.
+ */
 export interface LedgerStore {
   load(): Promise<LedgerData | undefined>;
   save(json: string): Promise<void>;
@@ -36,10 +39,10 @@ export function ledgerFile(path: string, log: HandlerLog): LedgerStore {
   };
 }
 
-/** A ledger that saves each change. */
+/** A ledger that persists every change. */
 export class SavedLedger extends Ledger {
   readonly #store: LedgerStore | undefined;
-  readonly #inTurn = oneAtATime();
+  readonly #serialize = oneAtATime();
   #digest = digestOf(this);
   #savedDigest = this.#digest;
 
@@ -55,7 +58,7 @@ export class SavedLedger extends Ledger {
     this.#store = store;
   }
 
-  /** Equal for equal ledgers. */
+  /** A hash of the ledger's content. */
   get digest(): string {
     return this.#digest;
   }
@@ -66,9 +69,9 @@ export class SavedLedger extends Ledger {
     void this.save();
   }
 
-  /** Resolves when the present content is stored. */
+  /** Resolves once the current content is stored. */
   save(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       if (this.#savedDigest === this.#digest) return;
       this.#savedDigest = this.#digest;
       await this.#store?.save(JSON.stringify(this));

@@ -28,16 +28,16 @@ export interface SenderHost {
     'ask' | 'log' | 'members' | 'onRequest' | 'request' | 'status'
   >;
   readonly node: string;
-  /** The name of the request between the senders of this channel. */
+  /** The name of the request that this channel's senders exchange. */
   readonly requestName: string;
   readonly periods: Periods;
   /** False if only notices are sent. */
   readonly sendsAlerts: boolean;
-  /** Called after each delivery. `failed`: another attempt follows. */
+  /** Called after each delivery attempt. `failed` means that it will be retried. */
   delivered(result: 'sent' | 'failed' | 'dropped', problem?: string): void;
 }
 
-/** Everything that one message says. */
+/** The content of the next message. */
 interface Due {
   readonly changes: Changes;
   readonly notices: NoticeBatch;
@@ -48,13 +48,16 @@ const retryMs = 30_000;
 /** Ledgers are compared this often even if nothing is due, in case a peer has missed a change. */
 const idleSyncMs = 60_000;
 
-/** While it waits for its turn, a node asks its peers this many times whether they have sent the message. */
+/**
+ * While waiting for its turn, a node polls its peers this many times to see whether they have sent
+ * the message.
+ */
 const pollsPerWait = 10;
 
-/** The agent waits two seconds for a plugin when it stops. */
-const farewell = { syncMs: 500, sendMs: 1_300 };
+/** These must fit in the two seconds that the agent gives a plugin to stop. */
+const shutdownLimits = { syncMs: 500, sendMs: 1_300 };
 
-/** Keeps one channel informed, in turns with the other nodes that have it. */
+/** Delivers messages to one channel, taking turns with the other nodes that have it. */
 export class Sender {
   readonly #channel: Channel;
   readonly #ledger: SavedLedger;
@@ -63,9 +66,9 @@ export class Sender {
   readonly #alerter: Alerter;
   readonly #notices: NoticeQueue;
   readonly #peers: Peers;
-  /** For how long each part of the next message has been due. */
+  /** How long each part of the next message has been due. */
   readonly #due = new Stopwatches();
-  /** Spreads out the nodes that are too far back in line to know of each other. */
+  /** Staggers nodes that are too far back in line to know about each other. */
   readonly #jitterMs = Math.random() * takeoverMs;
   readonly #stopping = new AbortController();
   readonly #running: Promise<void>;
@@ -106,18 +109,25 @@ export class Sender {
     if (!this.#channel.isIncident) this.#notices.add(notice, now());
   }
 
-  /** Sends a message from this node right away. Once it is accepted, the node no longer counts as failing. */
+  /**
+   * Sends a message from this node right away. Once it is accepted, the node no longer counts as
+   * failing.
+   */
   async test(report: Report): Promise<void> {
     await withSignal([], sendLimitMs, (signal) => this.#channel.send(report, { signal }));
     this.#isFailing = false;
     this.#host.delivered('sent');
   }
 
-  /** Leaves alerts to the other nodes, or to the next start. Notices would be lost, so the last node that can send them does. */
+  /**
+   * Leaves alerts to the other nodes or the next start. Notices would be lost, so they are flushed
+   * if no peer can send them.
+   */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    // A delivery in progress must reach the ledger. A request that hangs doesn't matter.
-    if (this.#isSending) await within(farewell.sendMs, this.#running, undefined);
+    // Wait for a delivery in progress, so that it reaches the ledger. A hung peer request can be
+    // abandoned.
+    if (this.#isSending) await within(shutdownLimits.sendMs, this.#running, undefined);
     if (!this.#isSending) await this.#sendLastNotices();
     await this.#ledger.save();
   }
@@ -135,7 +145,7 @@ export class Sender {
       this.#peers.search();
       await this.#step().catch((error) => {
         if (!signal.aborted)
-          this.#host.context.log.error(`cannot compare the status: ${reasonOf(error)}`);
+          this.#host.context.log.error(`cannot evaluate alerts: ${reasonOf(error)}`);
       });
       await pause(tickMs, signal);
     }
@@ -143,14 +153,14 @@ export class Sender {
 
   async #step(): Promise<void> {
     const sinceSyncMs = performance.now() - this.#syncedAtMs;
-    const { dueForMs } = await this.#look();
+    const { dueForMs } = await this.#evaluate();
     if (dueForMs === undefined) return sinceSyncMs >= idleSyncMs ? this.#sync() : undefined;
     const waitMs = this.#waitMs();
     if (dueForMs < waitMs && Math.min(dueForMs, sinceSyncMs) < waitMs / pollsPerWait) return;
 
-    // Another node may have sent it, or may be unable to.
+    // Sync first, because a peer may have sent the message already or become unable to.
     await this.#sync();
-    const { status, due, dueForMs: stillDueForMs = -1 } = await this.#look();
+    const { status, due, dueForMs: stillDueForMs = -1 } = await this.#evaluate();
     if (stillDueForMs < this.#waitMs() || this.#stopping.signal.aborted) return;
     this.#isSending = true;
     try {
@@ -158,12 +168,14 @@ export class Sender {
     } finally {
       this.#isSending = false;
     }
-    // The peers fetch the new ledger, or learn that it is their turn.
+    // Let the peers fetch the new ledger, or learn that it is their turn.
     await this.#sync();
   }
 
-  /** Compares the status with the ledger. `dueForMs` is undefined if there is nothing to send now. */
-  async #look(): Promise<{ status: ClusterStatus; due: Due; dueForMs: number | undefined }> {
+  /**
+   * Compares the status with the ledger. `dueForMs` is undefined if there is nothing to send now.
+   */
+  async #evaluate(): Promise<{ status: ClusterStatus; due: Due; dueForMs: number | undefined }> {
     const { node, sendsAlerts } = this.#host;
     const status = await this.#host.context.status();
     this.#isInMaintenance = isInMaintenance(status, node);
@@ -218,18 +230,18 @@ export class Sender {
     const waiting = () => this.#notices.all(this.#ledger, now());
     if (waiting().ids.length === 0) return;
     const hasSynced = await within(
-      farewell.syncMs,
+      shutdownLimits.syncMs,
       this.#peers.sync().then(() => true),
       false,
     );
     const canSend = ({ fitness, isSilent }: Peer) => fitness !== 'failing' && !isSilent;
     if (hasSynced && this.#peers.first().some(canSend)) return;
     const { lines, records } = waiting();
-    if (lines.length > 0 && (await this.#deliver({ lines, incidents: [] }, farewell.sendMs)))
+    if (lines.length > 0 && (await this.#deliver({ lines, incidents: [] }, shutdownLimits.sendMs)))
       this.#ledger.merge({ entries: [], notices: records }, Date.now());
   }
 
-  /** Resolves to whether the message was sent or dropped, and needs no other attempt. */
+  /** Resolves to true if the message was sent or dropped, and to false if it should be retried. */
   async #deliver(report: Report, limitMs: number): Promise<boolean> {
     const channel = this.#channel;
     try {
@@ -243,7 +255,8 @@ export class Sender {
       this.#host.delivered('sent');
       return true;
     } catch (error) {
-      // The refusal may come from this node's own proxy or mail relay, so the others try first.
+      // The refusal may come from this node's own proxy or mail relay, so let the others try before
+      // dropping the message.
       const isLast = this.#peers.first().every(({ fitness }) => fitness === 'failing');
       const isDropped = error instanceof RefusedError && isLast;
       const problem = `cannot send to ${channel.name}: ${reasonOf(error)}`;

@@ -5,15 +5,16 @@ import { drainFilter } from './drain.js';
 import { Losses } from './losses.js';
 
 /**
- * The servers of a pool, derived from the members of the cluster. Pure: it takes the members and the time.
+ * Derives a pool's servers from the cluster's members. It is pure: the members and the time are
+ * inputs.
  *
- * Members that leave or are drained are removed. Members that fail, or whose service is down, are removed too, unless there are too many at once. An empty
- * pool is never the result.
+ * Members that leave or are drained are removed. Members that fail or whose service is down are
+ * also removed, unless too many fail at once. The pool is never emptied.
  */
 export class BackEndTable {
   readonly #options: BackEndOptions;
   readonly #losses: Losses<BackEnd>;
-  /** Sorted by name, each address once. Empty only if there has been no server yet. */
+  /** Sorted by name, with unique addresses. Empty only if there has never been a server. */
   #backEnds: readonly BackEnd[] = [];
 
   constructor(options: BackEndOptions) {
@@ -22,8 +23,8 @@ export class BackEndTable {
   }
 
   /**
-   * Takes the members that `select` selects. Returns the servers, and what an operator should know: invalid tags, and servers that stay in
-   * the pool although they are gone.
+   * Takes the members that match `select`. Returns the servers, plus any problems to report, such
+   * as invalid tags or failed servers that are being kept.
    */
   update(selected: readonly SerfMember[], nowMs: number) {
     const problems: string[] = [];
@@ -32,15 +33,16 @@ export class BackEndTable {
       selected.filter(({ status }) => status === 'alive'),
       service,
     );
-    // A drained member is not a loss, so `max_loss` cannot keep it, even if it is also down or has failed.
+    // A drained member is not a loss, so `max_loss` cannot keep it, even if it is also down or has
+    // failed.
     const undrained = selected.filter((member) => !isDrained(member));
     const failed = undrained.filter(({ status }) => status === 'failed').map(({ name }) => name);
-    const living = undrained.filter(({ status }) => status === 'alive');
-    const down = living.filter(({ tags }) =>
+    const live = undrained.filter(({ status }) => status === 'alive');
+    const down = live.filter(({ tags }) =>
       downServices(tags).includes(service ?? (select['role'] && tags['role']) ?? ''),
     );
     const alive = this.#read(
-      living.filter((member) => !down.includes(member)),
+      live.filter((member) => !down.includes(member)),
       problems,
     );
     const out = new Set([...failed, ...down.map(({ name }) => name)]);
@@ -53,7 +55,7 @@ export class BackEndTable {
         `${lost.length} of ${size} servers failed at once: they stay in the pool${remedy}`,
       );
     }
-    const next = withoutTwins(alive, lost, problems);
+    const next = dedupeByAddress(alive, lost, problems);
     if (next.length > 0) this.#backEnds = next;
     else problems.push(this.#emptyProblem());
     return { backEnds: this.#backEnds, problems };
@@ -77,8 +79,11 @@ export class BackEndTable {
   }
 }
 
-/** Two servers with one address would be one server with two weights. Living servers have priority over lost ones. */
-function withoutTwins(
+/**
+ * Deduplicates servers by address, because one server cannot have two weights. Live servers take
+ * priority over lost ones.
+ */
+function dedupeByAddress(
   alive: readonly BackEnd[],
   lost: readonly BackEnd[],
   problems: string[],
@@ -86,10 +91,12 @@ function withoutTwins(
   const byAddress = new Map<string, BackEnd>();
   for (const backEnd of [...alive.toSorted(byName), ...lost]) {
     const address = addressOf(backEnd);
-    const twin = byAddress.get(address);
-    if (twin === undefined) byAddress.set(address, backEnd);
+    const duplicate = byAddress.get(address);
+    if (duplicate === undefined) byAddress.set(address, backEnd);
     else if (!lost.includes(backEnd))
-      problems.push(`${backEnd.name} is ignored: ${twin.name} has the same address, ${address}`);
+      problems.push(
+        `${backEnd.name} is ignored: ${duplicate.name} has the same address, ${address}`,
+      );
   }
   return [...byAddress.values()].sort(byName);
 }

@@ -8,18 +8,18 @@ import {
 } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 
-/** One server of a pool: a member of the cluster, and the port of its service. */
+/** One server in a pool: a cluster member and its service port. */
 export interface BackEnd {
   /** The name of the member. */
   readonly name: string;
   /** An IP address. */
   readonly host: string;
   readonly port: number;
-  /** Its share of the work, compared with the others: 1 to 256. */
+  /** Its relative share of the load, from 1 to 256. */
   readonly weight: number;
 }
 
-/** The options that choose the servers of a pool, for the schema of a plugin. */
+/** The server selection options, for use in a plugin's schema. */
 export const backEndOptions = {
   select: z
     .record(z.string(), z.string())
@@ -57,12 +57,12 @@ export const backEndOptions = {
 export type BackEndOptions = z.output<z.ZodObject<typeof backEndOptions>>;
 
 /** The largest weight that HAProxy accepts. */
-const largestWeight = 256;
+const maxWeight = 256;
 
 /**
- * The server of a member; `undefined` when its weight is 0, which takes it out of the pool.
+ * Returns a member's server, or `undefined` if its weight is 0, which removes it from the pool.
  *
- * @throws {Error} when a tag has no valid port or weight
+ * @throws {Error} If the port or weight tag is invalid.
  */
 export function backEndOf(member: SerfMember, options: BackEndOptions): BackEnd | undefined {
   const { name, address } = member;
@@ -72,7 +72,7 @@ export function backEndOf(member: SerfMember, options: BackEndOptions): BackEnd 
   const weight =
     options.weight === undefined || !Object.hasOwn(member.tags, options.weight)
       ? 1
-      : numberOf(member, options.weight, 0, largestWeight);
+      : numberOf(member, options.weight, 0, maxWeight);
   return weight === 0 ? undefined : { name, host: address, port, weight };
 }
 
@@ -81,11 +81,11 @@ export function addressOf({ host, port }: Pick<BackEnd, 'host' | 'port'>): strin
   return joinHostPort(host, port);
 }
 
-function numberOf({ name, tags }: SerfMember, tag: string, least: number, most: number): number {
+function numberOf({ name, tags }: SerfMember, tag: string, min: number, max: number): number {
   const text = Object.hasOwn(tags, tag) ? (tags[tag] ?? '') : undefined;
   if (text === undefined) throw new Error(`${name} has no tag '${tag}'`);
   const number = /^\d{1,5}$/.test(text) ? Number(text) : Number.NaN;
-  if (number >= least && number <= most) return number;
-  const expected = `expected a number from ${least} to ${most}`;
+  if (number >= min && number <= max) return number;
+  const expected = `expected a number from ${min} to ${max}`;
   throw new Error(`${name} has an invalid tag ${tag}=${JSON.stringify(text)} (${expected})`);
 }

@@ -7,19 +7,19 @@ import type { PoolTarget } from './pool-keeper.js';
 
 interface CheckedFile {
   readonly file: string;
-  /** A command that fails when the file is wrong. `{}` stands for the path of the file. */
+  /** A command that fails if the file is invalid. `{}` is replaced with the file's path. */
   readonly check?: string | undefined;
-  /** A command that makes a program read the file again. */
+  /** A command that makes the service reload the file. */
   readonly reload?: string | undefined;
 }
 
-/** A command that takes longer hangs. */
+/** A command that takes longer is assumed to be hung. */
 const commandLimitMs = 30_000;
 
-/** Everybody may read a new file. */
+/** New files are world-readable. */
 const newFileMode = 0o644;
 
-/** A file that lists the servers of a pool for another program. `name` names it in the log. */
+/** A file that lists a pool's servers for another service. `name` identifies it in the log. */
 export function poolFile(
   name: string,
   file: CheckedFile,
@@ -27,25 +27,25 @@ export function poolFile(
 ): PoolTarget {
   return {
     name,
-    // Only failures are tried again.
+    // The interval only serves to retry failures.
     intervalMs: 10_000,
     apply: (backEnds, signal) => writeChecked(file, contentOf(backEnds), signal),
   };
 }
 
 /**
- * Writes a configuration file of another program, checks it and then puts it into use. When the check fails, the old content comes back.
- * Resolves to whether the file was changed or put into use.
+ * Writes another service's configuration file, validates it, and reloads the service. If validation
+ * fails, the old content is restored. Resolves to whether the file was changed or reloaded.
  *
- * Until the program has accepted the new content, the old one is in a hidden file beside it. So an update that was interrupted, even by a
- * crash of the agent, is finished by the next call.
+ * The old content is kept in a hidden backup file until the service has accepted the new one, so
+ * the next call completes an update that was interrupted, even by an agent crash.
  */
 export async function writeChecked(
   { file, check, reload }: CheckedFile,
   content: string,
   signal: AbortSignal,
 ): Promise<boolean> {
-  // Hidden, because programs include all files of a directory by `*`.
+  // Hidden, because services often include all files in a directory with `*`.
   const backup = join(dirname(file), `.${basename(file)}.previous`);
   const current = (await textOf(file)) ?? '';
   const previous = await textOf(backup);
@@ -72,7 +72,7 @@ function textOf(path: string): Promise<string | undefined> {
   });
 }
 
-/** Replaces a file in one step, with an error that names it. `mode` is for a new file. */
+/** Replaces a file atomically. Errors include the path. `mode` applies only to a new file. */
 export async function replace(path: string, content: string, mode = newFileMode): Promise<void> {
   try {
     await fromDisk(path);

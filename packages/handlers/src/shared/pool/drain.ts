@@ -2,10 +2,11 @@ import { drainedServices, drainTag, isDrained } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 
 /**
- * Returns a function that tells whether a member's `drain` tag takes it out of a pool.
+ * Returns a predicate for whether a member's `drain` tag removes it from a pool.
  *
- * A pool without a `service` may depend on any service, so any name counts. The exception is a service that is drained on all live members,
- * such as an app that was never deployed: it would empty the pool.
+ * A pool without a `service` may depend on any service, so any name counts. The exception is a
+ * service that is drained on all live members, such as an app that was never deployed, because it
+ * would empty the pool.
  */
 export function drainFilter(
   live: readonly SerfMember[],
@@ -24,11 +25,11 @@ export function drainFilter(
   };
 }
 
-/** Notices changes of the `drain` tags of members, which must not wait for a quiet period. */
+/** Detects changes to members' `drain` tags, which must bypass debouncing. */
 export class DrainWatch {
   #tags = '';
 
-  /** Whether any tag differs from the last call. */
+  /** Whether any tag has changed since the last call. */
   hasChanged(members: readonly SerfMember[]): boolean {
     const before = this.#tags;
     const drained = members.filter(({ tags }) => tags[drainTag] !== undefined);

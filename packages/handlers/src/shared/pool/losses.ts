@@ -1,4 +1,7 @@
-/** Failures within this time count as one. Members notice the loss of a network one after another. */
+/**
+ * Failures within this window are counted together, because a network outage is detected one member
+ * at a time.
+ */
 const lossPeriodMs = 60_000;
 
 interface Loss<Server> {
@@ -7,25 +10,26 @@ interface Loss<Server> {
 }
 
 /**
- * The servers of a pool that have failed lately, or whose service is down. If too many fail at once, this node has probably lost its network. Then they stay in the
- * pool, because an almost empty pool would be worse than one that contains dead servers.
+ * Tracks the servers in a pool that failed recently or whose service is down. If too many fail at
+ * once, this node has probably lost its network, so they are kept: a nearly empty pool is worse
+ * than one that contains dead servers.
  */
 export class Losses<Server extends { readonly name: string }> {
   readonly #maxLoss: number;
   readonly #losses = new Map<string, Loss<Server>>();
   #areKept = false;
 
-  /** `maxLoss`: when a larger share of the pool fails, the failed servers stay. */
+  /** @param maxLoss If more than this fraction of the pool fails, the failed servers are kept. */
   constructor(maxLoss: number) {
     this.#maxLoss = maxLoss;
   }
 
   /**
-   * Returns the failed servers that stay in the pool.
+   * Returns the failed servers to keep in the pool.
    *
-   * @param pool the servers so far
-   * @param alive how many servers can serve now
-   * @param failed the names of all members that have failed, or whose service is down
+   * @param pool The servers currently in the pool.
+   * @param alive How many servers are able to serve.
+   * @param failed The names of all members that have failed or whose service is down.
    */
   update(
     pool: readonly Server[],

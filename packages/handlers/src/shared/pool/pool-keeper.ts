@@ -10,32 +10,38 @@ import { BackEndTable } from './back-end-table.js';
 import type { BackEnd, BackEndOptions } from './back-ends.js';
 import { DrainWatch } from './drain.js';
 
-/** A program or a file that gets the servers of a pool. */
+/** A service or file that receives a pool's servers. */
 export interface PoolTarget {
-  /** In the log, such as `haproxy`. */
+  /** The name used in the log, such as `haproxy`. */
   readonly name: string;
-  /** How often `apply` is called without a change: it notices what others did to the target, and tries again after a failure. */
+  /**
+   * How often to call `apply` when nothing has changed, to correct outside changes and retry
+   * failures.
+   */
   readonly intervalMs: number;
   /**
-   * Brings the target to these servers, of which there is at least one. Resolves to whether anything had to be done. Rejects with a
-   * message for the operator; the target must then be as good as before.
+   * Updates the target to these servers, of which there is at least one. Resolves to whether
+   * anything changed. On failure, it rejects with a message for the operator and must leave the
+   * target no worse than before.
    */
   apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean>;
 }
 
-/** Changes that follow each other within this time are applied together. */
+/** Changes are debounced by this time. */
 const quietMs = 300;
 
-/** Changes that never pause are applied after this time. */
-const longestWaitMs = 3_000;
+/** Caps the debounce, so that changes are still applied under constant churn. */
+const maxWaitMs = 3_000;
 
-/** How long an agent that has just started may take to join the cluster. Until then, it knows no member but itself. */
+/**
+ * How long to wait for a newly started agent to join the cluster. Until then, it knows only itself.
+ */
 const joinMs = 3_000;
 
-/** Longer lists of names are cut in the log. */
+/** Maximum number of names in a log line. */
 const namesLimit = 10;
 
-/** Keeps all targets of a plugin up to date with the members of the cluster. Returns what `setup` must return. */
+/** Keeps a plugin's targets in sync with the cluster's members. Return the result from `setup`. */
 export async function keepPool(
   context: HandlerContext<BackEndOptions>,
   targets: readonly PoolTarget[],
@@ -49,10 +55,10 @@ export async function keepPool(
       const { backEnds, problems } = table.update(members().filter(isSelected), performance.now());
       try {
         if (backEnds.length > 0 && (await target.apply(backEnds, signal)))
-          log.info(`${target.name}: ${listed(backEnds)}`);
+          log.info(`${target.name}: ${describeServers(backEnds)}`);
       } catch (error) {
         if (signal.aborted) return;
-        problems.unshift(`${target.name}: ${withoutStamps((error as Error).message)}`);
+        problems.unshift(`${target.name}: ${withoutTimestamps((error as Error).message)}`);
       }
       problemsByTarget.set(target, problems);
       context.problem(problemText([...new Set([...problemsByTarget.values()].flat())]));
@@ -70,7 +76,7 @@ export async function keepPool(
   };
 }
 
-/** Runs `work` when members have changed, and otherwise after `intervalMs`. Two runs never overlap. */
+/** Runs `work` after membership changes, and otherwise every `intervalMs`. Runs never overlap. */
 function schedule(context: HandlerContext, intervalMs: number, work: () => Promise<void>) {
   let hasStarted = false;
   let timer: Timer | undefined;
@@ -92,16 +98,16 @@ function schedule(context: HandlerContext, intervalMs: number, work: () => Promi
       });
     });
   };
-  /** Members of the cluster have changed. An urgent change skips the quiet period. */
+  /** Signals a membership change. An urgent change skips the debounce. */
   const changed = (isUrgentChange: boolean) => {
     if (!hasStarted && context.members().length < 2) return;
     const nowMs = performance.now();
     firstChangeMs ??= nowMs;
     isUrgent ||= isUrgentChange && hasStarted;
     if (running !== undefined) return;
-    runAfter(isUrgent ? 0 : Math.min(quietMs, firstChangeMs + longestWaitMs - nowMs));
+    runAfter(isUrgent ? 0 : Math.min(quietMs, firstChangeMs + maxWaitMs - nowMs));
   };
-  /** Resolves when `work` no longer runs. The signal of the context must have been aborted. */
+  /** Resolves once `work` has finished. The context's signal must already be aborted. */
   const stop = async () => {
     timer?.cancel();
     await running;
@@ -113,15 +119,15 @@ function schedule(context: HandlerContext, intervalMs: number, work: () => Promi
 }
 
 /**
- * Removes times, and the process ids of nginx: `2026/12/18 16:58:44 [emerg] 27183#27183: …`. They differ at each attempt, so one problem
- * would be logged again and again.
+ * Strips timestamps and nginx process IDs, as in `2026/12/18 16:58:44 [emerg] 27183#27183: …`. They
+ * differ on every attempt, so the same problem would be logged repeatedly.
  */
-function withoutStamps(text: string): string {
+function withoutTimestamps(text: string): string {
   return text.replace(/\d{4}[/-]\d\d[/-]\d\d[ T]\d\d:\d\d:\d\d(\.\d+)? ?|\d+#\d+: /g, '');
 }
 
 /** `2 servers (web-1, web-2)`. */
-function listed(backEnds: readonly BackEnd[]): string {
+function describeServers(backEnds: readonly BackEnd[]): string {
   const names = backEnds.slice(0, namesLimit).map(({ name }) => name);
   if (backEnds.length > namesLimit) names.push('…');
   return `${backEnds.length} server${backEnds.length === 1 ? '' : 's'} (${names.join(', ')})`;

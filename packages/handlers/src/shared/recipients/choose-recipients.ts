@@ -21,7 +21,7 @@ import { type Recipient, readRecipients, recipientsFile } from './recipients-fil
 export const recipientsFlags = {
   recipients: text(
     'FILE',
-    'The keys that you have confirmed for secrets. Default: $TSERF_RECIPIENTS, else ~/.config/tserf/recipients.',
+    'The keys that you have confirmed for secrets. Default: $TSERF_RECIPIENTS, or ~/.config/tserf/recipients.',
   ),
   'new-recipients': choice(
     'WHAT',
@@ -30,7 +30,7 @@ export const recipientsFlags = {
   ),
   'known-hosts': text(
     'FILE',
-    'The SSH host keys that sign the keys of new recipients. Default: those that ssh knows.',
+    'The SSH host keys that sign the keys of new recipients. Default: the known hosts files of ssh.',
   ),
 } satisfies FlagTable;
 
@@ -39,16 +39,18 @@ export interface RecipientsContext {
     readonly 'trust-domain': string | undefined;
   };
   readonly io: Io;
-  /** The command that shows a node its own key, such as `tserf push key`. */
+  /** The command that prints a node's own key, such as `tserf push key`. */
   readonly keyCommand: string;
-  /** A command that only confirms recipients, for a user whose standard input is taken. */
+  /** A command that only confirms recipients, for users whose standard input is already in use. */
   readonly confirmCommand?: string;
 }
 
 /**
- * Decides who can read a secret: those in the recipients file, and those that the user adds now. The agent and the members only propose keys.
+ * Decides who can read a secret: the nodes in the recipients file, plus any that the user confirms
+ * now. The agent and the members only propose keys.
  *
- * @throws {CommandError} when a key has changed or has a false signature, the user does not confirm, or there is no recipient
+ * @throws {CommandError} If a key has changed or has an invalid signature, the user does not
+ *   confirm, or there are no recipients.
  */
 export async function chooseRecipients(
   context: RecipientsContext,
@@ -56,17 +58,17 @@ export async function chooseRecipients(
   claimed: ClaimedKeys,
 ): Promise<{ readonly known: readonly Recipient[]; readonly added: readonly Recipient[] }> {
   const { flags, io, keyCommand } = context;
-  const tell = (line: string) => printLine(io.stderr, showValue(line));
+  const printNote = (line: string) => printLine(io.stderr, showValue(line));
   if (claimed.claims.length > recipientsLimit)
     throw new CommandError(
-      `more than ${recipientsLimit} nodes have these tags (divide them with -to)`,
+      `more than ${recipientsLimit} nodes have these tags (narrow the selection with -to)`,
     );
   if (new Set(claimed.claims.map(({ node }) => node)).size < claimed.claims.length)
-    throw new CommandError('the agent names two keys for one node: do not trust this agent');
+    throw new CommandError('the agent reports two keys for one node: do not trust this agent');
   const file = recipientsFile(flags.recipients, io);
   const all = await readRecipients(file);
   const cluster = clusterOf(context, all, claimed);
-  // Roles may have different secrets at the same path.
+  // Nodes with different roles may have different secrets at the same path, so also match on `to`.
   const known = all.filter(
     (each) =>
       each.cluster === cluster && each.path === path && isDeepStrictEqual(each.to, { ...to }),
@@ -80,22 +82,22 @@ export async function chooseRecipients(
     const warning = `THE KEY OF ${node} HAS CHANGED to ${word(key)}. Another member may be using its name.`;
     const remedy = `If "${keyCommand}" on that machine prints this key, delete its lines in ${file}. Otherwise, use -new-recipients=skip.`;
     if (!skips) throw new CommandError(showValue(`${warning} ${remedy}`));
-    tell(warning);
+    printNote(warning);
   }
   for (const { node } of known)
     if (!claimed.claims.some((each) => each.node === node))
-      tell(
-        `${node} did not answer, but can read the secret. To revoke its access, delete it from ${file}`,
+      printNote(
+        `${node} did not respond, but can read the secret. To revoke its access, delete it from ${file}`,
       );
   if (unknown.length > 0) {
     const proofs = skips ? [] : await checkHosts(context, cluster, unknown);
     const heading = skips ? 'Skipping new' : 'New';
-    tell(`${heading} recipients of ${path} in the cluster '${word(cluster)}':`);
+    printNote(`${heading} recipients of ${path} in the cluster '${word(cluster)}':`);
     for (const [index, { node, key }] of unknown.entries()) {
       const host = proofs[index];
       const where = host === undefined || host === node ? '' : ` (${word(host)})`;
-      // The verdict comes first, because a name can imitate it.
-      tell(`  ${host ? 'known host' : 'UNPROVEN  '}  ${word(key)}  ${word(node)}${where}`);
+      // Print the verdict first, because a node name could imitate it.
+      printNote(`  ${host ? 'known host' : 'UNPROVEN  '}  ${word(key)}  ${word(node)}${where}`);
     }
     const unsigned = proofs.filter((host) => host === undefined).length;
     if (flags['new-recipients'] === 'ask') await confirm(context, unknown.length, unsigned);
@@ -111,13 +113,16 @@ export function recipientNames(recipients: readonly Recipient[]): string {
   return recipients.map(({ node }) => word(node)).join(', ');
 }
 
-/** What a member has chosen, without blanks: they could fill a row of the terminal, and begin a false one. */
+/**
+ * Escapes a member-supplied string, including spaces, which could pad out a terminal row and forge
+ * the next one.
+ */
 function word(text: string): string {
   const escaped = (each: string) => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`;
   return showValue(text.slice(0, 128)).replace(/[^!-~]/g, escaped);
 }
 
-/** For each claim, the known host that has signed it, or undefined. */
+/** Returns, for each claim, the known host that signed it, or undefined. */
 async function checkHosts(
   { flags: { 'known-hosts': file }, io }: RecipientsContext,
   cluster: string,
@@ -141,7 +146,10 @@ async function checkHosts(
   return hosts;
 }
 
-/** An agent that could choose between the clusters in the file would get the secret of one encrypted for the nodes of another. */
+/**
+ * The agent must not choose between the clusters in the file, or it could have one cluster's secret
+ * encrypted for another's nodes.
+ */
 function clusterOf(
   { flags, io }: RecipientsContext,
   all: readonly Recipient[],
@@ -151,7 +159,7 @@ function clusterOf(
   if (named) return named;
   if (all.every((each) => each.cluster === cluster)) return cluster;
   throw new CommandError(
-    'you send secrets to several clusters: name this one with -trust-domain or $TSERF_TRUST_DOMAIN',
+    'the recipients file lists other clusters: name this one with -trust-domain or $TSERF_TRUST_DOMAIN',
   );
 }
 
@@ -166,6 +174,6 @@ async function confirm(context: RecipientsContext, count: number, unsigned: numb
   throw new CommandError(
     io.onKey
       ? 'nothing was sent (with -new-recipients=skip, only the nodes that you have confirmed get it)'
-      : `nothing was sent: confirm the new recipients in a terminal${how}, or give -new-recipients=skip or -new-recipients=accept`,
+      : `nothing was sent: confirm the new recipients in a terminal${how}, or use -new-recipients=skip or -new-recipients=accept`,
   );
 }

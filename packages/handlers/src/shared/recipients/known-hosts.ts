@@ -8,15 +8,16 @@ import type { ClaimedKeys } from '../secrets/claims.js';
 import { keyNamespace, keyStatement } from '../secrets/host-proof.js';
 
 /**
- * Checks whether the machine that `ssh NODE` would trust has signed the key of a node. Returns the name of this known host, and no
- * `isSigned` if nothing is proven either way. `file` replaces the known hosts of `ssh`.
+ * Checks whether the host that `ssh NODE` would trust has signed a node's key. Returns that known
+ * host's name, and omits `isSigned` if the result is inconclusive. `file` overrides the known hosts
+ * files of `ssh`.
  */
 export async function checkHost(
   { cluster, node, key, proof }: ClaimedKeys['claims'][number] & { readonly cluster: string },
   file: string | undefined,
   { env }: Pick<Io, 'env'>,
 ): Promise<{ readonly host?: string; readonly isSigned?: boolean }> {
-  // The member chooses its name. It must not be an option, a pattern, or USER@HOST.
+  // The name is untrusted, and must not be an option, a pattern, or USER@HOST.
   if (proof.length === 0 || !/^[a-z\d][\w.-]{0,252}$/i.test(node)) return {};
   const config = await outputOf('ssh', ['-G', node], env);
   const setting = (name: string) => new RegExp(`^${name} (.+)$`, 'm').exec(config)?.[1];
@@ -24,12 +25,13 @@ export async function checkHost(
   if (name === undefined) return {};
   const host = alias ?? (port === '22' ? name : `[${name}]:${port}`);
   const usual = ['user', 'global'].flatMap(
-    (whose) => setting(`${whose}knownhostsfile`)?.split(' ') ?? [],
+    (scope) => setting(`${scope}knownhostsfile`)?.split(' ') ?? [],
   );
   const paths = file
     ? [file]
     : usual.filter((path) => path !== 'none').map((path) => path.replace(/^~(?=\/)/, homedir()));
-  // A revoked key may be where it cannot be read: in a binary list, in the output of a command, or at a path with a space.
+  // Give up if a revocation could be somewhere unreadable: in a binary list, in a command's output,
+  // or at a path with a space.
   const isPartial = !file && (setting('knownhostscommand') || !paths.every(isAbsolute));
   if (isPartial || setting('revokedhostkeys')) return {};
   const found = paths.map((path) => outputOf('ssh-keygen', ['-F', host, '-f', path], env));
@@ -58,7 +60,7 @@ export async function checkHost(
     ).includes(true);
   const statement = keyStatement({ cluster, node, key });
   const signatures = readAll(readSignature);
-  // A revoked certificate contains its key.
+  // Match by substring, because a revoked certificate embeds its key.
   const isRevoked = (signer: SshKey) =>
     keysWith('@revoked').some((each = '') =>
       Buffer.from(each, 'base64').includes(fieldsOf(signer)),
@@ -66,14 +68,14 @@ export async function checkHost(
   if (signatures.some((each) => isRevoked(each.key))) return { host, isSigned: false };
   if (signatures.some((each) => isKnown(each.key) && each.isFor(statement, keyNamespace)))
     return { host, isSigned: true };
-  // As for ssh, a host that lacks a valid certificate is only unknown.
+  // As in ssh, a host without a valid certificate is merely unknown.
   return keysWith('').length > 0 ? { host, isSigned: false } : {};
 }
 
-/** A key without the name of its type. */
+/** A key's bytes without the leading type name. */
 const fieldsOf = ({ bytes, type }: SshKey) => bytes.subarray(4 + type.length);
 
-/** Whether the first argument is a valid certificate of `host` for `key`. */
+/** Whether the first argument is a valid host certificate for `host` and `key`. */
 function certifies(
   { bytes, certificate }: SshKey,
   key: SshKey,
@@ -87,12 +89,15 @@ function certifies(
   return isValid && trusts(authority) && isSignedBy(authority, signed, signature);
 }
 
-/** Also after a failure, so that a damaged line hides no revoked key. Empty if the program is missing. */
-function outputOf(program: string, args: string[], env: Io['env']) {
+/**
+ * Returns the output even if the command fails, so that a corrupt line cannot hide a revoked key.
+ * Empty if the executable is missing.
+ */
+function outputOf(executable: string, args: string[], env: Io['env']) {
   return new Promise<string>((resolve, reject) =>
-    execFile(program, args, { env, timeout: 30_000 }, (error, output) =>
+    execFile(executable, args, { env, timeout: 30_000 }, (error, output) =>
       error?.killed
-        ? reject(new CommandError(`"${program} ${args.join(' ')}" did not exit within 30 s`))
+        ? reject(new CommandError(`"${executable} ${args.join(' ')}" did not exit within 30 s`))
         : resolve(output),
     ),
   );

@@ -5,7 +5,10 @@ import { errorCode, errorText } from '@tserf/agent/plugin';
 import type { Io, Patterns } from '@tserf/command';
 import { CommandError } from '@tserf/command';
 
-/** A line of the recipients file: a person has confirmed that this key may read the secrets for a path, a `-to` and a cluster. */
+/**
+ * A line of the recipients file. It records that the user confirmed this key for the secrets with
+ * this path, `-to` selector and cluster.
+ */
 export interface Recipient {
   readonly node: string;
   readonly key: string;
@@ -15,13 +18,13 @@ export interface Recipient {
   readonly cluster: string;
 }
 
-/** `given` is the value of the flag `-recipients`. */
+/** `given` is the value of the `-recipients` flag. */
 export function recipientsFile(given: string | undefined, { env }: Pick<Io, 'env'>): string {
   const dir = env['XDG_CONFIG_HOME'] || join(env['HOME'] || homedir(), '.config');
   return given || env['TSERF_RECIPIENTS'] || join(dir, 'tserf', 'recipients');
 }
 
-/** A missing file is empty. */
+/** A missing file is treated as empty. */
 export async function readRecipients(file: string): Promise<Recipient[]> {
   return (await textOf(file)).split('\n').flatMap((line, index) => {
     if (/^\s*(#|$)/.test(line)) return [];

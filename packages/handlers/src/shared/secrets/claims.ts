@@ -3,10 +3,10 @@ import type { Spec } from '@tserf/rollout';
 
 export const publicKeySchema = z.string().regex(/^age1\w{58}$/);
 
-/** What a member says about its key for secrets. Nothing in it is proven. */
+/** A member's claim about its secrets key. It is unverified. */
 export const claimSchema = z.object({
   key: publicKeySchema,
-  /** Signatures by the SSH host keys of the machine, and their certificates, in base64. */
+  /** Signatures by the machine's SSH host keys, and their certificates, in base64. */
   proof: z
     .array(z.string())
     .max(6)
@@ -27,7 +27,10 @@ export type ClaimedKeys = z.output<typeof claimedKeysSchema>;
 /** A member may have to sign its key first. */
 const timeoutMs = 10_000;
 
-/** Asks the live members that `to` selects for their keys. A member replies with null if the secret is not for it. */
+/**
+ * Asks the live members selected by `to` for their keys. A member replies with null if it would not
+ * accept the secret.
+ */
 export async function askForKeys(
   context: HandlerContext,
   to: Spec['to'],

@@ -1,28 +1,36 @@
-// The format of secrets, for the command line and for their recipients. The large library of age is loaded on first use.
+// The encryption format of secrets, shared by the CLI and the recipients. The age library is large,
+// so it is loaded lazily.
 
 import { createHash } from 'node:crypto';
 
-/** Each recipient adds a hint to the spec, and the spec of a rollback contains five lists of hints. */
+/**
+ * Each recipient adds a hint to the spec, and the spec of a rollback contains five lists of hints.
+ */
 export const recipientsLimit = 1_000;
 
-/** A node decrypts in its main thread. */
+/** Kept small, because nodes decrypt on their main thread. */
 const secretLimitBytes = 1_024 ** 2;
 
 const hintOf = (key: string) => createHash('sha256').update(key).digest('base64url').slice(0, 4);
 
-/** Without this line, an operator of another path could have the nodes decrypt the secret into a public file. */
+/**
+ * Binds a secret to its path. Otherwise, an operator with the role for another path could make the
+ * nodes decrypt it into a public file.
+ */
 const firstLine = (path: string) => Buffer.from(`tserf secret for ${path}\n`);
 
 /**
- * Encrypts the content for a path in the `age` format, for public keys such as `age1…`. The `hints` go into the spec.
+ * Encrypts the content for a path in the `age` format, to public keys such as `age1…`. The `hints`
+ * go in the spec.
  *
- * @throws {Error} for an invalid key, more than 1,000 keys, or more than 1 MiB
+ * @throws {Error} If a key is invalid, there are more than 1,000 keys, or the content exceeds 1
+ *   MiB.
  */
 export async function encryptSecret(path: string, content: Uint8Array, keys: readonly string[]) {
-  if (content.length > secretLimitBytes) throw new Error('a secret may have 1 MiB at most');
+  if (content.length > secretLimitBytes) throw new Error('a secret is limited to 1 MiB');
   if (keys.length > recipientsLimit)
     throw new Error(
-      `a secret may have ${recipientsLimit} recipients at most (divide them with -to)`,
+      `a secret can have at most ${recipientsLimit} recipients (narrow the selection with -to)`,
     );
   const { Encrypter } = await import('age-encryption');
   const encrypter = new Encrypter();
@@ -31,14 +39,17 @@ export async function encryptSecret(path: string, content: Uint8Array, keys: rea
   return { bytes, hints: keys.map(hintOf).join('') };
 }
 
-/** Whether a secret is probably encrypted for this key. So other nodes can refuse the spec at once, and do not fail its rollout. */
+/**
+ * Whether a secret is probably encrypted for this key. This lets other nodes refuse the spec up
+ * front instead of failing its rollout.
+ */
 export function hasHint(hints: string, key: string): boolean {
   return hints.match(/.{4}/g)?.includes(hintOf(key)) ?? false;
 }
 
 /**
- * @param key The private key of a recipient, or the key of this one file.
- * @throws {Error} If the secret is not for this key, or not for this path.
+ * @param key A recipient's private key, or this file's key.
+ * @throws {Error} If the secret was not encrypted for this key and path.
  */
 export async function decryptSecret(path: string, bytes: Uint8Array, key: string | Uint8Array) {
   const decrypter = await decrypterFor(key);
@@ -50,13 +61,19 @@ export async function decryptSecret(path: string, bytes: Uint8Array, key: string
   throw new Error('the secret was encrypted for another path');
 }
 
-/** The random key that encrypts one secret, and no other. Undefined if the private key is not that of a recipient. */
+/**
+ * Returns the random key that encrypts this one secret, or undefined if `identity` is not a
+ * recipient.
+ */
 export async function unwrapFileKey(bytes: Uint8Array, identity: string) {
   const decrypter = await decrypterFor(identity);
   return decrypter.decryptHeader(bytes).catch(() => undefined);
 }
 
-/** Whether a file key from an untrusted source is that of this secret. The MAC of the header matches only one. */
+/**
+ * Whether a file key from an untrusted source belongs to this secret. Only one key matches the
+ * header's MAC.
+ */
 export async function isFileKeyOf(bytes: Uint8Array, fileKey: Uint8Array): Promise<boolean> {
   const decrypter = await decrypterFor(fileKey);
   return (await decrypter.decryptHeader(bytes).catch(() => undefined)) !== undefined;

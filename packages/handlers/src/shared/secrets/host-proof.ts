@@ -3,24 +3,34 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fromDisk, replaceFile } from '@tserf/agent/plugin';
 
-/** No spec has this role, and SSH itself signs in another format. */
+/** This namespace is not the role of any spec, and SSH's own signatures use a different format. */
 export const keyNamespace = 'receiver-key@tserf';
 
-/** What a machine signs with its SSH host keys. */
+/**
+ * Builds the statement that a machine signs with its SSH host keys. It binds a public key (`age1…`)
+ * to a node name and a trust domain (`cluster`).
+ */
 export function keyStatement(claim: Readonly<Record<'cluster' | 'node' | 'key', string>>): string {
   return JSON.stringify([claim.cluster, claim.node, claim.key]);
 }
 
-/** The `known_hosts` of an operator may have only one of them. */
+/** All key types are used, because an operator's `known_hosts` may list only one of them. */
 const hostKeys = (root: string) =>
   ['ed25519', 'ecdsa', 'rsa'].map((type) => join(root, `/etc/ssh/ssh_host_${type}_key`));
 
-/** A signature in base64 for each host key that this process can read; none without `ssh-keygen`. */
+/**
+ * Signs a statement with each SSH host key in `/etc/ssh` that this process can read, which usually
+ * requires root. Never rejects.
+ *
+ * @param root The directory that `/etc/ssh` is resolved against.
+ * @returns One base64 signature per key. Empty if there are no readable keys or `ssh-keygen` is
+ *   missing.
+ */
 export async function signAsHost(statement: string, root = '/'): Promise<string[]> {
   const sign = (key: string) =>
     new Promise<string>((resolve) => {
       const args = ['-q', '-Y', 'sign', '-n', keyNamespace, '-f', key];
-      // Without SSH_AUTH_SOCK, so that only the file can sign.
+      // Omit SSH_AUTH_SOCK, so that only the key file can sign.
       const options = { env: { PATH: process.env['PATH'] }, timeout: 5_000 };
       execFile('ssh-keygen', args, options, (error, armored) =>
         resolve(error ? '' : armored.replace(/^-----.*$|\n/gm, '')),
@@ -33,17 +43,26 @@ export async function signAsHost(statement: string, root = '/'): Promise<string[
 
 const savedIn = (dir: string) => join(dir, 'secret.key.signed');
 
-/** For an agent that cannot read the host keys. `dir` is that of the node's key. */
+/**
+ * Saves host signatures for an agent that cannot read the host keys itself. Rejects if the file
+ * cannot be written.
+ *
+ * @param dir The directory that contains the node's key.
+ */
 export function saveSignatures(dir: string, statement: string, signatures: readonly string[]) {
   return replaceFile(savedIn(dir), [statement, ...signatures].join('\n'), 0o600);
 }
 
-/** The returned function resolves to the signatures of the machine for a statement, and its host certificates, in base64. */
+/**
+ * Returns a function that resolves to the machine's signatures for a statement, and its host
+ * certificates, in base64.
+ */
 export function hostProofIn(dir: string) {
   const textOf = (path: string) => readFile(path, 'utf8').catch(() => '');
   let own: { readonly statement: string; readonly signatures: Promise<string[]> } | undefined;
   return async (statement: string, root: string): Promise<string[]> => {
-    // Certificates are renewed often, so they are not a part of the signatures.
+    // Certificates are renewed often, so they are read each time instead of being cached with the
+    // signatures.
     const read = () => Promise.all(hostKeys(root).map((key) => textOf(`${key}-cert.pub`)));
     const lines = await fromDisk(root, read).catch(() => undefined);
     if (lines === undefined) return [];

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { oneAtATime, replaceFile } from '@tserf/agent/plugin';
 import { unlessMissing } from '../unless-missing.js';
 
-/** The key pair with which this node receives secrets. */
+/** The key pair that this node uses to receive secrets. */
 export interface NodeKey {
   /** The private half: `AGE-SECRET-KEY-1…`. */
   readonly identity: string;
@@ -12,13 +12,16 @@ export interface NodeKey {
   readonly publicKey: string;
 }
 
-/** Two plugins that start together must not make a key each. */
-const inTurn = oneAtATime();
+/** Serializes key creation, so that two plugins starting together don't each generate a key. */
+const serialize = oneAtATime();
 
-/** Makes the key, unless it exists, and returns its path. Does not load the large library of age, which most agents never need. */
-export function makeNodeKey(dir: string): Promise<string> {
+/**
+ * Creates the key if it doesn't exist, and returns its path. Avoids loading the large age library,
+ * which most agents never need.
+ */
+export function ensureNodeKey(dir: string): Promise<string> {
   const path = join(dir, 'secret.key');
-  return inTurn(async () => {
+  return serialize(async () => {
     if (await unlessMissing(stat(path))) return path;
     const { bech32 } = await import('@scure/base');
     const identity = bech32.encodeFromBytes('age-secret-key-', randomBytes(32)).toUpperCase();
@@ -27,7 +30,11 @@ export function makeNodeKey(dir: string): Promise<string> {
   });
 }
 
-/** The returned function reads the key when it is first needed. */
+/**
+ * Returns a function that loads the node's key pair from `secret.key` in `dir`, creating the file
+ * if it is missing. The key is cached after the first successful call. The function rejects if the
+ * file is damaged or inaccessible.
+ */
 export function nodeKeyIn(dir: string): () => Promise<NodeKey> {
   let key: Promise<NodeKey> | undefined;
   return () => {
@@ -41,12 +48,13 @@ export function nodeKeyIn(dir: string): () => Promise<NodeKey> {
 
 async function openKey(dir: string): Promise<NodeKey> {
   const { identityToRecipient } = await import('age-encryption');
-  const path = await makeNodeKey(dir);
-  // `tserf init` reads it, too, and must not wait at a pipe that the agent's user has put here.
-  const about = await stat(path);
-  const text = about.isFile() && about.size < 4_096 ? await readFile(path, 'utf8') : '';
+  const path = await ensureNodeKey(dir);
+  // `tserf init` also reads this file, and must not block on a FIFO that the agent's user planted
+  // here.
+  const stats = await stat(path);
+  const text = stats.isFile() && stats.size < 4_096 ? await readFile(path, 'utf8') : '';
   const identity = text.replace(/^#.*/gm, '').trim();
-  // The errors of the library quote the key.
+  // Discard the library's error, because it quotes the key.
   const publicKey = await identityToRecipient(identity).catch(() => undefined);
   if (publicKey !== undefined) return { identity, publicKey };
   throw new Error(`${path} is damaged (delete it, and send the secrets again)`);

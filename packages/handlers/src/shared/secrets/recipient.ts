@@ -2,20 +2,23 @@ import { dirname } from 'node:path';
 import type { HandlerContext } from '@tserf/agent/plugin';
 import type { Claim } from './claims.js';
 import { hostProofIn, keyStatement } from './host-proof.js';
-import { makeNodeKey, type NodeKey, nodeKeyIn } from './node-key.js';
+import { ensureNodeKey, type NodeKey, nodeKeyIn } from './node-key.js';
 
 /** This node as a recipient of secrets. */
 export interface NodeRecipient {
   key(): Promise<NodeKey>;
-  /** The public key, signed with the SSH host keys in `/etc/ssh` below `root`. */
+  /** Returns the public key, signed with the SSH host keys in `/etc/ssh` under `root`. */
   claim(root: string): Promise<Claim>;
 }
 
-/** All plugins of a node use the same key. It is in the node's directory, beside theirs. */
+/**
+ * All of a node's plugins share one key, which is stored in the node's directory, next to the
+ * plugin directories.
+ */
 export async function openRecipient(context: HandlerContext): Promise<NodeRecipient> {
   const dir = dirname(context.dir);
-  // With a full disk, the first use tries again and reports the error.
-  await makeNodeKey(dir).catch(() => {});
+  // If this fails, for example on a full disk, the first use retries and reports the error.
+  await ensureNodeKey(dir).catch(() => {});
   const key = nodeKeyIn(dir);
   const proofOf = hostProofIn(dir);
   return {

@@ -2,7 +2,7 @@ import { pause, type Reply } from '@tserf/agent/plugin';
 import type { Io } from '@tserf/command';
 import { type Poll, type PollReply, type SessionEnd, silenceLimitMs } from './protocol.js';
 
-/** Takes the output of sessions as it arrives. */
+/** Receives session output as it arrives. */
 export interface SessionOutput {
   /** Whether the reader, such as a pager, has fallen behind. */
   readonly isBlocked: boolean;
@@ -11,23 +11,26 @@ export interface SessionOutput {
   end(node: string): void;
 }
 
-/** What the sessions of one command have in common. */
+/** The state shared by all sessions of one command. */
 export interface SessionCommand {
-  /** The name of the plugin's package, for nodes that lack it. */
+  /** The plugin's package name, for the error about nodes that lack it. */
   readonly plugin: string;
   readonly signedCommand: string;
   ticketFor(node: string): string;
-  /** Resolves to undefined if the node does not answer. */
+  /** Resolves to undefined if the node does not respond. */
   ask(node: string, poll: Poll): Promise<Reply<PollReply> | undefined>;
   readonly output: SessionOutput;
   /** Stops the sessions. */
   readonly signal?: AbortSignal;
 }
 
-/** The delay between polls doubles while a session prints nothing. */
-const delays = { firstMs: 20, longestMs: 500 };
+/** Polling backs off exponentially while a session prints nothing. */
+const delays = { firstMs: 20, maxMs: 500 };
 
-/** Starts the session on a node, and passes on its output until it finishes. Rejects when the connected agent refuses or is lost. */
+/**
+ * Starts the session on a node, and forwards its output until it finishes. Rejects if the connected
+ * agent refuses the poll or the connection is lost.
+ */
 export async function follow(node: string, command: SessionCommand): Promise<SessionEnd> {
   const { ask, output, signal } = command;
   const ticket = command.ticketFor(node);
@@ -35,14 +38,14 @@ export async function follow(node: string, command: SessionCommand): Promise<Ses
   let offset = 0;
   let delayMs = delays.firstMs;
   let heardMs = performance.now();
-  let hasBegun = false;
+  let hasStarted = false;
   try {
     while (performance.now() - heardMs < silenceLimitMs) {
       const action = signal?.aborted ? 'stop' : output.isBlocked ? 'wait' : 'read';
-      const signedCommand = hasBegun || signal?.aborted ? undefined : command.signedCommand;
+      const signedCommand = hasStarted || signal?.aborted ? undefined : command.signedCommand;
       const reply = await ask(node, { ticket, signedCommand, offset, action });
       if (reply?.status === 'error' && reply.code === 'NO_PLUGIN')
-        return { result: 'refused', reason: `the plugin ${command.plugin} does not run there` };
+        return { result: 'refused', reason: `the plugin ${command.plugin} is not running there` };
       if (reply?.status === 'error' && reply.code !== 'BUSY')
         return { result: reply.code === 'REFUSED' ? 'refused' : 'failed', reason: reply.message };
       if (reply?.status === 'ok') {
@@ -52,20 +55,22 @@ export async function follow(node: string, command: SessionCommand): Promise<Ses
         if (end !== undefined) return { result: end.result, reason: end.reason };
         offset += bytes.length;
         heardMs = performance.now();
-        hasBegun = true;
+        hasStarted = true;
         if (bytes.length > 0) delayMs = delays.firstMs;
       } else if (action === 'stop') break;
       await pause(delayMs);
-      delayMs = Math.min(2 * delayMs, delays.longestMs);
+      delayMs = Math.min(2 * delayMs, delays.maxMs);
     }
-    const reason = hasBegun ? 'no answer any more' : 'no answer (does it run Serf?)';
+    const reason = hasStarted ? 'stopped responding' : 'no response (does it run Serf?)';
     return { result: 'failed', reason };
   } finally {
     output.end(node);
   }
 }
 
-/** Aborted by the first Ctrl-C, so that the sessions can be stopped. A second one kills the process. */
+/**
+ * Aborted by the first Ctrl-C, so that the sessions can be stopped. A second one kills the process.
+ */
 export function interruptSignal(io: Io): AbortSignal {
   const interrupted = new AbortController();
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {

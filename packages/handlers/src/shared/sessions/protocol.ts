@@ -1,19 +1,21 @@
-// A session is work that one signed command starts on a node, such as `tserf exec`. The CLI polls it until it has finished.
+// A session is work that one signed command starts on a node, such as `tserf exec`. The CLI polls
+// it until it has finished.
 
 import { z } from '@tserf/agent/plugin';
 
-/** Starts, reads or stops a session. It may be lost or repeated. */
+/** Starts, reads or stops a session. Polls may be lost or duplicated. */
 export const pollSchema = z.object({
   /**
-   * The name of the node, signed with the command's `ticketKey`, in base64url. All targets know the signed command, but each knows only its
-   * own ticket. So they cannot start, read or stop the session on other nodes.
+   * The node's name, signed with the command's `ticketKey`, in base64url. All targets know the
+   * signed command, but each knows only its own ticket, so none can start, read or stop the session
+   * on another node.
    */
   ticket: z.string().max(100),
   /** Sent until the node has replied once. */
   signedCommand: z.string().optional(),
-  /** How many bytes of the output have arrived. The node discards them. */
+  /** How many bytes of output the CLI has received. The node can discard those. */
   offset: z.int().nonnegative(),
-  /** `wait` asks for no output, because the reader is slow. */
+  /** `wait` keeps the session alive without fetching output, because the reader is slow. */
   action: z.enum(['read', 'wait', 'stop']),
 });
 
@@ -26,7 +28,10 @@ const endSchema = z.object({
 
 export type SessionEnd = z.output<typeof endSchema>;
 
-/** The output after the poll's `offset` is attached to the reply, and `end` comes with the last bytes. */
+/**
+ * The output after the poll's `offset` is attached to the reply, and `end` comes with the last
+ * bytes.
+ */
 export const pollReplySchema = z.object({ end: endSchema.optional() });
 
 export type PollReply = z.output<typeof pollReplySchema>;

@@ -1,19 +1,25 @@
 import { reasonOf } from '@tserf/agent/plugin';
 import type { Poll, SessionEnd } from './protocol.js';
 
-/** The next part of a session's output. `end` comes with the last one. */
+/** The next part of a session's output. `end` is set on the last one. */
 interface Page {
   readonly output?: Uint8Array;
   readonly end?: SessionEnd | undefined;
 }
 
-/** What the work of a session gets. */
+/** The I/O interface for a session's work. */
 export interface SessionIo {
-  /** Aborted when the CLI stops the session or is gone, and when the plugin stops. Its `reason` is a text. */
+  /**
+   * Aborted when the CLI stops the session or disappears, or when the plugin stops. Its `reason` is
+   * a string.
+   */
   readonly signal: AbortSignal;
-  /** Whether 2 MiB are unread. `write` discards its chunk then. */
+  /** Whether more than 2 MiB is unread, in which case `write` discards its chunk. */
   readonly isFull: boolean;
-  /** Returns a promise if the reader has fallen behind. It resolves when the reader has caught up, or the session is stopped. */
+  /**
+   * Returns a promise for backpressure if the reader has fallen behind. It resolves when the reader
+   * catches up or the session is stopped.
+   */
   write(chunk: Uint8Array): Promise<void> | undefined;
 }
 
@@ -22,14 +28,14 @@ const pageBytes = 128 * 1_024;
 
 const unreadLimitBytes = 16 * pageBytes;
 
-/** Work on this node, with the output that has not reached the CLI. */
+/** Work that runs on this node, plus the output that the CLI has not yet received. */
 export class Session implements SessionIo {
   /** Resolves when the work has finished and `onEnd` is done. */
   readonly done: Promise<void>;
   readonly #stopping = new AbortController();
   #unread: Uint8Array[] = [];
   #unreadBytes = 0;
-  /** Where `#unread` begins in the whole output. */
+  /** The offset of `#unread` within the whole output. */
   #offset = 0;
   #caughtUp: { readonly promise: Promise<void>; resolve(): void } | undefined;
   #end: SessionEnd | undefined;

@@ -11,13 +11,13 @@ import { type SignedCommand, type Subject, ticketRefusal, type Verdict } from '@
 import { type Poll, type PollReply, type SessionEnd, silenceLimitMs } from './protocol.js';
 import { Session, type SessionIo } from './session.js';
 
-/** What a poll asks this node to do. */
+/** The work that a poll asks this node to do. */
 export interface SessionTask<Terms> {
-  /** Decides which role the signer needs. */
+  /** Determines which role the signer needs. */
   readonly subject: Subject;
-  /** The fields that the signed command adds. */
+  /** The extra fields of the signed command. */
   readonly termsSchema: z.ZodType<Terms>;
-  /** Why this node does not accept a command with a valid signature. */
+  /** Returns why this node refuses a validly signed command, if it does. */
   refusal?(terms: Terms): string | undefined;
   /** Rejects with a reason for the operator. */
   run(terms: Terms, io: SessionIo, signer: string): Promise<void>;
@@ -28,17 +28,26 @@ type Context = Pick<HandlerContext, 'operators' | 'self'>;
 
 const runningLimit = 32;
 
-/** The sessions of one type on this node. Each needs a valid signature, also with `signatures: log`, and is written to the audit log. */
+/**
+ * The sessions of one type on this node. Each requires a valid signature, even with `signatures:
+ * log`, and is recorded in the audit log.
+ */
 export class Sessions {
   readonly #context: Context;
   readonly #isUnsigned: () => boolean;
   readonly #byTicket = new Map<string, { readonly session: Session; lease?: Timer }>();
-  /** The signed commands that are being verified, by ticket. A repeated poll must not count as a replay. */
+  /**
+   * The signed commands being verified, by ticket, so that a duplicate poll is not mistaken for a
+   * replay.
+   */
   readonly #starting = new Map<string, Promise<string | undefined>>();
-  /** Concurrent starts could exceed `runningLimit` together. */
-  readonly #inTurn = oneAtATime();
+  /** Starts are serialized, because concurrent ones could exceed `runningLimit`. */
+  readonly #serialize = oneAtATime();
 
-  /** @param isUnsigned Whether a node without operators accepts commands, which are plain JSON then. */
+  /**
+   * @param isUnsigned Whether a node without operators accepts commands, in which case they are
+   *   plain JSON.
+   */
   constructor(context: Context, isUnsigned: () => boolean = () => false) {
     this.#context = context;
     this.#isUnsigned = isUnsigned;
@@ -49,7 +58,7 @@ export class Sessions {
     if (signedCommand !== undefined && !this.#byTicket.has(ticket) && !this.#starting.has(ticket))
       this.#starting.set(
         ticket,
-        this.#inTurn(() => this.#start(ticket, signedCommand, task)).finally(() =>
+        this.#serialize(() => this.#start(ticket, signedCommand, task)).finally(() =>
           this.#starting.delete(ticket),
         ),
       );
@@ -64,7 +73,7 @@ export class Sessions {
     known.lease?.cancel();
     known.lease = after(
       silenceLimitMs,
-      () => void this.#forget(ticket, 'the command line is gone'),
+      () => void this.#forget(ticket, 'the CLI has disconnected'),
     );
     const { output, end } = known.session.answer(poll);
     if (output !== undefined) call.attach(output);
@@ -99,7 +108,7 @@ export class Sessions {
     const terms = termsIn(text, task);
     const ownRefusal = (known: Terms) => task.refusal?.(known) ?? this.#limitRefusal();
     if (operators === undefined) {
-      if (!this.#isUnsigned()) return { refusal: "the agent has no setting 'operators'" };
+      if (!this.#isUnsigned()) return { refusal: "the agent has no 'operators' setting" };
       return { refusal: terms === undefined ? unreadable : ownRefusal(terms) };
     }
     const check = (command: SignedCommand) =>
@@ -113,7 +122,7 @@ export class Sessions {
     const running = [...this.#byTicket.values()].filter(({ session }) => session.isRunning);
     return running.length < runningLimit
       ? undefined
-      : `${runningLimit} commands are running already`;
+      : `${runningLimit} commands are already running`;
   }
 
   async #forget(ticket: string, reason: string): Promise<void> {

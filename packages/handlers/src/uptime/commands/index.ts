@@ -8,13 +8,13 @@ export const command = defineAgentCommand({
   usage: 'uptime [options] [node ...]',
   argument: 'node',
   description: [
-    'Shows each service that plugins such as uptime and deploy watch, on each node or on some: whether it is up, since when, why it failed last, and the share of the last day, week and month in which it was fine.',
-    'Warnings, such as a full disk or a certificate that expires soon, follow the services.',
-    'Exits with 1 when a service or a node is down, and without nodes whenever "tserf status" fails. Maintenance and warnings do not change the exit code.',
+    'Shows the services that plugins such as uptime and deploy monitor, on all nodes or the given ones: whether each is up and for how long, its last failure, and its uptime over the last day, week and month.',
+    'Warnings, such as a full disk or a certificate that expires soon, are listed after the services.',
+    'Exits with 1 when a service or a node is down. With no arguments, it also does so whenever "tserf status" would fail. Maintenance and warnings do not change the exit code.',
   ],
   flags: {
     watch: bool(
-      'Go on until Ctrl-C: live on a terminal, and otherwise with a new table after each change.',
+      'Keep running until Ctrl-C. Updates in place on a terminal; otherwise prints a new table after each change.',
       false,
     ),
   },
@@ -22,7 +22,7 @@ export const command = defineAgentCommand({
     ['tserf uptime -watch', 'See what happens when a service fails.'],
     ['tserf uptime > /dev/null || tserf event help', 'Act when something is down.'],
   ],
-  failure: 'Error asking for services',
+  failure: 'Error retrieving services',
   async run(context, client) {
     const { args, flags, io } = context;
     let exitCode = 0;
@@ -37,9 +37,9 @@ export const command = defineAgentCommand({
       const rows = await read();
       printResult(context, text(rows), toJson(rows));
     } else {
-      const ending = new AbortController();
-      onStopSignal(io, () => ending.abort());
-      await watch<readonly Row[]>(context, ending.signal, {
+      const stopping = new AbortController();
+      onStopSignal(io, () => stopping.abort());
+      await watch<readonly Row[]>(context, stopping.signal, {
         read,
         render: ({ sample, clock }, { columns, rows }, paint) => [
           ...uptimeLines(sample.status, columns, paint).slice(0, rows - 1),

@@ -22,13 +22,19 @@ export interface Row extends Partial<Omit<ServiceStatus, 'name' | 'state'>> {
 }
 
 export interface Uptime {
-  /** Those that are down come first, and warnings last. */
+  /** Services that are down come first, and warnings last. */
   readonly rows: readonly Row[];
-  /** Whether one of the rows is down. For the whole cluster, also whenever `tserf status` fails. */
+  /**
+   * Whether any row is down. For the whole cluster, it is also true whenever `tserf status` would
+   * fail.
+   */
   readonly hasProblem: boolean;
 }
 
-/** The services of these nodes, or of all. Their states are those of `tserf status`, and the nodes themselves add the details. */
+/**
+ * Reads the services of these nodes, or of all nodes. States come from `tserf status`, and details
+ * from the nodes themselves.
+ */
 export async function readUptime(client: RpcClient, names: readonly string[]): Promise<Uptime> {
   const { status } = await readStatus(client);
   const instances = instancesByNode(status);
@@ -39,14 +45,14 @@ export async function readUptime(client: RpcClient, names: readonly string[]): P
   const shown = names.length === 0 ? known : new Set(names);
   const nodes = status.nodes.filter(({ name }) => shown.has(name));
   const live = nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name);
-  const [answers, warnings] = await Promise.all([
+  const [replies, warnings] = await Promise.all([
     askNodes(client, servicesQuery, names.length === 0 ? undefined : live),
     readWarnings(client, nodes),
   ]);
   const rows = [...shown].flatMap((node) => {
     const summary = summaries.get(node);
     const own = instances.get(node) ?? new Map<string, ServiceInstance>();
-    const checked = answers.get(node) ?? [];
+    const checked = replies.get(node) ?? [];
     const found = summary?.isAlive
       ? liveRows(node, own, checked)
       : absentRows(node, summary, own, status.atMs);
@@ -65,7 +71,7 @@ export async function readUptime(client: RpcClient, names: readonly string[]): P
   };
 }
 
-/** The services of one node, by their names. */
+/** One node's services, by name. */
 type Instances = ReadonlyMap<string, ServiceInstance>;
 
 function instancesByNode({ services }: ClusterStatus): Map<string, Instances> {
@@ -85,15 +91,15 @@ function liveRows(node: string, instances: Instances, checked: readonly ServiceS
   const reported = [...byName.values()].map(
     ({ name, ...details }): Row => ({ node, service: name, ...details }),
   );
-  // The service has no check, the node has not answered, or a script has set the tag `down`.
+  // These services have no check, or the node did not respond, or a script set the `down` tag.
   const others = [...instances.keys()].filter((service) => !byName.has(service));
   return [...reported, ...others.map((service): Row => ({ node, service, state: 'unknown' }))].map(
     (row) => {
       const { state } = instances.get(row.service ?? '') ?? {};
       if (row.state === 'down') return row;
-      if (state === 'down') return { ...row, state, reason: 'the node names it in its tag "down"' };
-      const isOut = state === 'drained' || state === 'empty' || state === 'starting';
-      return isOut ? { ...row, state, forMs: undefined } : row;
+      if (state === 'down') return { ...row, state, reason: 'the node lists it in its "down" tag' };
+      const isUnavailable = state === 'drained' || state === 'empty' || state === 'starting';
+      return isUnavailable ? { ...row, state, forMs: undefined } : row;
     },
   );
 }
@@ -101,10 +107,10 @@ function liveRows(node: string, instances: Instances, checked: readonly ServiceS
 const absenceReasons: Partial<Record<NodeSummary['state'], string>> = {
   failed: 'the node has failed',
   stopped: 'the node has shut down',
-  maintenance: 'the node is off',
+  maintenance: 'the node is offline',
 };
 
-/** @param summary Undefined for an ephemeral node that was the last one of a service. */
+/** @param summary Undefined for an ephemeral node that was the last to run a service. */
 function absentRows(
   node: string,
   summary: NodeSummary | undefined,
@@ -130,13 +136,13 @@ async function readWarnings(client: RpcClient, nodes: readonly NodeSummary[]): P
     .filter(({ warnings }) => warnings.length > 0)
     .sort((one, other) => byCodePoint(one.name, other.name));
   if (warned.length === 0) return [];
-  const answers = await askNodes(
+  const replies = await askNodes(
     client,
     warningsQuery,
     warned.map(({ name }) => name),
   );
   return warned.flatMap(({ name: node, warnings }): Row[] => {
-    const known = answers.get(node);
+    const known = replies.get(node);
     if (known !== undefined)
       return known.map(({ name, message, forMs }) => ({
         node,
@@ -145,12 +151,12 @@ async function readWarnings(client: RpcClient, nodes: readonly NodeSummary[]): P
         reason: message,
         forMs,
       }));
-    const reason = 'the node names it in its tag "warn"';
+    const reason = 'the node lists it in its "warn" tag';
     return warnings.map((warning) => ({ node, warning, state: 'warning', reason }));
   });
 }
 
-/** A member that sends no valid reply is left out. Its tags still say what is wrong. */
+/** Omits members that send no valid reply. Their tags still show what is wrong. */
 async function askNodes<Query extends typeof servicesQuery | typeof warningsQuery>(
   client: RpcClient,
   query: Query,

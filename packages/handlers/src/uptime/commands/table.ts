@@ -4,13 +4,13 @@ import type { Row } from './rows.js';
 
 const titles = ['NODE', 'SERVICE', 'STATE', 'FOR', 'DAY', 'WEEK', 'MONTH', 'LAST FAILURE'];
 
-/** What a narrow terminal does without, in this order. */
+/** The columns to drop on a narrow terminal, in order. */
 const optional = ['WEEK', 'MONTH', 'DAY'].map((title) => titles.indexOf(title));
 
 const noServices =
   'No services: add "checks" to the handler "@tserf/handlers/uptime" of the agents.';
 
-/** The output of `tserf uptime`, for a terminal of this width. */
+/** Formats the output of `tserf uptime` for the given terminal width. */
 export function uptimeLines(
   rows: readonly Row[],
   columns: number | undefined,
@@ -59,7 +59,7 @@ function duration(ms: number | undefined): string | undefined {
   return ms === undefined ? undefined : showDuration(ms);
 }
 
-/** Rounded down: only a service that never failed has 100 %. */
+/** Rounds down, so that only a service that never failed shows 100 %. */
 function percent(share: number | undefined): string | undefined {
   return share === undefined ? undefined : `${Math.floor(share * 10_000) / 100} %`;
 }

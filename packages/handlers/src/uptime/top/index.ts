@@ -15,8 +15,8 @@ import { runTop } from './session.js';
 export const command = defineCommand({
   usage: 'top [options]',
   description: [
-    'Shows the whole cluster live: status, load, memory, disk, uptime and round trip time of each member. Keys sort and filter the list.',
-    'Members report these figures if their agents have the handler "@tserf/handlers/uptime". In a pipe, or with -format=json, the list is printed once.',
+    'Shows the whole cluster live: status, load, memory, disk, uptime and round-trip time of each member. Keys sort and filter the list.',
+    'Members report these figures if their agents run the "@tserf/handlers/uptime" handler. In a pipe, or with -format=json, the list is printed once.',
   ],
   flags: {
     sort: choice('COLUMN', `What to sort by: ${sortKeys.join(', ')}.`, sortKeys, 'load'),

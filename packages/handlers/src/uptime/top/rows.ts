@@ -2,15 +2,15 @@ import { byCodePoint, downServices } from '@tserf/agent/plugin';
 import type { MemberRecord } from '@tserf/client';
 import { formatTags, showDuration, showValue } from '@tserf/command';
 
-/** What a member reports about its machine: the answer of the plugin `uptime` to the query `machine`. */
+/** A member's report about its machine, from the `uptime` plugin's `machine` query. */
 export interface Machine {
   /** In seconds. */
   readonly uptime: number;
-  /** The load of the last minute. */
+  /** The one-minute load average. */
   readonly load: number;
   readonly cores: number;
   readonly memory: Usage;
-  /** Undefined when the disk does not answer. */
+  /** Undefined if the disk does not respond. */
   readonly disk?: Usage;
 }
 
@@ -20,15 +20,15 @@ type Usage = { readonly used: number; readonly total: number };
 /** One member, with everything that is known about it. */
 export interface TopRow {
   readonly member: MemberRecord;
-  /** Undefined when the member does not answer the query. */
+  /** Undefined if the member does not respond to the query. */
   readonly machine: Machine | undefined;
-  /** Between the agent and the member. */
+  /** The round-trip time between the agent and the member. */
   readonly rttMs: number | undefined;
 }
 
 type Figure = (row: TopRow) => number | undefined;
 
-/** The columns with figures: what they show, and what they are sorted by. The highest comes first. */
+/** The value that each numeric column shows and is sorted by, in descending order. */
 const figures = {
   load: ({ machine }) => machine && machine.load / machine.cores,
   memory: ({ machine }) => machine && machine.memory.used / machine.memory.total,
@@ -45,25 +45,25 @@ const serviceDown = 'with services down';
 /** Members that need attention come first. */
 const statusOrder = ['failed', serviceDown, 'leaving', 'left', 'alive'];
 
-/** The status of a member, or that it lives while a service on it does not. */
+/** A member's status, distinguishing live members that have a service down. */
 export function healthOf({ status, tags }: MemberRecord): string {
   return status === 'alive' && downServices(tags).length > 0 ? serviceDown : status;
 }
 
-/** The rows that contain `filter` in name, status or tags, in order. Members without a figure come last. */
+/** Filters rows by name, status or tags, and sorts them. Members without a value come last. */
 export function arrange(rows: readonly TopRow[], sort: SortKey, filter: string): TopRow[] {
-  const wanted = filter.toLowerCase();
+  const needle = filter.toLowerCase();
   const compare = comparisonBy(sort);
   return rows
-    .filter((row) => searchText(row).includes(wanted))
+    .filter((row) => searchText(row).includes(needle))
     .sort((a, b) => compare(a, b) || byCodePoint(a.member.name, b.member.name));
 }
 
 function comparisonBy(sort: SortKey): (a: TopRow, b: TopRow) => number {
   if (sort === 'name') return () => 0;
   if (sort === 'status') {
-    const place = ({ member }: TopRow) => statusOrder.indexOf(healthOf(member));
-    return (a, b) => place(a) - place(b);
+    const rank = ({ member }: TopRow) => statusOrder.indexOf(healthOf(member));
+    return (a, b) => rank(a) - rank(b);
   }
   const figure: Figure = figures[sort];
   return (a, b) => (figure(b) ?? -1) - (figure(a) ?? -1);
@@ -73,7 +73,7 @@ function searchText({ member }: TopRow): string {
   return [member.name, member.status, formatTags(member.tags)].join('\t').toLowerCase();
 }
 
-/** The texts of a row, by column. */
+/** A row's cells, one per column. */
 export function textsOf(row: TopRow): readonly string[] {
   const { member, machine, rttMs } = row;
   const percent = (share: number | undefined) =>

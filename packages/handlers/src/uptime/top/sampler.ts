@@ -8,10 +8,10 @@ import type { Machine, TopRow } from './rows.js';
 /** Coordinates change slowly. */
 const rttIntervalMs = 10_000;
 
-/** A member that has not answered for so many questions in a row has no figures any more. */
-const missedAnswers = 3;
+/** A member's figures are dropped after it misses this many consecutive queries. */
+const missedResponseLimit = 3;
 
-interface Answer {
+interface Sample {
   readonly machine: Machine;
   readonly round: number;
 }
@@ -21,9 +21,9 @@ export class Sampler {
   readonly #client: RpcClient;
   readonly #onChange: () => void;
   #members: readonly MemberRecord[] = [];
-  readonly #answers = new Map<string, Answer>();
+  readonly #samples = new Map<string, Sample>();
   #rtts: ReadonlyMap<string, number> = new Map();
-  /** Questions that have ended. */
+  /** The number of completed query rounds. */
   #rounds = 0;
   #isSerfAgent = false;
 
@@ -37,15 +37,15 @@ export class Sampler {
       const isAlive = member.status === 'alive';
       return {
         member,
-        machine: isAlive ? this.#answers.get(member.name)?.machine : undefined,
+        machine: isAlive ? this.#samples.get(member.name)?.machine : undefined,
         rttMs: isAlive ? this.#rtts.get(member.name) : undefined,
       };
     });
   }
 
-  /** Whether all members were asked, and none has the plugin that answers. */
+  /** Whether all members were queried and none runs the uptime plugin. */
   get isPluginMissing(): boolean {
-    return this.#rounds > 0 && this.#answers.size === 0;
+    return this.#rounds > 0 && this.#samples.size === 0;
   }
 
   /** Collects everything once. */
@@ -89,12 +89,12 @@ export class Sampler {
         ...(disk && { disk }),
         ...versions,
       };
-      this.#answers.set(from, { machine, round });
+      this.#samples.set(from, { machine, round });
       this.#onChange();
     }
     this.#rounds += 1;
-    for (const [name, answer] of this.#answers)
-      if (this.#rounds - answer.round > missedAnswers) this.#answers.delete(name);
+    for (const [name, sample] of this.#samples)
+      if (this.#rounds - sample.round > missedResponseLimit) this.#samples.delete(name);
     this.#onChange();
   }
 
@@ -109,7 +109,7 @@ export class Sampler {
         this.#isSerfAgent = true;
       }
     }
-    // Any script may answer an ordinary query with this name.
+    // Validate the response, because any script may respond to an ordinary query with this name.
     for await (const update of await this.#client.query('machine', undefined, { early: true })) {
       const machine = update.type === 'response' ? readJson(machineSchema, update.text) : undefined;
       if (machine !== undefined) yield [update.from, machine];

@@ -21,9 +21,9 @@ export interface TopState {
   readonly rows: readonly TopRow[];
   readonly sort: SortKey;
   readonly filter: string;
-  /** Whether the keys go into the filter. */
+  /** Whether key presses go to the filter. */
   readonly isTyping: boolean;
-  /** The first of the arranged rows on the screen. */
+  /** The index of the first visible row. */
   readonly first: number;
   readonly isPluginMissing: boolean;
 }
@@ -31,7 +31,7 @@ export interface TopState {
 export const pluginHint =
   'No member reports its load: add the handler "@tserf/handlers/uptime" to the agents.';
 
-/** Rows of the screen that do not show members. */
+/** The number of screen rows that don't show members. */
 const otherLines = 5;
 
 /** How many members fit on the screen. */
@@ -39,7 +39,7 @@ export function pageSize({ rows }: ScreenSize): number {
   return Math.max(1, rows - otherLines);
 }
 
-/** The lines of the whole screen, cut to the size of the terminal. */
+/** Renders the whole screen, truncated to the terminal size. */
 export function renderTop(state: TopState, size: ScreenSize, paint: Paint): string[] {
   const arranged = arrange(state.rows, state.sort, state.filter);
   const shown = arranged.slice(state.first, state.first + pageSize(size));
@@ -57,7 +57,7 @@ export function renderTop(state: TopState, size: ScreenSize, paint: Paint): stri
   return lines.map((line) => joinCells(line, size.columns));
 }
 
-/** The same table of arranged rows for pipes and files. */
+/** Formats the table for pipes and files. The rows must already be arranged. */
 export function tableText(rows: readonly TopRow[], sort: SortKey) {
   const table = renderTable(rows, sort, noColors);
   return table.map((line) => joinCells(line).trimEnd()).join('\n');
@@ -82,7 +82,7 @@ function renderTable(rows: readonly TopRow[], sort: SortKey, paint: Paint): Cell
       ),
     ),
   ];
-  // Figures are aligned at the right.
+  // Right-align the numeric columns.
   return alignCells(cells, (column) => column >= 2 && column <= 6);
 }
 

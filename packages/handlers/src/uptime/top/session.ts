@@ -16,7 +16,10 @@ const ctrlC = '\x03';
 const escapeKey = '\x1b';
 const erase = new Set(['\x7f', '\b']);
 
-/** Shows the cluster on the whole terminal until a key or a signal ends it. Rejects when the agent is lost. */
+/**
+ * Shows the cluster full-screen until a key or signal stops it. Rejects if the connection to the
+ * agent is lost.
+ */
 export async function runTop(options: TopOptions, client: RpcClient, io: Io): Promise<void> {
   const end = new AbortController();
   const sampler = new Sampler(client, () => screen.redraw());
@@ -49,7 +52,7 @@ export async function runTop(options: TopOptions, client: RpcClient, io: Io): Pr
 
 type View = Pick<TopState, 'sort' | 'filter' | 'isTyping' | 'first'>;
 
-/** The view after a key was pressed, with `count` members that match the filter. */
+/** Returns the view after a key press. `count` is the number of members that match the filter. */
 export function pressed(view: View, key: string, count: number, size: ScreenSize): View {
   if (view.isTyping) return { ...view, ...typed(view.filter, key), first: 0 };
   if (key === '/') return { ...view, isTyping: true };
@@ -67,7 +70,7 @@ function typed(filter: string, key: string): Pick<View, 'filter' | 'isTyping'> {
   if (key === '\r' || key === '\n') return { filter, isTyping: false };
   if (key === escapeKey) return { filter: '', isTyping: false };
   if (erase.has(key)) return { filter: [...filter].slice(0, -1).join(''), isTyping: true };
-  // Other keys, such as arrows, begin with a control character.
+  // Ignore other keys, such as arrows, which start with a control character.
   const isText = key >= ' ' && !key.startsWith(escapeKey);
   return { filter: isText ? filter + key : filter, isTyping: true };
 }

@@ -22,7 +22,10 @@ const bob = new TestOperator('bob');
 const accept = '-new-recipients=accept';
 const timeoutMs = 180_000;
 
-/** Each test has an app of its own. It records `TOKEN` at each start, and is unhealthy if that is `wrong`. */
+/**
+ * Each test has its own app, which records `TOKEN` at each start and is unhealthy if its value is
+ * `wrong`.
+ */
 function appsIn(dir: string, ...names: readonly string[]) {
   const app = (name: string) => ({
     dir: join(dir, name),
@@ -43,10 +46,10 @@ beforeAll(async () => {
         ? appsIn(dir, 'roles', 'shop', 'known', 'unknown', 'gone')
         : appsIn(dir, 'shop'),
     operators: [ada, keeper, ci, bob],
-    // With the profile `local`, a busy machine makes members declare each other failed.
+    // With the `local` profile, a busy machine makes members declare each other failed.
     config: { profile: 'lan' },
   });
-  // The first claim loads the library of age and signs the key, which can take too long on a busy machine.
+  // The first claim loads the age library and signs the key, which can time out on a busy machine.
   const askForKeys = () =>
     cluster.node('balancer').call(secretsProtocol.requests.secretKeys, { app: 'shop' });
   await waitFor(async () => expect((await askForKeys()).claims).toHaveLength(1), timeoutMs);
@@ -103,7 +106,9 @@ test('both roles are checked before anything changes', { timeout: timeoutMs }, a
   expect(startsOn(cluster.node('web-1'), 'roles')).toEqual(['']);
 });
 
-test('a bad secret is undone, and a grant restarts nobody', { timeout: timeoutMs }, async () => {
+test('a bad secret is rolled back, and a grant restarts nothing', {
+  timeout: timeoutMs,
+}, async () => {
   const first = cluster.node('web-1');
   await release('shop');
   const failed = await secret(`set shop TOKEN ${accept}`, { input: 'wrong' });
@@ -164,6 +169,6 @@ test('an expired signer cannot add a secret to an app that the nodes know', {
   expect(await forge('known/NODE_OPTIONS')).toMatchObject([
     { output: { status: 'rejected', message: expect.stringContaining('expired') } },
   ]);
-  // A node cannot tell this from a secret that it has missed.
+  // A node cannot distinguish this from a secret that it missed.
   expect(await forge('unknown/TOKEN')).toMatchObject([{ output: { status: 'ok' } }]);
 });

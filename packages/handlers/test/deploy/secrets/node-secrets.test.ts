@@ -19,7 +19,7 @@ const stranger = new TestOperator('eve');
 const expiredLine = expired.line.replace('@tserf"', '@tserf",valid-before="20200101"');
 const trust = parseTrust({ operators: [ada.line, ci.line, expiredLine].join('\n') });
 
-/** With `signatures: log`, the engine stores specs whatever their signature. */
+/** With `signatures: log`, the engine stores specs regardless of their signature. */
 const operators = new Operators({
   policy: () => ({ trustDomain: 'test', signatures: 'log', files: { operators: 'operators' } }),
   self: () => ({ name: 'web', tags: {} }),
@@ -31,7 +31,7 @@ const operators = new Operators({
 /** The committed specs of the cluster, by resource. */
 let desired: Map<string, Spec>;
 let files: Map<string, Uint8Array>;
-/** What each other member answers to a request for a file key. */
+/** How each other member responds to a file key request. */
 let peers: ((request: FileKeyRequest) => Promise<string | null>)[];
 let clockMs: number;
 beforeEach(() => {
@@ -72,7 +72,7 @@ class Node {
   readonly #key = nodeKeyIn(this.dir);
   secrets = this.open();
 
-  /** As after a restart of the agent. */
+  /** Opens the secrets as a restarted agent would. */
   open(): NodeSecrets {
     const context = {
       dir: this.dir,
@@ -108,9 +108,9 @@ class Node {
     await resource.activate(spec, step as unknown as StepContext);
   }
 
-  async passOn({ resource, content }: AcceptedSpec, to: Node): Promise<string | null> {
+  async shareFileKey({ resource, content }: AcceptedSpec, to: Node): Promise<string | null> {
     const request = { resource, manifest: String(content['manifest']), key: await to.publicKey() };
-    return this.secrets.passOn(resource.replace('shop/', ''), request);
+    return this.secrets.shareFileKey(resource.replace('shop/', ''), request);
   }
 }
 
@@ -167,14 +167,14 @@ test('a forgotten secret leaves no trace, and can be set again', async () => {
   expect(await web.secrets.values()).toEqual({ A: 'new' });
 });
 
-test('a node refuses a value that would keep the app from starting', async () => {
+test('a node refuses a value that would prevent the app from starting', async () => {
   const web = new Node();
   await expect(web.apply(await set('A', 'a\0b', web))).rejects.toThrow('without NUL');
   for (const name of 'ABCDEFGH') await web.apply(await set(name, 'x'.repeat(65_536), web));
-  await expect(web.apply(await set('I', 'x', web))).rejects.toThrow('512 KiB together');
+  await expect(web.apply(await set('I', 'x', web))).rejects.toThrow('512 KiB in total');
 });
 
-test('a node passes on a file key only under a valid grant that is newer than the secret', async () => {
+test('a node shares a file key only under a valid grant that is newer than the secret', async () => {
   const web = new Node();
   const added = new Node();
   const keys = [await added.publicKey()];
@@ -182,7 +182,7 @@ test('a node passes on a file key only under a valid grant that is newer than th
   const spec = await set('A', 'swordfish', web);
   await web.apply(spec);
   const isRefused = async () => {
-    expect(await web.passOn(spec, added)).toBeNull();
+    expect(await web.shareFileKey(spec, added)).toBeNull();
     expect(await added.secrets.missing()).toContain('run "tserf secret grant shop"');
   };
 
@@ -197,17 +197,17 @@ test('a node passes on a file key only under a valid grant that is newer than th
   }
 
   commit('shop/.grant', { keys });
-  expect(await web.passOn(spec, added)).not.toBeNull();
+  expect(await web.shareFileKey(spec, added)).not.toBeNull();
   expect(await added.secrets.missing()).toBe('waiting for the secret A');
 
   const uncommitted = sign('shop/A', await encrypted('shop/A', 'rotated', web));
   await web.apply(uncommitted);
-  expect(await web.passOn(uncommitted, added)).toBeNull();
+  expect(await web.shareFileKey(uncommitted, added)).toBeNull();
   desired.set('shop/A', uncommitted);
-  expect(await web.passOn(uncommitted, added)).toBeNull();
+  expect(await web.shareFileKey(uncommitted, added)).toBeNull();
 });
 
-test('the secret of a signer who has expired still reaches a new node', async () => {
+test('a secret whose signer has expired still reaches a new node', async () => {
   const web = new Node();
   commit('shop/A', await encrypted('shop/A', 'swordfish', web), expired);
   expect(await web.secrets.missing()).toBe('waiting for the secret A');
@@ -215,7 +215,7 @@ test('the secret of a signer who has expired still reaches a new node', async ()
   expect(await web.secrets.missing()).toContain('the secret A must be set again');
 });
 
-test('a new node ignores the file keys that a hostile member makes up', async () => {
+test('a new node ignores file keys that a hostile member fabricates', async () => {
   const web = new Node();
   const added = new Node();
   const spec = await set('A', 'swordfish', web);
@@ -225,13 +225,14 @@ test('a new node ignores the file keys that a hostile member makes up', async ()
     async () => 'AAAA',
     (request) => wrapFileKey(request, new Uint8Array(16)),
     (request) => wrapFileKey(request, new Uint8Array()),
-    (request) => web.secrets.passOn('A', request),
+    (request) => web.secrets.shareFileKey('A', request),
   ];
 
   await added.apply(spec, true);
   expect(await added.secrets.values()).toEqual({ A: 'swordfish' });
 
-  // It can return to this value by itself, although a rollback is newer than the grant.
+  // The node can return to this value without help, even though the rollback is newer than the
+  // grant.
   peers = [];
   await added.apply(await set('A', 'bad', web, added));
   const rollback = commit('shop/A', spec.content);
@@ -240,7 +241,7 @@ test('a new node ignores the file keys that a hostile member makes up', async ()
   expect(await added.secrets.values()).toEqual({ A: 'swordfish' });
 });
 
-test('the ciphertext of another app is not stored, and its file key not passed on', async () => {
+test("another app's ciphertext is not stored, and its file key is not shared", async () => {
   const web = new Node();
   const thief = new Node();
   const copied = commit('shop/A', await encrypted('bank/A', 'swordfish', web));
@@ -248,5 +249,5 @@ test('the ciphertext of another app is not stored, and its file key not passed o
 
   await expect(web.apply(copied)).rejects.toThrow('not encrypted for shop/A');
   expect(await web.secrets.values()).toEqual({});
-  expect(await web.passOn(copied, thief)).toBeNull();
+  expect(await web.shareFileKey(copied, thief)).toBeNull();
 });

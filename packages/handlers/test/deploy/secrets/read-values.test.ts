@@ -26,7 +26,7 @@ test.each([
   ['swordfish', 'expected NAME=value'],
   ['B="swordfish', 'expected NAME=value'],
   ["B='sword'fish", 'expected NAME=value'],
-  ['swordfish/+x==', 'must begin with a letter'],
+  ['swordfish/+x==', 'must start with a letter'],
   ['A=swordfish', 'A is set twice'],
   ['PATH=swordfish', 'PATH is reserved'],
 ])('the line %j is an error that does not quote it', (line, message) => {
@@ -40,7 +40,7 @@ test('names select from an env file, and each must be in it', async () => {
   await expect(readEnvFile('-', ['C'], piped('A=1'))).rejects.toThrow('does not set C');
 });
 
-test('standard input loses one final line break', async () => {
+test('one trailing newline is stripped from standard input', async () => {
   expect(texts(await askForValues(['A'], piped(' é\nb\n\n')))).toEqual({ A: ' é\nb\n' });
 });
 
@@ -50,11 +50,11 @@ test.each([
   ['UTF-8', Uint8Array.of(255)],
   ['larger than 64 KiB', 'x'.repeat(65_537)],
   ['too large', 'x'.repeat(2_000_000)],
-])('a value is refused with the words "%s"', async (words, input) => {
+])('a value is refused with "%s"', async (words, input) => {
   await expect(askForValues(['A'], piped(input))).rejects.toThrow(words);
 });
 
-test('the prompt shows nothing, and understands backspace, Ctrl-U and Ctrl-C', async () => {
+test('the prompt does not echo, and handles backspace, Ctrl-U and Ctrl-C', async () => {
   const terminal = recordIo({ size: { columns: 80, rows: 24 } });
   const type = (keys: string) => {
     const values = askForValues(['A'], terminal.io);
@@ -69,6 +69,6 @@ test('the prompt shows nothing, and understands backspace, Ctrl-U and Ctrl-C', a
 });
 
 test.each(['', '1A', 'A-B', '__proto__', '.grant', 'HOME', 'DEPLOY_APP', 'LD_PRELOAD'])(
-  'no secret is named %j',
+  'a secret cannot be named %j',
   (name) => expect(nameProblem(name)).toBeDefined(),
 );

@@ -8,7 +8,7 @@ function change(action: Change['action'], index: number): Change {
   return { action, record: answerOf(record, 10) };
 }
 
-test('batches stay below the size limit of a message and contain whole groups', () => {
+test('batches stay below the message size limit and contain whole groups', () => {
   const groups = Array.from({ length: 5_000 }, (_, index) => [
     change('delete', index),
     change('add', index),
@@ -24,7 +24,7 @@ test('batches stay below the size limit of a message and contain whole groups', 
   expect(batchesOf([])).toEqual([]);
 });
 
-test('a deletion names one record, so that others of the same name stay', () => {
+test('a deletion names one record, so that others with the same name are kept', () => {
   const message = updateMessage('cluster.test', [change('delete', 1), change('add', 2)]);
 
   expect(decode(message)).toMatchObject({

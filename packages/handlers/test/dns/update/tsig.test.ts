@@ -9,7 +9,7 @@ const key = {
   secret: Buffer.from('secretsecretsecretsecret'),
 } as const;
 
-/** What BIND 9.18 accepted and answered. */
+/** A request that BIND 9.18 accepted, and its response. */
 const accepted = {
   nowMs: 1_797_613_523_000,
   signature:
@@ -18,7 +18,7 @@ const accepted = {
     '00078400000100000001000107636c757374657204746573740000010001c00c000600010000003c002c096c6f63616c686f7374000a686f73746d6173746572c02a000000650000003c0000003c00000e100000003c0464646e730000fa00ff00000000003d0b686d61632d7368613235360000006b2567d3012c0020c0f59e8e6be209e26a4d088893b2f4ddc0d131df5e0a4635c3724c28f14db1f0000700000000',
   report: { error: 0, serverTime: undefined, isSigned: true },
 };
-/** The same an hour earlier, which BIND answered with BADTIME. */
+/** The same request dated an hour earlier, which BIND rejected with BADTIME. */
 const tooEarly = {
   nowMs: 1_797_609_923_000,
   signature:
@@ -34,7 +34,7 @@ function request(nowMs: number) {
   return { message, ...sign(message, key, nowMs) };
 }
 
-test.each([accepted, tooEarly])('signs and checks as BIND does', (exchange) => {
+test.each([accepted, tooEarly])('signs and verifies as BIND does', (exchange) => {
   const { message, bytes, mac } = request(exchange.nowMs);
 
   expect(bytes.subarray(message.length).toString('hex')).toBe(exchange.signature);
@@ -43,7 +43,7 @@ test.each([accepted, tooEarly])('signs and checks as BIND does', (exchange) => {
   );
 });
 
-test('a response that was changed on its way is never accepted', () => {
+test('a response that was altered in transit is never accepted', () => {
   const response = Buffer.from(accepted.response, 'hex');
   const { mac } = request(accepted.nowMs);
   const signatureAt = response.indexOf('ddns') - 1;

@@ -6,7 +6,7 @@ type Status = 'alive' | 'left' | 'failed';
 
 const options = { select: { role: 'web' }, port: 80, weight: 'weight', max_loss: 0.5 };
 
-/** Members web-1, web-2, … with these states, each with an address of its own. */
+/** Members web-1, web-2, … with these states, each with its own address. */
 function members(...states: readonly Status[]) {
   return states.map((status, index) =>
     testMember({
@@ -43,7 +43,7 @@ test('contains the members that can serve, sorted by name', () => {
   expect(pool.problems).toEqual([]);
 });
 
-test('leaves out members with invalid tags or the address of another one, and says so', () => {
+test('omits and reports members with invalid tags or a duplicate address', () => {
   const table = new BackEndTable({ ...options, port: 'http' });
   const member = (name: string, host: string, tags: Record<string, string>) =>
     testMember({ name, address: host, tags: { role: 'web', ...tags } });
@@ -136,7 +136,7 @@ test('members that failed long ago do not count', () => {
   expect(names(pool)).toEqual(['web-4']);
 });
 
-test('keeps the last servers when nobody is left', () => {
+test('keeps the last servers when no member is left', () => {
   const table = new BackEndTable(options);
   let pool = table.update([], 0);
   expect(pool.problems).toEqual(['no live member with role=web can serve']);
@@ -151,7 +151,7 @@ test('keeps the last servers when nobody is left', () => {
   ]);
 });
 
-/** Live members web-1, web-2, … with these further tags. */
+/** Live members web-1, web-2, … with these additional tags. */
 function tagged(...tags: readonly Record<string, string>[]) {
   return members(...tags.map(() => 'alive' as const)).map((member, index) => ({
     ...member,

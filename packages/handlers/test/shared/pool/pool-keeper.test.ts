@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { backEndOptions } from '../../../src/shared/pool/back-ends.js';
 import { keepPool, type PoolTarget } from '../../../src/shared/pool/pool-keeper.js';
 
-/** How many servers the target got, at each call. */
+/** The number of servers that the target received in each call. */
 let sizes: number[];
 let failure: string | undefined;
 const target: PoolTarget = {
@@ -35,7 +35,7 @@ const member = (number: number) =>
 const start = (tags = {}) =>
   TestHandler.start(plugin, { options: { select: { role: 'web' }, port: 80 }, tags });
 
-test('changes are applied together, but not later than after three seconds', async () => {
+test('changes are debounced, for at most three seconds', async () => {
   const handler = await start();
 
   for (let number = 1; number <= 20; number += 1) {
@@ -48,7 +48,7 @@ test('changes are applied together, but not later than after three seconds', asy
   await handler.stop();
 });
 
-test('select has the rules of -to', async () => {
+test('select follows the same rules as -to', async () => {
   const options = (name: string) => ({ options: { select: { role: 'web', name }, port: 80 } });
   await expect(TestHandler.start(plugin, options('web-('))).rejects.toThrow(
     'select: invalid pattern name=web-(',
@@ -75,7 +75,7 @@ test('an agent that knows only itself waits until it has joined the cluster', as
   await handler.stop();
 });
 
-test('a failure is tried again at intervals, until the plugin stops', async () => {
+test('a failure is retried periodically until the plugin stops', async () => {
   failure = 'no connection';
   const handler = await start();
   await handler.join(member(1));
@@ -92,7 +92,7 @@ test('a failure is tried again at intervals, until the plugin stops', async () =
   expect(sizes).toHaveLength(4);
 });
 
-test('a drain does not wait for other changes to pause', async () => {
+test('a drain bypasses the debounce', async () => {
   const handler = await start();
   await handler.join(member(1), member(2));
   await vi.advanceTimersByTimeAsync(300);

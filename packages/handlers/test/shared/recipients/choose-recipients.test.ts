@@ -52,7 +52,7 @@ test('a confirmation holds for one path, one selection of nodes and one cluster'
   await expect(choose({}, { 'trust-domain': 'test' })).rejects.toThrow('nothing was sent');
 });
 
-test('the agent cannot choose between the clusters of the user', async () => {
+test("the agent cannot choose between the user's clusters", async () => {
   await addRecipients(recipients, [{ ...db, cluster: 'test' }]);
   await expect(choose({ cluster: 'test' })).rejects.toThrow('-trust-domain');
 });
@@ -72,7 +72,7 @@ test.each(['y', 'n'])('shows a new recipient, and follows the answer %s', async 
   if (answer === 'y') expect((await chosen).added).toMatchObject([{ key: 'age1new' }]);
   else await expect(chosen).rejects.toThrow('nothing was sent');
   expect(terminal.stderr()).toContain('age1new  db-2\\x1b[2K\\u0020x');
-  expect(terminal.stderr()).toContain('db-1 did not answer');
+  expect(terminal.stderr()).toContain('db-1 did not respond');
 });
 
 test('a second key cannot hide behind the name of a new node', async () => {
@@ -82,7 +82,7 @@ test('a second key cannot hide behind the name of a new node', async () => {
   await expect(chosen).rejects.toThrow('two keys for one node');
 });
 
-test('a wrong path of the known hosts does not turn their check off', async () => {
+test('a wrong known hosts path does not disable the check', async () => {
   const flags = { 'new-recipients': 'accept', 'known-hosts': '/none' } as const;
   await expect(choose({ node: 'db-2' }, flags)).rejects.toThrow('cannot read the known hosts');
 });

@@ -9,11 +9,11 @@ import { TestKey } from '../../../../signing/test/keys.js';
 import { chooseRecipients } from '../../../src/shared/recipients/choose-recipients.js';
 import { checkHost } from '../../../src/shared/recipients/known-hosts.js';
 
-const folder = mkdtempSync(join(tmpdir(), 'tserf-hosts-'));
-afterAll(() => rmSync(folder, { recursive: true }));
+const dir = mkdtempSync(join(tmpdir(), 'tserf-hosts-'));
+afterAll(() => rmSync(dir, { recursive: true }));
 
 function hostKey(machine: string, type = 'ed25519'): TestKey {
-  const keys = join(folder, machine, 'etc/ssh');
+  const keys = join(dir, machine, 'etc/ssh');
   mkdirSync(keys, { recursive: true });
   return TestKey.make(keys, `ssh_host_${type}_key`, `-t ${type}`);
 }
@@ -21,19 +21,19 @@ function hostKey(machine: string, type = 'ed25519'): TestKey {
 const db = hostKey('db');
 const dbEcdsa = hostKey('db', 'ecdsa');
 const web = hostKey('web');
-const authority = TestKey.make(folder, 'ca');
-const stranger = TestKey.make(folder, 'stranger');
+const authority = TestKey.make(dir, 'ca');
+const stranger = TestKey.make(dir, 'stranger');
 const claim = { cluster: 'prod', node: 'db-1', key: 'age1db' };
 const signed = (machine: string, changes = {}) =>
-  signAsHost(keyStatement({ ...claim, ...changes }), join(folder, machine));
+  signAsHost(keyStatement({ ...claim, ...changes }), join(dir, machine));
 const proof = await signed('db');
 
 // ssh does not look for its files in $HOME.
-const config = join(folder, 'config');
-const file = join(folder, 'known_hosts');
+const config = join(dir, 'config');
+const file = join(dir, 'known_hosts');
 const ssh = `#!/bin/sh\nPATH=\${PATH#*:} exec ssh -F ${config} "$@"`;
-writeFileSync(join(folder, 'ssh'), ssh, { mode: 0o755 });
-const env = { PATH: `${folder}:${process.env['PATH']}` };
+writeFileSync(join(dir, 'ssh'), ssh, { mode: 0o755 });
+const env = { PATH: `${dir}:${process.env['PATH']}` };
 const configure = (text: string) => writeFileSync(config, `UserKnownHostsFile ${file}\n${text}`);
 const know = (...lines: readonly string[]) => writeFileSync(file, `${lines.join('\n')}\n`);
 const check = async (parts: readonly string[], changes = {}) =>
@@ -60,13 +60,13 @@ test('a host is looked up as ssh does it', async () => {
   expect(await check(proof)).toBe(false);
 });
 
-test('a signature of another machine, or for another node, cluster or key, is false', async () => {
+test('a signature from another machine, or for another node, cluster or key, is invalid', async () => {
   expect(await check(await signed('web'))).toBe(false);
   for (const other of [{ node: 'db-2' }, { cluster: 'test' }, { key: 'age1other' }])
     expect(await check(await signed('db', other))).toBe(false);
 });
 
-test('a forged or damaged signature is false', async () => {
+test('a forged or damaged signature is invalid', async () => {
   const [real, own] = [proof, await signed('web')].map(([first = '']) =>
     Buffer.from(first, 'base64'),
   ) as [Buffer, Buffer];
@@ -130,16 +130,16 @@ test('without a host key or without OpenSSH, nothing is proven', async () => {
   expect(await checkHost({ ...claim, proof }, file, { env: { PATH: '/none' } })).toEqual({});
 });
 
-test('a signed key needs a confirmation, and no flag accepts a false signature', async () => {
+test('a signed key still needs confirmation, and no flag accepts an invalid signature', async () => {
   const { io, stderr } = recordIo();
   const choose = (what: 'ask' | 'accept', ...claims: (typeof claim & { proof: string[] })[]) => {
     const flags = {
-      recipients: join(folder, 'recipients'),
+      recipients: join(dir, 'recipients'),
       'new-recipients': what,
       'trust-domain': 'prod',
       'known-hosts': undefined,
     };
-    // The agent names the cluster for which the signature is.
+    // The agent names the cluster that the signature is for.
     const claimed = { cluster: claims[0]?.cluster ?? '', claims };
     const context = { flags, io: { ...io, env }, keyCommand: 'tserf push key' };
     return chooseRecipients(context, { path: '/env', to: {} }, claimed);

@@ -12,7 +12,7 @@ import { pressed } from '../../../src/uptime/top/session.js';
 
 const gibibyte = 2 ** 30;
 
-/** A member's answer: its load, and its used share of memory and disk. */
+/** A member's response, with its load and its memory and disk usage. */
 function figures(load: number, memory: number, disk: number) {
   const usage = (share: number) => ({ used: share * gibibyte, total: gibibyte });
   return { uptime: 90_000, load: [load, 0, 0], cores: 2, memory: usage(memory), disk: usage(disk) };
@@ -72,7 +72,7 @@ test('JSON has the figures, and null for members that do not report them', async
   ]);
 });
 
-test('the question is not logged by the members, except when an agent of Serf sends it', async () => {
+test('members do not log the query, unless a Serf agent sends it', async () => {
   const agent = cluster();
   await invokeCommand(command, [], agent);
   expect(agent.calls.map(([request]) => request)).not.toContain('query');

@@ -1,10 +1,16 @@
 import { Budget, type Entry, type ManifestLimits, manifestMode } from '@tserf/rollout/commands';
 import type { FileContent } from './spool.js';
 
-/** macOS stores the extended attributes of `NAME` as `._NAME`, and the Finder puts those into `__MACOSX`. An app would take them for its own. */
+/**
+ * macOS stores the extended attributes of `NAME` as `._NAME`, and Finder puts them in `__MACOSX`.
+ * An app would mistake them for its own files.
+ */
 const macMetadata = /(^|\/)\._[^/]+$|^__MACOSX(\/|$)/;
 
-/** Collects the entries of an archive, as extracting it would: a later entry replaces an earlier one. */
+/**
+ * Collects the entries of an archive, as extracting it would: a later entry replaces an earlier
+ * one.
+ */
 export class ArchiveEntries {
   readonly #byPath = new Map<string, Entry>();
   readonly #budget: Budget;
@@ -15,7 +21,7 @@ export class ArchiveEntries {
     this.#budget = new Budget(limits);
   }
 
-  /** Call it before reading an entry, so that an archive that expands without bound is refused in time. */
+  /** Call this before reading an entry, so that a decompression bomb is rejected early. */
   reserve(name: string, size: number): void {
     this.#budget.spend(name, size);
   }
@@ -46,7 +52,10 @@ export class ArchiveEntries {
     return [...this.#byPath.values()];
   }
 
-  /** The one directory that contains everything else. If the archive has an entry for `.`, it was made from the release's own directory. */
+  /**
+   * The single top-level directory, if it contains everything else. An archive with an entry for
+   * `.` has none, because it was created from inside the release.
+   */
   get topDir(): string | undefined {
     const [first = ''] = this.#byPath.keys();
     const [top = ''] = first.split('/');
@@ -61,7 +70,7 @@ export class ArchiveEntries {
   }
 }
 
-/** Drops `.` and repeated slashes. A path that escapes stays as it is, for the validator to refuse. */
+/** Drops `.` and repeated slashes. A path that escapes is left for the validator to reject. */
 function pathOf(name: string): string {
   const path = name
     .split('/')

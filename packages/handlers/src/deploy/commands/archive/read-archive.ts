@@ -8,7 +8,7 @@ import { readTar } from './read-tar.js';
 import { readZip } from './read-zip.js';
 import { Spool } from './spool.js';
 
-/** Formats that are recognized only to explain the refusal, by their first bytes in hexadecimal. */
+/** Unsupported formats by magic number, recognized only to give a helpful error. */
 const otherFormats = {
   fd377a585a: 'xz',
   '425a68': 'bzip2',
@@ -18,7 +18,7 @@ const otherFormats = {
 };
 
 export interface ArchiveOptions {
-  /** What errors call the archive. */
+  /** The archive's name in error messages. */
   readonly name: string;
   readonly keepsTopDir: boolean;
   readonly limits: ManifestLimits;
@@ -27,9 +27,11 @@ export interface ArchiveOptions {
 }
 
 /**
- * Reads a `.tar`, `.tar.gz` or `.zip` file, whatever its name. Nothing in it is extracted under its own name.
+ * Reads a `.tar`, `.tar.gz` or `.zip` file, detecting the format from its content. Entry names are
+ * never used as paths on disk.
  *
- * @throws {CommandError} If the archive is damaged, is too large, or has an entry that a release cannot have.
+ * @throws {CommandError} If the archive is damaged, is too large, or contains an entry that is not
+ *   allowed in a release.
  */
 export async function readArchive(
   path: string,
@@ -58,13 +60,13 @@ function inside(dir: string, entries: readonly Entry[]): Entry[] {
     .map((entry) => ({ ...entry, path: entry.path.slice(dir.length + 1) }));
 }
 
-/** The format v7 has no signature, but it has the checksum. */
+/** The v7 format has no magic number, so fall back to the header checksum. */
 function isTarHeader(block: Buffer): boolean {
   if (block.toString('latin1', 257, 262) === 'ustar') return true;
   try {
     return new Header(block).cksumValid;
   } catch {
-    // A field is not a number.
+    // The header has a malformed numeric field.
     return false;
   }
 }
@@ -79,10 +81,10 @@ async function formatOf(path: string): Promise<'zip' | 'gzip' | 'tar'> {
   const [, other] = Object.entries(otherFormats).find(([magic]) => start.startsWith(magic)) ?? [];
   if (other !== undefined)
     throw new Error(`${other} is not supported: extract it, and deploy the directory`);
-  // Servers answer with an HTML page on errors, some of them with status 200.
+  // Servers often return an HTML error page, sometimes with status 200.
   const isPage = buffer.toString('latin1').trimStart().startsWith('<');
-  const what = bytesRead === 0 ? ', but empty' : isPage ? ', but a web page' : '';
+  const what = bytesRead === 0 ? ' (it is empty)' : isPage ? ' (it is a web page)' : '';
   throw new Error(
-    `it is not a .tar, .tar.gz or .zip file${what || ' (to deploy a single file, put it into a directory)'}`,
+    `it is not a .tar, .tar.gz or .zip file${what || ' (to deploy a single file, put it in a directory)'}`,
   );
 }

@@ -10,17 +10,17 @@ import type { ArchiveEntries } from './archive-entries.js';
 import { SparseFile } from './sparse-file.js';
 import type { Spool } from './spool.js';
 
-/** The parser can decompress too, but in pieces of 16 KiB, which is slower. */
+/** The parser can decompress by itself, but only in 16 KiB pieces, which is slower. */
 const blockBytes = 512 * 1_024;
 
-/** Where the readers of archives put what they find. */
+/** Receives the output of the archive readers. */
 export interface ArchiveOutput {
   readonly entries: ArchiveEntries;
   readonly spool: Spool;
   onProgress(fraction: number): void;
 }
 
-/** @throws {Error} If the archive is damaged or truncated, or has a special file. */
+/** @throws {Error} If the archive is damaged or truncated, or contains a special file. */
 export async function readTar(
   path: string,
   { isGzip, ...output }: ArchiveOutput & { readonly isGzip: boolean },
@@ -32,7 +32,7 @@ export async function readTar(
   /** The extended header of the next entry. */
   let header = '';
   let isFirst = true;
-  let isOver = false;
+  let hasEndMarker = false;
   const damaged = (reason: string) =>
     new Error(`the archive is damaged${last === undefined ? '' : ` at ${last}`} (${reason})`);
   const onEntry = (entry: ReadEntry) => {
@@ -50,13 +50,14 @@ export async function readTar(
     throw damaged(message);
   });
   parser.on('eof', () => {
-    isOver = true;
+    hasEndMarker = true;
   });
   const parse = (block: Buffer) => {
     output.onProgress(file.bytesRead / size);
-    // The parser would decompress it once more, and keep all bytes after the end in memory.
+    // The parser would decompress a nested gzip stream, and would buffer everything after the end
+    // marker.
     if (isFirst && block[0] === 0x1f) throw damaged('it is compressed twice');
-    if (!isOver) parser.write(block);
+    if (!hasEndMarker) parser.write(block);
     isFirst = false;
   };
   const sink = new Writable({
@@ -74,8 +75,8 @@ export async function readTar(
     throw errorCode(error)?.startsWith('Z_') ? damaged(errorText(error)) : error;
   });
   parser.end();
-  // An archive that was cut between two entries is valid up to there.
-  if (!isOver) throw damaged('it ends too early');
+  // An archive truncated between two entries parses without errors, so require the end marker.
+  if (!hasEndMarker) throw damaged('it is truncated');
 }
 
 function readEntry(entry: ReadEntry, { entries, spool }: ArchiveOutput): void {
@@ -92,7 +93,10 @@ function readEntry(entry: ReadEntry, { entries, spool }: ArchiveOutput): void {
   entry.resume();
 }
 
-/** The parser drops these fields of a pax header, and would return the packed form of a sparse file as its content. */
+/**
+ * The parser drops these fields of a pax header, and would return the packed form of a sparse file
+ * as its content.
+ */
 function sparseFields(header: string): ReadonlyMap<string | undefined, string | undefined> {
   const fields = header.matchAll(/^\d+ GNU\.sparse\.(\w+)=(.*)$/gm);
   return new Map([...fields].map(([, key, value]) => [key, value]));

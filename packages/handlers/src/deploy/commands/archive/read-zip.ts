@@ -12,16 +12,18 @@ import {
 import type { ArchiveOutput } from './read-tar.js';
 import { ZipReader } from './zip-reader.js';
 
-/** The systems whose archives have Unix modes: Unix and OS X (APPNOTE.TXT, section 4.4.2.2). */
+/**
+ * The host systems whose entries carry Unix modes: Unix and OS X (APPNOTE.TXT, section 4.4.2.2).
+ */
 const unixSystems = [3, 19];
 
 /** The first bytes of each entry in the central directory (APPNOTE.TXT, section 4.3.12). */
 const listEntrySignature = '504b0102';
 
-/** Longer than any target that a manifest accepts. */
+/** Longer than any link target that a manifest accepts. */
 const linkLimitBytes = 4_096;
 
-/** @throws {Error} If the archive is damaged or encrypted, or has a special file. */
+/** @throws {Error} If the archive is damaged or encrypted, or contains a special file. */
 export async function readZip(path: string, output: ArchiveOutput): Promise<void> {
   const file = await open(path);
   try {
@@ -40,9 +42,10 @@ async function readEntries(reader: ZipReader, sizeBytes: number, output: Archive
     await readEntry(zip, entry, output);
     output.onProgress(zip.entriesRead / zip.entryCount);
   }
-  // The count of the entries has no checksum, and without zip64 it overflows at 65,536. Files would be left out silently.
+  // The entry count has no checksum and, without zip64, overflows at 65,536, which would silently
+  // drop files.
   if (reader.bytesAt(Number(zip.readEntryCursor), 4).toString('hex') === listEntrySignature)
-    throw damaged('it has more entries than it says');
+    throw damaged('it has more entries than it declares');
 }
 
 async function* entriesOf(zip: ZipFile): AsyncGenerator<Entry> {
@@ -53,12 +56,14 @@ async function* entriesOf(zip: ZipFile): AsyncGenerator<Entry> {
   }
 }
 
-/** The list of entries has no checksum, but each name is also in front of the content. */
+/**
+ * The central directory has no checksum, so compare each name with its copy in the local header.
+ */
 async function checkName(zip: ZipFile, entry: Entry, name: string): Promise<void> {
   const { fileName } = await zip.readLocalFileHeaderPromise(entry).catch((error) => {
     throw damaged(error, name);
   });
-  if (!fileName.equals(entry.fileNameRaw)) throw damaged('it has two names', name);
+  if (!fileName.equals(entry.fileNameRaw)) throw damaged('its headers disagree on the name', name);
 }
 
 async function readEntry(zip: ZipFile, entry: Entry, { entries, spool }: ArchiveOutput) {
@@ -81,7 +86,7 @@ async function readEntry(zip: ZipFile, entry: Entry, { entries, spool }: Archive
   if (type !== 0 && type !== constants.S_IFREG)
     throw new Error(`${name} is not a file, directory or link`);
   for await (const part of contentOf(zip, entry, name)) spool.write(part);
-  // Python's `writestr` sets the mode 600 without a type, which is no choice of the author.
+  // Python's `writestr` defaults to mode 600 with no file type, which the author did not intend.
   entries.addFile(name, type === 0 ? mode | 0o644 : mode, spool.endFile());
 }
 
@@ -98,7 +103,10 @@ async function* contentOf(zip: ZipFile, entry: Entry, name: string): AsyncGenera
   if (checksum !== entry.crc32) throw damaged('wrong checksum', name);
 }
 
-/** macOS and Info-ZIP write UTF-8 without setting the flag for it. Windows PowerShell writes backslashes. */
+/**
+ * macOS and Info-ZIP write UTF-8 without setting the flag for it. Windows PowerShell writes
+ * backslashes.
+ */
 function nameOf({ fileNameRaw, generalPurposeBitFlag, extraFields }: Entry): string {
   const utf8Flag = isUtf8(fileNameRaw) ? 0x800 : 0;
   return getFileNameLowLevel(generalPurposeBitFlag | utf8Flag, fileNameRaw, extraFields, false);

@@ -1,20 +1,20 @@
 const blockBytes = 512;
 
-/** Maximum size of the list of a file's regions. */
+/** Maximum size of a sparse file's region map. */
 const mapLimitBytes = 16 * 1_024 ** 2;
 
 const zeros = Buffer.alloc(64 * 1_024);
 
 /**
- * Expands a file with holes from a pax archive, as the tar of macOS writes it by default. The entry starts with decimal numbers on lines of
- * their own: the count of the regions with data, then the offset and the size of each. Their data follows from the next block on. See the
- * manual of GNU tar, "PAX Format, Version 1.0".
+ * Expands a sparse file from a pax archive, which macOS tar writes by default. The entry starts
+ * with decimal numbers, one per line: the number of data regions, then the offset and size of each.
+ * The data starts at the next block boundary. See "PAX Format, Version 1.0" in the GNU tar manual.
  */
 export class SparseFile {
   readonly #name: string;
   readonly #sizeBytes: number;
   readonly #output: (bytes: Uint8Array) => void;
-  /** The numbers that have been read, and the digits of the next one. */
+  /** The numbers parsed so far, and the digits of the next one. */
   readonly #map: number[] = [];
   #digits = '';
   #mapBytes = 0;
@@ -24,14 +24,14 @@ export class SparseFile {
   #position = 0;
   #regionEnd = 0;
 
-  /** @param sizeBytes With the holes. */
+  /** @param sizeBytes The expanded size, including holes. */
   constructor(name: string, sizeBytes: number, output: (bytes: Uint8Array) => void) {
     this.#name = name;
     this.#sizeBytes = sizeBytes;
     this.#output = output;
   }
 
-  /** @throws {Error} If the data does not match the list of regions. */
+  /** @throws {Error} If the data does not match the region map. */
   write(bytes: Uint8Array): void {
     let at = 0;
     for (; at < bytes.length && !this.#hasMap; at += 1) this.#readMap(bytes[at] ?? 0);
@@ -91,6 +91,6 @@ export class SparseFile {
   }
 
   #damaged(): Error {
-    return new Error(`the archive is damaged at ${this.#name} (invalid list of holes)`);
+    return new Error(`the archive is damaged at ${this.#name} (invalid sparse file map)`);
   }
 }

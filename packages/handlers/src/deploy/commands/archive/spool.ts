@@ -5,10 +5,13 @@ import { join } from 'node:path';
 import { systemErrorText } from '@tserf/agent/plugin';
 import { type ChunkSource, chunkBytes, type FileEntry, sha256Of } from '@tserf/rollout/commands';
 
-/** The size and the hashes of a file. */
+/** A file's size and chunk hashes. */
 export type FileContent = Pick<FileEntry, 'size' | 'sha256'>;
 
-/** Keeps the chunks of an archive in one temporary file, because the agent asks for them only when all have been hashed. */
+/**
+ * Spools an archive's chunks to a temporary file, because the agent requests them only after all
+ * have been hashed.
+ */
 export class Spool implements ChunkSource {
   readonly #file: number;
   readonly #locations = new Map<string, { readonly offset: number; readonly size: number }>();
@@ -17,10 +20,10 @@ export class Spool implements ChunkSource {
   #filled = 0;
   #content = { size: 0, sha256: [] as string[] };
 
-  /** The file has no name, so it is gone however the process exits. */
+  /** The file is unlinked right away, so it disappears however the process exits. */
   constructor() {
     const path = join(tmpdir(), `tserf-${randomUUID()}`);
-    this.#file = writing(() => openSync(path, 'wx+', 0o600));
+    this.#file = explainWriteError(() => openSync(path, 'wx+', 0o600));
     rmSync(path);
   }
 
@@ -35,7 +38,7 @@ export class Spool implements ChunkSource {
     }
   }
 
-  /** Completes the current file, and begins the next. */
+  /** Finishes the current file and starts the next. */
   endFile(): FileContent {
     if (this.#filled > 0) this.#flush();
     const content = this.#content;
@@ -60,18 +63,18 @@ export class Spool implements ChunkSource {
     this.#content.size += chunk.length;
     this.#content.sha256.push(hash);
     if (this.#locations.has(hash)) return;
-    writing(() => writeFileSync(this.#file, chunk));
+    explainWriteError(() => writeFileSync(this.#file, chunk));
     this.#locations.set(hash, { offset: this.#sizeBytes, size: chunk.length });
     this.#sizeBytes += chunk.length;
   }
 }
 
-function writing<Result>(write: () => Result): Result {
+function explainWriteError<Result>(write: () => Result): Result {
   try {
     return write();
   } catch (error) {
     throw new Error(
-      `cannot write to ${tmpdir()}: ${systemErrorText(error)} (TMPDIR names another directory)`,
+      `cannot write to ${tmpdir()}: ${systemErrorText(error)} (set TMPDIR to use another directory)`,
     );
   }
 }

@@ -5,7 +5,10 @@ import { RandomAccessReader } from 'yauzl';
 
 const blockBytes = 256 * 1_024;
 
-/** Gives yauzl access to a file. With its own reader, a damaged 64-bit offset causes an exception that no caller can catch. */
+/**
+ * A random-access reader for yauzl. With yauzl's own reader, a corrupt 64-bit offset throws an
+ * uncatchable exception.
+ */
 export class ZipReader extends RandomAccessReader {
   readonly #file: FileHandle;
 
@@ -32,7 +35,7 @@ export class ZipReader extends RandomAccessReader {
     return Readable.from(this.#blocks(start, end), { objectMode: false });
   }
 
-  /** Fewer bytes if the file ends before. */
+  /** Returns fewer bytes at the end of the file. */
   bytesAt(position: number, length: number): Buffer {
     const buffer = Buffer.allocUnsafe(length);
     return buffer.subarray(0, readSync(this.#file.fd, buffer, 0, length, position));

@@ -11,8 +11,8 @@ import { changeFlags, openRestart, Transaction } from './transaction.js';
 export const setCommand = defineAgentCommand({
   usage: 'secret set [options] app [name ...]',
   description: [
-    'Sets environment variables of an app, encrypted for its nodes, whose keys you confirm once. It asks for each value, or reads one from standard input, without the final line break. A value is never an argument.',
-    'When the nodes have stored the values, the app is restarted once, a batch at a time. If that fails, the previous values are restored. An app without a release gets the secrets with its first one.',
+    'Sets environment variables of an app, encrypted for its nodes, whose keys you confirm once. It prompts for each value, or reads one from standard input and strips the trailing newline. Values are never passed as arguments.',
+    'When the nodes have stored the values, the app is restarted once, in batches. If that fails, the previous values are restored. An app without a release gets the secrets with its first one.',
   ],
   flags: {
     'env-file': text(
@@ -23,14 +23,14 @@ export const setCommand = defineAgentCommand({
     ...changeFlags,
   },
   examples: [
-    ['tserf secret set notes DATABASE_URL', 'Ask for a value, and restart the app with it.'],
+    ['tserf secret set notes DATABASE_URL', 'Prompt for a value, and restart the app with it.'],
     ['tserf secret set notes -env-file=production.env', 'Set several secrets with one restart.'],
   ],
   failure: 'Error setting the secret',
   check({ args: [, ...names], flags, io }) {
     const problem = namesProblem(names) ?? restartProblem(flags);
     if (problem !== undefined || flags['env-file'] !== undefined) return problem;
-    if (names.length === 0) return 'missing argument: name (or give -env-file)';
+    if (names.length === 0) return 'missing argument: name (or use -env-file)';
     if (names.length === 1 || io.onKey !== undefined) return undefined;
     return 'standard input holds one value: for several, use -env-file';
   },
@@ -44,7 +44,7 @@ export const setCommand = defineAgentCommand({
 
     const before = await askOverview(client, app);
     if (new Set([...names, ...before.secrets.map(({ name }) => name)]).size > secretsLimit)
-      throw new CommandError(`an app may have ${secretsLimit} secrets at most`);
+      throw new CommandError(`an app can have at most ${secretsLimit} secrets`);
     const writers = await openWriters(session, names);
     const restarter = await openRestart(session, before);
     const { recipients } = await confirmRecipients(context, client, app);
@@ -63,7 +63,7 @@ export const setCommand = defineAgentCommand({
 export const unsetCommand = defineAgentCommand({
   usage: 'secret unset [options] app name ...',
   description:
-    'Restarts an app once without these secrets, and deletes them from its nodes. If the restart fails, they are restored. Nodes that are away delete them when they return.',
+    'Restarts an app once without these secrets, and deletes them from its nodes. If the restart fails, they are restored. Offline nodes delete them when they return.',
   flags: changeFlags,
   examples: [['tserf secret unset notes OLD_TOKEN', 'Remove a secret.']],
   failure: 'Error unsetting the secret',
@@ -84,12 +84,12 @@ export const unsetCommand = defineAgentCommand({
 
 function namesProblem(names: readonly string[]): string | undefined {
   if (names.some((name) => name.includes('=')))
-    return 'a value must not be an argument, because other users and the shell history can see it: give only the name';
+    return 'a value must not be an argument, because other users and the shell history can see it: pass only the name';
   if (new Set(names).size < names.length) return 'a name is given twice';
   return names.map(nameProblem).find((problem) => problem !== undefined);
 }
 
-/** One at a time, because finding a key may ask for its passphrase. */
+/** Opens the writers sequentially, because finding a key may prompt for its passphrase. */
 async function openWriters(session: Session, names: readonly string[]): Promise<SecretWriter[]> {
   const writers: SecretWriter[] = [];
   for (const name of names) writers.push(await SecretWriter.open(session, name));

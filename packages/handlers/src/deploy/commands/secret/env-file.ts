@@ -9,10 +9,11 @@ const assignment =
 const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
 
 /**
- * Parses lines of `NAME=value`. Quoted values may span lines, and double quotes allow escapes. Nothing is expanded. The usual parsers skip
- * lines that they cannot read, and cut `a#b` short, which would silently store a wrong password.
+ * Parses `NAME=value` lines. Quoted values may span lines, and double quotes allow escapes. Nothing
+ * is expanded. Common dotenv parsers skip malformed lines and truncate `a#b`, which would silently
+ * store the wrong password.
  *
- * @throws {CommandError} With the number of the line, and never its text.
+ * @throws {CommandError} The message gives the line number, but never the line's content.
  */
 export function parseEnvFile(content: string, file: string): Map<string, string> {
   const text = content.replace(/^\ufeff/, '').replaceAll('\r\n', '\n');

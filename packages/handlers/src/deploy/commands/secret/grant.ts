@@ -15,14 +15,14 @@ import { confirmRecipients } from './recipients.js';
 import { SecretWriter, type Session } from './secret-writer.js';
 
 /** How long the new nodes may take to fetch the secrets. */
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 
 const pollMs = 500;
 
 export const grantCommand = defineAgentCommand({
   usage: 'secret grant [options] app',
   description: [
-    'Gives the secrets of an app to its new nodes, after you have confirmed their keys. They get the values from nodes that have them, so you need not know them, and no other node restarts. A new node then installs the app by itself.',
+    'Shares the secrets of an app with its new nodes, after you confirm their keys. They fetch the values from other nodes, so you do not need to know them, and no other node restarts. A new node then installs the app automatically.',
     'Exits with 0 when all live nodes of the app have all its secrets. For an app without secrets, it only confirms the keys.',
   ],
   flags: { ...recipientsFlags, ...signerFlags },
@@ -51,7 +51,7 @@ export const grantCommand = defineAgentCommand({
   },
 });
 
-/** For each node that lacks a secret, the first reason. */
+/** Maps each node that is missing a secret to the first reason. */
 function lackingNodes({ secrets }: Overview): Map<string, string> {
   const reasons = new Map<string, string>();
   for (const { name, version, missingOn } of secrets)
@@ -63,7 +63,7 @@ function lackingNodes({ secrets }: Overview): Map<string, string> {
 function checkGrant({ secrets }: Overview, nodeCount: number): void {
   if (nodeCount > grantLimit)
     throw new CommandError(
-      `a grant covers ${grantLimit} nodes at most: add them in smaller groups, or set the secrets again`,
+      `a grant covers at most ${grantLimit} nodes: add them in smaller groups, or set the secrets again`,
     );
   // A grant covers only what was signed before it.
   const later = secrets.find(({ atMs }) => atMs >= Date.now());
@@ -74,7 +74,7 @@ function checkGrant({ secrets }: Overview, nodeCount: number): void {
 }
 
 async function awaitSecrets({ client, app }: Session, nodes: readonly string[]): Promise<Overview> {
-  const untilMs = performance.now() + patienceMs;
+  const untilMs = performance.now() + timeoutMs;
   for (; ; await pause(pollMs)) {
     const overview = await askOverview(client, app);
     const lacking = lackingNodes(overview);
@@ -91,7 +91,7 @@ function resultOf(
 ): Result {
   const lacking = lackingNodes(overview);
   for (const node of nodes)
-    if (!overview.nodes.includes(node)) lacking.set(node, 'it does not answer');
+    if (!overview.nodes.includes(node)) lacking.set(node, 'it does not respond');
   const granted = nodes.filter((node) => !lacking.has(node));
   const leftOut = [...lacking].flatMap(([node, reason]) => (isLive(node) ? { node, reason } : []));
   const lines = leftOut.map(({ node, reason }) => `Not on ${node}: ${reason}`);
@@ -99,7 +99,7 @@ function resultOf(
   const idle =
     overview.secrets.length === 0
       ? `${app} has no secrets yet; its nodes are confirmed`
-      : `All live nodes have the secrets of ${app} already`;
+      : `All live nodes already have the secrets of ${app}`;
   const ok = leftOut.length === 0;
   return {
     text: lines.map(showValue).join('\n') || showValue(idle),

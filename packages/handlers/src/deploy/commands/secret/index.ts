@@ -7,22 +7,22 @@ import { listCommand } from './list.js';
 export const command = defineCommandGroup({
   name: 'secret',
   description:
-    'Manages the secrets of an app: environment variables that only its confirmed nodes can decrypt. The agents need the plugin deploy.',
+    'Manages the secrets of an app: environment variables that only its confirmed nodes can decrypt. The agents must run the deploy plugin.',
   commands: commandTable({
     set: ['Sets secrets, and restarts the app once', async () => setCommand],
-    list: ['Shows the names of the secrets, and who has set them', async () => listCommand],
+    list: ['Shows the names of the secrets, and who set them', async () => listCommand],
     unset: ['Deletes secrets, and restarts the app once', async () => unsetCommand],
-    grant: ['Gives the secrets to new nodes', async () => grantCommand],
-    key: ["Shows this node's key for secrets", async () => keyCommand],
+    grant: ['Shares the secrets with new nodes', async () => grantCommand],
+    key: ["Shows this node's public key for secrets", async () => keyCommand],
   }),
 });
 
 const keyCommand = defineAgentCommand({
   usage: 'secret key [options]',
   description:
-    'Prints the public key with which this agent receives secrets. Run it on the node itself, and compare the key with the one that "tserf secret set" or "tserf secret grant" shows.',
-  examples: [['tserf secret key', 'Show the key of this node.']],
-  failure: 'Error asking for the key',
+    'Prints the public key that secrets for this agent are encrypted with. Run it on the node itself, and compare the key with the one that "tserf secret set" or "tserf secret grant" shows.',
+  examples: [['tserf secret key', "Show this node's key."]],
+  failure: 'Error retrieving the key',
   async run(_, client) {
     const key = await client.call(secretsProtocol.requests.secretKey, {});
     return { text: showValue(key), json: { key } };

@@ -12,7 +12,7 @@ import { askOverview, type SecretState } from './overview.js';
 export const listCommand = defineAgentCommand({
   usage: 'secret list [options] app',
   description:
-    'Shows the names of the secrets of an app, who has set them and when, and which nodes lack one. It never shows a value. Exits with 1 if a node lacks a secret.',
+    'Lists the secrets of an app by name, with who set them and when, and which nodes lack one. It never shows a value. Exits with 1 if a node lacks a secret.',
   examples: [['tserf secret list notes', 'Show the secrets of an app.']],
   failure: 'Error listing the secrets',
   async run({ args: [app = ''] }, client) {

@@ -5,20 +5,20 @@ import { kind } from '../../protocol.js';
 import { resourceOf } from '../../secrets/names.js';
 import { type SecretSummary, secretsProtocol } from '../../secrets/protocol.js';
 
-/** A secret, and where it is. */
+/** A secret and its distribution across nodes. */
 export interface SecretState extends SecretSummary {
   /** The nodes of the app that lack this version. */
   readonly missingOn: readonly { readonly node: string; readonly reason: string }[];
   readonly warning: string | undefined;
 }
 
-/** What the cluster says about the secrets of an app. */
+/** The cluster's view of an app's secrets. */
 export interface Overview {
   /** The nodes that have the app in their configuration. */
   readonly nodes: readonly string[];
   /** Whether any of them has a release. */
   readonly isReleased: boolean;
-  /** By name. Those whose `unset` was interrupted have the version `unset`. */
+  /** Sorted by name. A secret whose `unset` was interrupted has the version `unset`. */
   readonly secrets: readonly SecretState[];
 }
 

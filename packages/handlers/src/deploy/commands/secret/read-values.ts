@@ -5,7 +5,7 @@ import { CommandError, type Io } from '@tserf/command';
 import { totalLimitBytes, valueProblem } from '../../secrets/names.js';
 import { parseEnvFile } from './env-file.js';
 
-/** An endless pipe must not fill the memory. */
+/** Keeps an endless pipe from exhausting memory. */
 const inputLimitBytes = 2 * totalLimitBytes;
 
 /** The values of secrets, by name. */
@@ -26,13 +26,14 @@ export async function readEnvFile(file: string, names: readonly string[], io: Io
   for (const name of names.length > 0 ? names : all.keys()) {
     const value = all.get(name);
     if (value === undefined) throw new CommandError(`${source} does not set ${name}`);
-    values.set(name, checked(name, Buffer.from(value)));
+    values.set(name, checkValue(name, Buffer.from(value)));
   }
   return values;
 }
 
 /**
- * Asks for each value without showing it. Without a terminal, standard input is the value of the only name.
+ * Prompts for each value without echoing it. Without a terminal, reads the single value from
+ * standard input.
  *
  * @throws {CommandError}
  */
@@ -42,18 +43,18 @@ export async function askForValues(names: readonly string[], io: Io): Promise<Va
     const value = io.onKey ? await prompt(name, io.onKey, io) : await readInput(io);
     // In a script, this usually means that a variable was not set.
     if (value.length === 0) throw new CommandError(`the value of ${name} is empty`);
-    values.set(name, checked(name, value));
+    values.set(name, checkValue(name, value));
   }
   return values;
 }
 
-function checked(name: string, value: Uint8Array): Uint8Array {
+function checkValue(name: string, value: Uint8Array): Uint8Array {
   const problem = valueProblem(name, value);
   if (problem !== undefined) throw new CommandError(problem);
   return value;
 }
 
-/** Without the line break that `echo` and editors add. */
+/** Strips the trailing newline that `echo` and editors add. */
 async function readInput({ input }: Io): Promise<Uint8Array> {
   const bytes = await readAll(input, 'standard input');
   return Buffer.from(bytes.toString('latin1').replace(/\r?\n$/, ''), 'latin1');
@@ -69,7 +70,7 @@ async function prompt(name: string, onKey: NonNullable<Io['onKey']>, io: Io): Pr
       if (isEnd(key)) resolve();
     });
   });
-  // Only now is the echo off.
+  // Prompt only after echo has been turned off.
   io.stderr.write(`Value of ${name} (hidden): `);
   await ended;
   stop();

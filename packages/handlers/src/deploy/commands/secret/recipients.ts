@@ -15,9 +15,9 @@ import { resourceOf } from '../../secrets/names.js';
 import { secretsProtocol } from '../../secrets/protocol.js';
 
 /**
- * Has the user confirm the new nodes of an app, once for all its secrets, and saves them.
+ * Asks the user to confirm an app's new nodes, once for all its secrets, and saves them.
  *
- * @returns All confirmed nodes, and what the live nodes claim.
+ * @returns All confirmed nodes, and the keys that the live nodes claim.
  * @throws {CommandError}
  */
 export async function confirmRecipients(

@@ -30,10 +30,13 @@ export interface Session<Flags extends FlagTable = Record<never, never>> {
   readonly app: string;
 }
 
-/** Storing interrupts nothing, so all nodes do it at once. */
+/** Storing a secret causes no downtime, so all nodes do it in one batch. */
 const pace = { plan: { canary: 0, batch: '100%', maxFailures: 0 }, waits: true };
 
-/** Changes one secret, or the grant, of an app on all its nodes. It restarts nothing. Each change throws a `CommandError` if it fails. */
+/**
+ * Changes one of an app's secrets, or its grant, on all its nodes without restarting anything. Each
+ * method throws a `CommandError` on failure.
+ */
 export class SecretWriter {
   readonly name: string;
   readonly #resource: string;
@@ -52,7 +55,7 @@ export class SecretWriter {
       checksRole: true,
     });
     if (submitter.signedAction !== secretAction)
-      throw new CommandError('secrets need signed commands (see "tserf init")');
+      throw new CommandError('secrets require signed commands (see "tserf init")');
     return new SecretWriter(session, name, submitter);
   }
 
@@ -70,7 +73,7 @@ export class SecretWriter {
     return this.#update(sha256Of(bytes).slice(0, 8), { files, content: { secretFor: hints } });
   }
 
-  /** The nodes keep what they need for `restore`, until `forget`. */
+  /** Nodes keep the data needed for `restore` until `forget` is called. */
   unset(): Promise<Progress> {
     return this.#update(unsetVersion, { content: { isUnset: true } });
   }
@@ -85,7 +88,7 @@ export class SecretWriter {
     return this.#finish(await this.#submitter.rollback(version, { ...pace, plan }));
   }
 
-  /** Has the nodes delete all that is left of a secret. */
+  /** Tells the nodes to delete all remaining traces of the secret. */
   forget(): Promise<void> {
     return this.#submitter.forget();
   }

@@ -24,7 +24,7 @@ import { unsetVersion } from '../../secrets/names.js';
 import type { Overview } from './overview.js';
 import type { SecretWriter, Session } from './secret-writer.js';
 
-// All nodes of an app have the same secrets.
+// There is no -to flag, because all nodes of an app have the same secrets.
 const { to: _to, ...paceFlags } = restartFlags;
 
 /** The flags of `set` and `unset`. */
@@ -35,25 +35,26 @@ export const changeFlags = {
 
 type ChangeSession = Session<typeof changeFlags>;
 
-/** Sets a secret, or without a value unsets it. */
+/** Sets a secret, or unsets it if there is no value. */
 export interface Change {
   readonly writer: SecretWriter;
   readonly value?: { readonly bytes: Uint8Array; readonly keys: readonly string[] };
 }
 
-/** How a command has ended, apart from the nodes that it has left out. */
-interface Ending {
+/** The outcome of a command, not counting the nodes that it left out. */
+interface Outcome {
   readonly lines: readonly string[];
   readonly ok: boolean;
   readonly restart?: Result | undefined;
   /** Whether the previous values are the desired state again. */
   readonly isRestored?: boolean;
-  /** What has failed, other than the restart. */
+  /** Failures other than the restart itself. */
   readonly errors?: readonly string[];
 }
 
 /**
- * Finds the key for the restart, so that a missing role stops the command before it changes anything.
+ * Finds the key for the restart, so that a missing role stops the command before it changes
+ * anything.
  *
  * @returns Undefined if there will be no restart.
  */
@@ -69,7 +70,10 @@ export async function openRestart(
   });
 }
 
-/** Stores all changes on the nodes, and then restarts the app once. If either fails, the previous values are restored. */
+/**
+ * Stores all changes on the nodes, and then restarts the app once. If either fails, the previous
+ * values are restored.
+ */
 export class Transaction {
   readonly #session: ChangeSession;
   readonly #before: Overview;
@@ -102,7 +106,7 @@ export class Transaction {
     return { text, json, note: restart?.note, exitCode: isComplete ? 0 : 1 };
   }
 
-  async #apply(changes: readonly Change[]): Promise<Ending> {
+  async #apply(changes: readonly Change[]): Promise<Outcome> {
     const { app } = this.#session;
     let progress: Progress | undefined | 'none';
     try {
@@ -136,12 +140,12 @@ export class Transaction {
       if (state !== 'done' && state !== 'unchanged') this.#leftOut.set(name, reason);
     const where = countNodes(namesIn(progress, 'done', 'unchanged').length);
     const { count, names } = progress.unknown;
-    const away = count === 0 ? '' : ` (away, and updated on return: ${names.join(', ')})`;
-    const line = `${writer.name} is ${value ? 'set' : 'unset'} on ${where}${away}`;
+    const offline = count === 0 ? '' : ` (offline, will catch up later: ${names.join(', ')})`;
+    const line = `${writer.name} is ${value ? 'set' : 'unset'} on ${where}${offline}`;
     printText(this.#session.context, showValue(line));
   }
 
-  /** Resolves to `none` if there is nothing to restart, and to undefined after Ctrl-C. */
+  /** Resolves to `none` if there is nothing to restart, or to undefined after Ctrl-C. */
   async #restart(to: Progress['spec']['to']): Promise<Progress | undefined | 'none'> {
     const { context, client, app } = this.#session;
     if (this.#restarter === undefined) return 'none';
@@ -155,8 +159,11 @@ export class Transaction {
     }
   }
 
-  /** Otherwise, the next deploy, or a node that returns, would start the app with values that are known to break it. */
-  async #undo(reasons: readonly string[], failed: Progress | undefined): Promise<Ending> {
+  /**
+   * Restores the previous values. Otherwise the next deploy, or a returning node, would start the
+   * app with values that are known to break it.
+   */
+  async #undo(reasons: readonly string[], failed: Progress | undefined): Promise<Outcome> {
     const { app } = this.#session;
     const restart = failed && rolloutResult(failed);
     const lines = [...reasons, ...(restart?.text === undefined ? [] : [restart.text])];
@@ -186,14 +193,17 @@ export class Transaction {
       this.#before.secrets.find(({ name }) => name === writer.name) ?? {};
     if (version !== unsetVersion) {
       await writer.restore(version);
-      return `${writer.name} has its previous value again`;
+      return `${writer.name} was restored to its previous value`;
     }
     await writer.unset();
     await writer.forget();
     return `${writer.name} is unset again`;
   }
 
-  /** A node whose restart fails returns to its old values by itself, but one that has succeeded does not. */
+  /**
+   * A node whose restart failed reverts to its old values automatically, but one that succeeded
+   * needs another restart.
+   */
   async #restartAgain(nodes: readonly string[]): Promise<string> {
     const name = nodes.map((node) => node.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')).join('|');
     const progress = await this.#restart({ name }).catch(failureText);

@@ -19,19 +19,19 @@ import { MergedLines } from './merged-lines.js';
 export const command = defineAgentCommand({
   usage: 'logs [options] app',
   description: [
-    'Shows the output of an app on all its nodes, merged by time. Each line begins with the name of its node. With -format=json, each line is an object with node, time and text.',
-    'The agent needs the plugin "@tserf/handlers/deploy", and your SSH key needs the role logs.APP@tserf.',
+    'Shows the output of an app on all its nodes, merged by time. Each line is prefixed with its node name. With -format=json, each line is an object with node, time and text.',
+    'The agent must run the "@tserf/handlers/deploy" plugin, and your SSH key needs the role logs.APP@tserf.',
     'Exits with 1 if the output is incomplete: a node is down or refuses, or lines were dropped.',
   ],
   flags: {
     f: bool('Follow: print new lines until Ctrl-C.', false),
-    lines: integer('N', `How many earlier lines to show of each node, up to ${linesLimit}.`, 100),
+    lines: integer('N', `Number of past lines to show per node, up to ${linesLimit}.`, 100),
     timestamps: bool('Show when each line was printed, in UTC.', false),
     ...toFlag,
     ...signerFlags,
   },
   examples: [
-    ['tserf logs shop', 'Show the last 100 lines of each node.'],
+    ['tserf logs shop', 'Show the last 100 lines from each node.'],
     ['tserf logs shop -f -lines=0 -to name=web-1', 'Show what web-1 prints from now on.'],
   ],
   failure: 'Error reading the logs',
@@ -44,17 +44,17 @@ export const command = defineAgentCommand({
     const [app = ''] = context.args;
     const { configured, orphaned, unreachable } = await findAppNodes(client, app, flags.to);
     let isComplete = true;
-    const complain = (node: string, problem: string) => {
+    const reportProblem = (node: string, problem: string) => {
       isComplete = false;
       printLine(io.stderr, showValue(`${node}: ${problem}`));
     };
-    // A member that was removed is not missed.
+    // Don't report members that have left for good.
     const { status } = await readStatus(client);
     for (const { name, reason, hasLeft } of unreachable)
-      if (!hasLeft || status.nodes.some((node) => node.name === name)) complain(name, reason);
-    for (const name of orphaned) complain(name, `${app} is no longer in its option 'apps'`);
+      if (!hasLeft || status.nodes.some((node) => node.name === name)) reportProblem(name, reason);
+    for (const name of orphaned) reportProblem(name, `${app} is no longer in its 'apps' option`);
     if (configured.length === 0)
-      throw new CommandError(`no selected node that answers has an app '${app}'`);
+      throw new CommandError(`no reachable selected node has an app '${app}'`);
 
     const terms: LogsTerms = { lines: flags.lines, follows: flags.f };
     const sign = await findSessionSigner(context, client, logsSubject(app));
@@ -70,8 +70,9 @@ export const command = defineAgentCommand({
     await Promise.all(
       configured.map(async (node) => {
         const { result, reason } = await follow(node, sessions);
-        if (result !== 'succeeded') complain(node, `${result}: ${reason}`);
-        else if (terms.follows && !sessions.signal?.aborted) complain(node, 'its log has ended');
+        if (result !== 'succeeded') reportProblem(node, `${result}: ${reason}`);
+        else if (terms.follows && !sessions.signal?.aborted)
+          reportProblem(node, 'its log has ended');
       }),
     );
     if (sessions.signal?.aborted && !terms.follows) return 130;

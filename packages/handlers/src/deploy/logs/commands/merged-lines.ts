@@ -10,16 +10,19 @@ import {
 import type { SessionOutput } from '../../../shared/sessions/follow.js';
 import { type LogRecord, type LogsTerms, lineLimit, recordSchema } from '../protocol.js';
 
-/** How long a followed line waits for earlier ones of other nodes. Polls are at most half as far apart. */
+/**
+ * How long a followed line is held back for earlier lines from other nodes. The poll interval is at
+ * most half of this.
+ */
 const holdMs = 1_000;
 
-/** With more followed lines waiting, they are printed at once. */
+/** If more followed lines than this are buffered, they are flushed immediately. */
 const waitingLimit = 50_000;
 
-/** With more characters waiting for the reader, such as a pager, nodes are not asked for more. */
+/** Stop polling nodes while this many characters are waiting for the reader, such as a pager. */
 const unwrittenLimit = 256 * 1_024;
 
-/** JSON needs up to six characters for one. */
+/** JSON escaping can turn one character into six. */
 const recordLimit = 7 * lineLimit;
 
 interface Line {
@@ -27,12 +30,12 @@ interface Line {
   readonly record: LogRecord;
   /** Never decreases within a node, so that its lines keep their order. */
   readonly sortMs: number;
-  /** By the monotonic clock. */
+  /** On the monotonic clock. */
   readonly arrivedMs: number;
 }
 
 interface NodeState {
-  /** The start of a record whose rest has not arrived. */
+  /** An incomplete record, waiting for its remainder. */
   rest: string;
   sortMs: number;
   count: number;
@@ -40,7 +43,7 @@ interface NodeState {
 
 type LogsContext = FormatContext & { readonly flags: { readonly timestamps?: boolean } };
 
-/** Prints the log lines of many nodes in the order of their times. */
+/** Merges log lines from many nodes and prints them in timestamp order. */
 export class MergedLines implements SessionOutput {
   hasDroppedLines = false;
   readonly #context: LogsContext;
@@ -78,7 +81,7 @@ export class MergedLines implements SessionOutput {
     else this.#schedule();
   }
 
-  /** After the last node, everything has been printed. */
+  /** Flushes everything once the last node has finished. */
   end(node: string): void {
     this.#running.delete(node);
     if (this.#running.size === 0) this.#flush(Number.POSITIVE_INFINITY);
@@ -89,7 +92,7 @@ export class MergedLines implements SessionOutput {
       this.#timer ??= after(holdMs / 4, () => this.#flush(performance.now() - holdMs));
   }
 
-  /** Prints the lines that have arrived by this time, and all that come before them. */
+  /** Prints the lines that arrived by this time, and all lines that sort before them. */
   #flush(arrivedByMs: number): void {
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -113,7 +116,7 @@ export class MergedLines implements SessionOutput {
       printLine(io.stdout, formatJsonLine({ node, time: time ?? null, text: record.text }));
       return;
     }
-    // Each line has a label, so that a node cannot print in the name of another.
+    // Label every line, so that one node cannot impersonate another.
     const name = showValue(node).padEnd(this.#labelWidth);
     const label = flags.timestamps ? `${name} ${time ?? '-'}` : name;
     for (const text of record.text.replace(/\r$/, '').split(/\r?\n/))

@@ -3,7 +3,9 @@ import { expect, test } from 'vitest';
 import { overlaps } from '../../src/config-push/destination.js';
 import { specFor, testNode } from './test-node.js';
 
-/** As the package is set up: `operators` is a link into a directory that the agent may write. */
+/**
+ * Mirrors the OS package, where `operators` is a link into a directory that the agent can write to.
+ */
 async function packagedNode() {
   const policy = {};
   const texts = {
@@ -25,7 +27,7 @@ test.for([
 ] as const)('%s does not replace the operators without an admin', async ([resource, texts]) => {
   const node = await packagedNode();
 
-  await expect(node.push(specFor(resource, texts))).rejects.toThrow('says who the operators are');
+  await expect(node.push(specFor(resource, texts))).rejects.toThrow('defines the operators');
   expect(node.files()['tserf/trust/operators']).toBe('ada');
 });
 
