@@ -149,10 +149,12 @@ test('a thread that holds too many buffers is terminated, and the next event sta
   await cluster.logged(
     "ERR agent: The thread of plugin 'hoard' exited: it needed more than 256 MiB of memory",
   );
+  // The memory check may have terminated the thread before or after the first call returned.
+  const earlier = cluster.handlers.states()[0]?.succeeded ?? 0;
   send('deploy');
 
   await eventually(
-    () => cluster.handlers.states()[0]?.succeeded === 2,
+    () => cluster.handlers.states()[0]?.succeeded === earlier + 1,
     () => cluster.log.join('\n'),
   );
 });

@@ -26,7 +26,7 @@ export class InventoryFile {
   readonly #inTurn = oneAtATime();
   #saved = { changes: 0, atMs: Number.NEGATIVE_INFINITY };
   #problem: string | undefined;
-  #isSaveQueued = false;
+  #queuedSave: Promise<void> | undefined;
   #isDeleted = false;
 
   constructor(path: string, table: InventoryTable, log: Log) {
@@ -50,13 +50,12 @@ export class InventoryFile {
   }
 
   /** Writes the table if it has changed. At most one write is queued, in case the disk hangs. */
-  async save(): Promise<void> {
-    if (this.#isSaveQueued) return;
-    this.#isSaveQueued = true;
-    await this.#inTurn(async () => {
-      this.#isSaveQueued = false;
+  save(): Promise<void> {
+    this.#queuedSave ??= this.#inTurn(async () => {
+      this.#queuedSave = undefined;
       await this.#write().catch((error) => this.#warn('save', error));
     });
+    return this.#queuedSave;
   }
 
   /** Deletes the file when this node has permanently left its cluster and may join another. */
