@@ -40,7 +40,7 @@ describe('without an agent', () => {
 
 describe('an agent that fails to start', () => {
   test.each(startCases.map(titled))('%s', async (title, one) => {
-    const args = one.args.map((argument) => argument.replace('FOLDER', dir));
+    const args = one.args.map((argument) => argument.replace('DIR', dir));
     await answers.expectSame(title, { ...one, args }, undefined, dir);
   });
 });

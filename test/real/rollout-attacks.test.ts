@@ -16,7 +16,7 @@ import { askMembers, encodeReply, memberQuery } from './rollout-wire.ts';
 
 const fleet = new Fleet();
 const names = ['web-1', 'web-2', 'web-3'];
-const atOnce = ['-to=role=web', '-canary=0', '-batch=3'];
+const oneBatch = ['-to=role=web', '-canary=0', '-batch=3'];
 const evilKey = new RolloutKey();
 /** All traffic to web-2 passes through this relay. */
 let nat: Nat;
@@ -47,7 +47,7 @@ beforeAll(async () => {
     return lies.has(name) ? encodeReply(lies.get(name)) : refusal;
   });
   await fleet.meet(...names);
-  await fleet.deploy('web-1', '1.0', ...atOnce);
+  await fleet.deploy('web-1', '1.0', ...oneBatch);
 });
 
 afterAll(async () => {
@@ -158,7 +158,7 @@ function rejection(code: string) {
 test('the recorded messages of a deploy change nothing, also after a restart of the agent', async () => {
   const recorded = recording();
   expect(overheard('deploy/step')).toContainEqual(expect.objectContaining({ step: 'apply' }));
-  await fleet.deploy('web-1', '1.1', ...atOnce);
+  await fleet.deploy('web-1', '1.1', ...oneBatch);
 
   await replay(recorded);
   await expectSettled('1.1');
@@ -173,7 +173,7 @@ test('the recorded messages of a deploy change nothing, also after a restart of 
 test('a recorded unlock, acquire, renew or wait neither blocks nor stops a later deploy', async () => {
   nat.recorded.streams.length = 0;
   const stuck = await pausedAt('2.0');
-  const queued = deploy('web-1', '2.1', ...atOnce);
+  const queued = deploy('web-1', '2.1', ...oneBatch);
   await fleet.until(() => expect(overheard('tserf/wait')).not.toEqual([]));
   expect(await fleet.run('web-1', 'deploy', 'unlock', 'shop')).toMatchObject({ code: 0 });
   const done = await Promise.all([stuck.finished, queued]);
@@ -315,12 +315,12 @@ test('a spec dated in the far future blocks nothing', async () => {
   }
   await fleet.until(() => expect(asked).toContain(memberQuery('deploy', 'specs')));
 
-  await fleet.deploy('web-1', '5.0', ...atOnce);
+  await fleet.deploy('web-1', '5.0', ...oneBatch);
   await expectSettled('5.0');
 });
 
 test('a file can be read by its targets only', async () => {
-  await fleet.push('web-1', '/greeting', 'secret', ...atOnce);
+  await fleet.push('web-1', '/greeting', 'secret', ...oneBatch);
 
   const ids = await ask('web-1', 'config-push/specIds', { offset: 0 });
   const known = await ask('web-1', 'config-push/specs', { ids });

@@ -10,7 +10,7 @@ import { get } from './traffic.ts';
 const fleet = new Fleet();
 const webs = ['web-1', 'web-2'];
 const blogProxy = new Haproxy(fleet.path('blog'), { service: 'blog', port: 'blog' });
-const atOnce = ['-canary=0', '-batch=2'];
+const oneBatch = ['-canary=0', '-batch=2'];
 const brokenRule = { reload: 'false', health: 'tcp://127.0.0.1:9', health_timeout: '1s', drain };
 
 async function startWeb(name: string): Promise<void> {
@@ -51,8 +51,8 @@ beforeAll(async () => {
   await Promise.all(webs.map(startWeb));
   await fleet.meet(balancer, ...webs);
   const done = await Promise.all([
-    fleet.release('1.0', ...atOnce),
-    releaseBlog(balancer, 'blog-1', ...atOnce),
+    fleet.release('1.0', ...oneBatch),
+    releaseBlog(balancer, 'blog-1', ...oneBatch),
   ]);
   expect(done, fleet.report(done)).toMatchObject([{ code: 0 }, { code: 0 }]);
 });

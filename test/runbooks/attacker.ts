@@ -4,7 +4,7 @@ import { payloadHash, wrapPayload } from '@tserf/signing';
 import { expect } from 'vitest';
 import { TestKey } from '../../packages/signing/test/keys.ts';
 import type { Host } from './network.ts';
-import { atOnce, type Production, until } from './production.ts';
+import { oneBatch, type Production, until } from './production.ts';
 
 const keyring = '/var/lib/tserf/keyring';
 const spyRpc = '-rpc-addr=127.0.0.1:7374';
@@ -64,7 +64,7 @@ export class Attacker {
     return this.#cluster.run(
       this.#home,
       `mkdir evil; echo evil > evil/version
-      tserf deploy shop 6.6 evil -identity ${path} -allow-downtime ${atOnce}
+      tserf deploy shop 6.6 evil -identity ${path} -allow-downtime ${oneBatch}
       tserf operators add -role '*' -identity ${path} mallory ${this.key.path}.pub`,
     );
   }
@@ -74,7 +74,7 @@ export class Attacker {
     return this.#cluster.run(
       this.#home,
       `echo evil > motd
-      tserf push motd -path /etc/shop/motd -identity ${path} ${atOnce}`,
+      tserf push motd -path /etc/shop/motd -identity ${path} ${oneBatch}`,
     );
   }
 

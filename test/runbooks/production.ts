@@ -5,7 +5,7 @@ import { type Host, Network } from './network.ts';
 
 export const servers: readonly Host[] = ['web-1', 'web-2', 'web-3', 'web-4', 'web-5'];
 
-export const atOnce = '-canary=0 -batch=100%';
+export const oneBatch = '-canary=0 -batch=100%';
 
 const configure = `cat > /etc/tserf/web.yaml <<'END'
 handlers:
@@ -67,8 +67,8 @@ export class Production extends Network {
       'laptop',
       `ssh-keyscan -t ed25519 ${servers.join(' ')} > .ssh/known_hosts
       export TSERF_RPC_ADDR=ssh://root@web-1
-      tserf deploy shop 1.7 shop.tar.gz -identity ${this.bob.path} ${atOnce}
-      tserf push -secret db.env -path /etc/shop/db.env -new-recipients=accept ${atOnce}`,
+      tserf deploy shop 1.7 shop.tar.gz -identity ${this.bob.path} ${oneBatch}
+      tserf push -secret db.env -path /etc/shop/db.env -new-recipients=accept ${oneBatch}`,
     );
   }
 

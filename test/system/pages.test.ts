@@ -59,7 +59,7 @@ test('every YAML block is a valid agent configuration', async () => {
 
   // Check them one at a time, because each file is a separate configuration.
   for (const file of files) {
-    const [report] = await checkConfigFiles([file], { isElsewhere: true });
+    const [report] = await checkConfigFiles([file], { isForOtherHost: true });
     // A page may show an entry without the rest of the configuration, or one for a plugin that the reader writes.
     const warnings = report?.warnings
       .filter((text) => !text.endsWith('must set it'))

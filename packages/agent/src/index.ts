@@ -35,7 +35,7 @@ export { type RunOptions, runAgent } from './main/run-agent.js';
 export type { Agent } from './main/services.js';
 export type { SignalSource } from './main/signals.js';
 export { type AgentOptions, type StartOptions, startAgent } from './main/start-agent.js';
-export type { AgentEnd } from './node/agent.js';
+export type { AgentExit } from './node/agent.js';
 export { keyringQuery } from './node/keyring-protocol.js';
 export {
   isProviderAddress,

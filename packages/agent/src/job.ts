@@ -22,5 +22,5 @@
 
 export { freeBytes } from '@tserf/core/free-bytes';
 export { errorCode, errorText, systemErrorText } from '@tserf/core/internal';
-export { isDiskFull, writingTo } from './system/disk-full.js';
+export { isDiskFull, withDiskFullContext } from './system/disk-full.js';
 export { syncDirSync } from './system/durable.js';

@@ -151,8 +151,8 @@ export {
   requestControl,
 } from './system/control-socket.js';
 export { createDir } from './system/create-dir.js';
-export { diskUsage, fromDisk, removeDir } from './system/disk.js';
-export { isDiskFull, writingTo } from './system/disk-full.js';
+export { diskUsage, withDiskTimeout, removeDir } from './system/disk.js';
+export { isDiskFull, withDiskFullContext } from './system/disk-full.js';
 export { createPublicDir, syncDir, syncTree } from './system/durable.js';
 export { memoryUsage } from './system/memory.js';
 export {
@@ -179,7 +179,7 @@ export {
   memberMismatch,
   memberSelector,
   Networks,
-  oneAtATime,
+  createMutex,
   parseNetwork,
   pause,
   printable,

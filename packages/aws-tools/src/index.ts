@@ -7,7 +7,7 @@ export { listAcls } from './acl/read-acls.js';
 export type { ChangeOptions } from './api/change.js';
 export { type Aws, type AwsOptions, connectAws, listRegions } from './api/client.js';
 export type { QuotaSource } from './api/quotas.js';
-export { refuseForeign } from './api/tags.js';
+export { requireManaged } from './api/tags.js';
 export { type ClusterParts, findClusterParts } from './cluster/find.js';
 export { type RemoveOptions, removeClusterParts } from './cluster/remove.js';
 export { findImage, type Image, type ImageQuery, listImages } from './compute/images.js';

@@ -38,7 +38,7 @@ export {
   selectTargets,
 } from './common/member-selector.js';
 export { nearestWord } from './common/nearest-word.js';
-export { type InTurn, oneAtATime } from './common/one-at-a-time.js';
+export { type Mutex, createMutex } from './common/mutex.js';
 export {
   doStep,
   isOperationError,
@@ -47,7 +47,7 @@ export {
   type OperationErrorCode,
   type OperationErrorOptions,
   type OperationOptions,
-  refuseAborted,
+  throwIfAborted,
   type Step,
 } from './common/operation.js';
 export { printable } from './common/printable.js';

@@ -43,7 +43,7 @@ export {
 } from './wire/packet.js';
 export { decodePushPull, encodePushPull } from './wire/push-pull.js';
 export { decodeFilter, decodeSerfMessage, encodeSerfMessage } from './wire/serf-codec.js';
-export { atOnce } from './wire/steps.js';
+export { runSync } from './wire/steps.js';
 export { encodeStreamUser, StreamDecoder, type StreamMessage, sealStream } from './wire/stream.js';
 export { encodeTags, type Tags } from './wire/tags.js';
 export { type NodeVersions, serfVersions } from './wire/versions.js';

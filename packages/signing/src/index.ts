@@ -27,7 +27,7 @@ export { newTickets, ticketRefusal } from './commands/tickets.js';
 export { fingerprintOf, isSignedBy, readKey, readKeyLine, type SshKey } from './ssh/key.js';
 export { describePrivateKey } from './ssh/private-key.js';
 export { readSignature, signatureWithKey } from './ssh/signature.js';
-export { roleMistakes } from './trust/role-mistakes.js';
+export { roleProblems } from './trust/role-problems.js';
 export {
   preconditionOf,
   readStamp,

@@ -14,7 +14,7 @@ import {
   verifyCommand,
 } from '../src/index.js';
 import { sshStrings } from '../src/ssh/reader.js';
-import { roleMistakes } from '../src/trust/role-mistakes.js';
+import { roleProblems } from '../src/trust/role-problems.js';
 import { TestKey } from './keys.js';
 
 const dir = mkdtempSync(join(tmpdir(), 'tserf-keys-'));
@@ -175,14 +175,14 @@ test.for(['', 'namespaces=""', 'valid-before="20990101"'])(
     const trust = parseTrust({ operators: `# people\nada ${options} ${ada.line}` });
 
     expect(verifyCommand(ada.sign(), trust).refusal).toMatch(/not have the role .*line 2/);
-    expect(roleMistakes(trust.signers, [])).toEqual([
+    expect(roleProblems(trust.signers, [])).toEqual([
       expect.stringContaining('line 2: ada has no roles'),
     ]);
   },
 );
 
 const mistakesIn = (roles: string) =>
-  roleMistakes(parseTrust({ operators: `ada namespaces="${roles}" ${ada.line}` }).signers, [
+  roleProblems(parseTrust({ operators: `ada namespaces="${roles}" ${ada.line}` }).signers, [
     'deploy.*',
     'push.*',
     'secret.*/*',

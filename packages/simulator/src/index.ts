@@ -4,7 +4,7 @@ export { type Forecast, forecast, type Phase, type Plan } from './forecast/forec
 export { ForecastMemoryError, runForecast } from './forecast/run-forecast.js';
 export type { Rule, Violation } from './invariants/violation.js';
 export {
-  calmNetwork,
+  healthyNetwork,
   type NetworkCounters,
   type NetworkModel,
   type Nodes,

@@ -30,14 +30,14 @@ export async function* handlerProblems(
   settings: Settings,
   configs: readonly HandlerConfig[],
   isolatesPlugins: boolean,
-  isElsewhere: boolean,
+  isForOtherHost: boolean,
 ): AsyncGenerator<ConfigError> {
   yield* eventHandlerProblems(settings);
   yield* sharedNames(settings);
   yield* patternProblems(settings);
   yield* scheduleProblems(configs);
   const answered = new Map<string, number>();
-  const shapes = loadShapes(configs, isolatesPlugins, isElsewhere);
+  const shapes = loadShapes(configs, isolatesPlugins, isForOtherHost);
   // The caller may stop at the first problem, which would leave the remaining rejections unhandled.
   void Promise.allSettled(shapes);
   for (const [index, handler] of configs.entries()) {
@@ -64,9 +64,9 @@ export async function pluginRoles(
  */
 export async function pluginNotes(
   configs: readonly HandlerConfig[],
-  isElsewhere: boolean,
+  isForOtherHost: boolean,
 ): Promise<string[]> {
-  const results = await Promise.allSettled(loadShapes(configs, true, isElsewhere));
+  const results = await Promise.allSettled(loadShapes(configs, true, isForOtherHost));
   return results.flatMap((result) => (result.status === 'fulfilled' && result.value?.notes) || []);
 }
 
@@ -74,11 +74,11 @@ export async function pluginNotes(
 function loadShapes(
   configs: readonly HandlerConfig[],
   isolatesPlugins: boolean,
-  isElsewhere = false,
+  isForOtherHost = false,
 ) {
   return configs.map(({ runs }) => {
     if (!isPlugin(runs)) return undefined;
-    const plugin = isElsewhere ? { ...runs, isElsewhere } : runs;
+    const plugin = isForOtherHost ? { ...runs, isForOtherHost } : runs;
     return loadShape(isolatesPlugins ? { ...plugin, threads: 1 } : plugin);
   });
 }

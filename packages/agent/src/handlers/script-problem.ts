@@ -2,7 +2,7 @@ import { constants, existsSync } from 'node:fs';
 import { access, open } from 'node:fs/promises';
 import { win32 } from 'node:path';
 import { systemErrorText } from '@tserf/core/internal';
-import { fromDisk } from '../system/disk.js';
+import { withDiskTimeout } from '../system/disk.js';
 import { CmdSyntaxError } from '../system/processes/windows.js';
 import { programOf } from './script-program.js';
 
@@ -24,7 +24,7 @@ export async function scriptProblem(
   const file = typeof script === 'string' ? leadingPath.exec(script)?.[1] : script[0];
   if (!file?.includes('/') || !(checksRelative || file.startsWith('/'))) return undefined;
   try {
-    await fromDisk(file, () => access(file));
+    await withDiskTimeout(file, () => access(file));
   } catch (error) {
     const where = file.startsWith('/') ? '' : ` (the agent runs in ${process.cwd()})`;
     return `${file}: ${systemErrorText(error)}${where}`;

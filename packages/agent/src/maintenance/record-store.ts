@@ -1,6 +1,6 @@
 import { mkdir, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { errorCode, oneAtATime, replaceFile } from '@tserf/core/internal';
+import { errorCode, createMutex, replaceFile } from '@tserf/core/internal';
 import type { NodeRecord } from '../node/node-record.js';
 import type { Log } from '../system/log/log-record.js';
 import { reasonOf } from '../system/reason-of.js';
@@ -40,7 +40,7 @@ export class RecordStore {
   readonly table = new RecordTable();
   readonly #self: string;
   readonly #file: RecordFile;
-  readonly #inTurn = oneAtATime();
+  readonly #withLock = createMutex();
   /**
    * When this machine first ran under its name. An earlier retirement was meant for a previous
    * machine.
@@ -93,7 +93,7 @@ export class RecordStore {
 
   /** Writes the file if anything has changed. Resolves to the reason if that fails. */
   save(): Promise<string | undefined> {
-    return this.#inTurn(async () => {
+    return this.#withLock(async () => {
       const records = this.table.all.map(({ command, ...rest }) => ({
         text: command.text,
         ...rest,

@@ -28,7 +28,7 @@ import type { LocalTags, TagsListener } from './tags/local-tags.js';
 import { Timeline } from './timeline.js';
 
 /** Why an agent stopped: either it was shut down, or its engine failed or lost a name conflict. */
-export type AgentEnd =
+export type AgentExit =
   | { readonly type: 'shutdown' }
   | { readonly type: 'failed'; readonly error: Error };
 
@@ -70,7 +70,7 @@ export class Agent<Config = unknown> extends ClusterOperations {
    */
   readonly access: Access;
   /** Resolves when the agent has stopped for any reason. */
-  readonly closed: Promise<AgentEnd>;
+  readonly closed: Promise<AgentExit>;
   /** The timeline entries that this node's plugins add. */
   readonly timeline = new Timeline();
   #config: BaseConfig & Config;
@@ -312,7 +312,7 @@ export class Agent<Config = unknown> extends ClusterOperations {
     this.log('INFO', 'agent: shutdown complete');
   }
 
-  async #clusterFailed(error: Error): Promise<AgentEnd> {
+  async #clusterFailed(error: Error): Promise<AgentExit> {
     if (error instanceof ClusterError && error.code === 'NAME_CONFLICT') {
       this.log('WARN', 'agent: Serf shutdown detected, quitting');
       await this.shutdown();

@@ -28,7 +28,7 @@ export interface PluginConfig {
    * The plugin is only being validated here and will run on another machine, possibly on a
    * different platform.
    */
-  readonly isElsewhere?: boolean;
+  readonly isForOtherHost?: boolean;
 }
 
 /**
@@ -117,7 +117,7 @@ async function load(config: PluginConfig): Promise<LoadedPlugin> {
   const url = moduleUrl(config.use, config.dir);
   const definition = await importPlugin(config.use.replace(versionSuffix, ''), url);
   // Check the platform first, because any option errors would only be symptoms.
-  const platform = config.isElsewhere ? undefined : excludedPlatform(definition.platforms);
+  const platform = config.isForOtherHost ? undefined : excludedPlatform(definition.platforms);
   if (platform !== undefined)
     throw new PluginError(
       `the plugin '${definition.name}' does not run on ${platform} (remove it from this node's configuration)`,
@@ -127,8 +127,8 @@ async function load(config: PluginConfig): Promise<LoadedPlugin> {
 
 async function withOptions(definition: HandlerDefinition, config: PluginConfig) {
   const options = await checkOptions(definition, config.with);
-  const { isElsewhere = false } = config;
-  const { problems = [], notes } = definition.review?.(options, { isElsewhere }) ?? {};
+  const { isForOtherHost = false } = config;
+  const { problems = [], notes } = definition.review?.(options, { isForOtherHost }) ?? {};
   if (problems.length > 0) throw new PluginError(problems);
   return { definition, options, notes };
 }

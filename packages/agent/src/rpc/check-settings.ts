@@ -1,8 +1,8 @@
 import { badValue, type Problems } from '../config/config-error.js';
 import type { RpcSettings } from './settings.js';
 
-export function* rpcProblems({ rpc_socket }: RpcSettings, isElsewhere: boolean): Problems {
-  if (!rpc_socket || isElsewhere || process.platform !== 'win32') return;
+export function* rpcProblems({ rpc_socket }: RpcSettings, isForOtherHost: boolean): Problems {
+  if (!rpc_socket || isForOtherHost || process.platform !== 'win32') return;
   yield badValue(
     ['rpc_socket'],
     "'rpc_socket' is not available on Windows (remove it: the agent's user needs no socket, and other users can use 'tokens')",

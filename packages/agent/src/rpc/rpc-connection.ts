@@ -278,7 +278,7 @@ export class RpcConnection {
       if (hasBody && commandHandlers.has(command))
         this.#request = { command, seq, isRefused: true };
       this.#warnOnce('agent.ipc: Client sending commands before auth');
-      return this.#answer(seq, await this.#inTurn(() => ({ error: refusals.authRequired })));
+      return this.#answer(seq, await this.#inOrder(() => ({ error: refusals.authRequired })));
     }
     if (!commandHandlers.has(command)) {
       const reason = `command '${printable(command.slice(0, 64))}' not recognized`;
@@ -299,10 +299,10 @@ export class RpcConnection {
       const hasPatterns = command === 'query' && Object.keys(body['FilterTags'] ?? {}).length > 0;
       if (!clusterCommands.has(command) || (hasPatterns && !isReadOnly)) {
         await this.#events.settled;
-        return this.#answer(seq, await this.#inTurn(execute));
+        return this.#answer(seq, await this.#inOrder(execute));
       }
       if (isReadOnly) await this.#options.budget.clusterWide(holder, this.#closed.signal, size);
-      else await this.#inTurn(() => {});
+      else await this.#inOrder(() => {});
     }
     if (command !== 'event') {
       await this.#events.settled;
@@ -316,7 +316,7 @@ export class RpcConnection {
     if (this.#events.isFull) await this.#events.settled;
   }
 
-  #inTurn<T>(work: () => T | Promise<T>): Promise<T> {
+  #inOrder<T>(work: () => T | Promise<T>): Promise<T> {
     return this.#options.budget.local(this.permissions.holder, this.#closed.signal, async () =>
       work(),
     );

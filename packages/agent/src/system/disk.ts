@@ -37,7 +37,7 @@ const slowReads = new Map<string, Promise<true>>();
  * @throws {Error} `the disk of PATH is not responding` after about two seconds, or whatever `read`
  *   throws.
  */
-export async function fromDisk<T = void>(path: string, read?: () => Promise<T>): Promise<T> {
+export async function withDiskTimeout<T = void>(path: string, read?: () => Promise<T>): Promise<T> {
   // `statfs` is never served from the kernel's cache.
   const start = () => statfs(path).then(read, read ?? (() => undefined));
   const turn = lastTurn.then(() => (slowReads.size === 0 ? begin(path, start) : undefined));

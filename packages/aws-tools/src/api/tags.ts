@@ -46,7 +46,7 @@ export function clusterTags(cluster: string | undefined): ReadonlyMap<string, st
  * @param what Describes the resource in the error message.
  * @throws {OperationError} With code `CONFLICT` if the resource has no tserf tag.
  */
-export function refuseForeign(what: string, tags: ReadonlyMap<string, string>): void {
+export function requireManaged(what: string, tags: ReadonlyMap<string, string>): void {
   if (tags.has(tagKeys.createdBy) || tags.has(tagKeys.cluster)) return;
   const remedy = 'change it with the tool that created it, or choose another name';
   throw new OperationError('CONFLICT', `${what} was not created by tserf`, { remedy });

@@ -22,9 +22,9 @@ const asgLs = defineList({
   description: 'Lists Auto Scaling groups, with their instance counts and size limits.',
   read: ({ tools, aws, signal }) => tools.listScalingGroups(aws, signal),
   titles: ['NAME', 'HEALTHY', 'DESIRED', 'MIN', 'MAX', 'TEMPLATE'],
-  row: ({ name, instances, desired, min, max, madeFrom }) => {
+  row: ({ name, instances, desired, min, max, launchTemplate }) => {
     const healthy = instances.filter(({ isHealthy }) => isHealthy).length;
-    return [name, healthy, desired, min, max, madeFrom];
+    return [name, healthy, desired, min, max, launchTemplate];
   },
 });
 

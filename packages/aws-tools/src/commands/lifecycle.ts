@@ -34,7 +34,7 @@ function defineChange(change: InstanceChange, help: Omit<CommandText, 'usage'>):
       );
       if (isFinal) {
         for (const { id, name, tags } of affected)
-          tools.refuseForeign(`the instance "${name ?? id}"`, tags);
+          tools.requireManaged(`the instance "${name ?? id}"`, tags);
       }
       const ids = affected.map(({ id }) => id);
       const names = affected.map(({ name, id }) => showValue(name ?? id)).join(', ');

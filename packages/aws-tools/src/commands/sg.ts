@@ -76,7 +76,7 @@ const sgCreateGossip = defineAwsCommand({
     'ssh-from': list('CIDR', 'Allow SSH from this address or network, such as 203.0.113.7.'),
     'rpc-from': list('CIDR', 'Allow RPC from this address or network.'),
     'tight-egress': bool('Restrict outbound traffic to other members and HTTPS.', false),
-    'i-know': bool('Confirm opening SSH or RPC to the entire internet.', false),
+    'allow-public': bool('Confirm opening SSH or RPC to the entire internet.', false),
     ...dryRunFlag,
   },
   examples: [
@@ -94,7 +94,7 @@ const sgCreateGossip = defineAwsCommand({
       sshFrom: flags['ssh-from'],
       rpcFrom: flags['rpc-from'],
       isEgressTight: flags['tight-egress'],
-      isOpenToWorld: flags['i-know'],
+      isOpenToWorld: flags['allow-public'],
       isDryRun,
       signal,
     });

@@ -9,7 +9,7 @@ import { OperationError } from '@tserf/core/internal';
 import { toOperationError } from '../api/aws-error.js';
 import { type ChangeOptions, dryRun, sendChange } from '../api/change.js';
 import { type Aws, abortBy } from '../api/client.js';
-import { clusterTags, refuseForeign, tagNew, tagsOf } from '../api/tags.js';
+import { clusterTags, requireManaged, tagNew, tagsOf } from '../api/tags.js';
 
 /** An SSH key pair. AWS stores only the public key. */
 export interface KeyPair {
@@ -147,7 +147,7 @@ export async function removeKeyPair(
   { name, tags }: KeyPair,
   options: ChangeOptions = {},
 ): Promise<void> {
-  refuseForeign(`the key pair "${name}"`, tags);
+  requireManaged(`the key pair "${name}"`, tags);
   await sendChange(options, (more) =>
     ec2.send(new DeleteKeyPairCommand({ KeyName: name, ...more }), abortBy(options.signal)),
   );

@@ -14,7 +14,7 @@ export interface ScalingGroup {
   readonly max: number;
   readonly desired: number;
   /** Name of the launch template or legacy launch configuration used for new instances. */
-  readonly madeFrom: string | undefined;
+  readonly launchTemplate: string | undefined;
   readonly instances: readonly ScaledInstance[];
   readonly tags: ReadonlyMap<string, string>;
 }
@@ -87,7 +87,7 @@ function toScalingGroup(group: AutoScalingGroup): ScalingGroup {
     min: group.MinSize ?? 0,
     max: group.MaxSize ?? 0,
     desired: group.DesiredCapacity ?? 0,
-    madeFrom: template?.LaunchTemplateName ?? template?.LaunchTemplateId ?? LaunchConfigurationName,
+    launchTemplate: template?.LaunchTemplateName ?? template?.LaunchTemplateId ?? LaunchConfigurationName,
     instances: (group.Instances ?? []).map((instance) => ({
       id: instance.InstanceId ?? '',
       zone: instance.AvailabilityZone ?? '',

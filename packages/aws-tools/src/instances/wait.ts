@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
 import { DescribeInstanceStatusCommand } from '@aws-sdk/client-ec2';
-import { OperationError, pause, refuseAborted } from '@tserf/core/internal';
+import { OperationError, pause, throwIfAborted } from '@tserf/core/internal';
 import { isTransient, toOperationError } from '../api/aws-error.js';
 import { type Aws, abortBy, chunksOf } from '../api/client.js';
 import { instancesById } from './find.js';
@@ -55,7 +55,7 @@ export async function waitForInstances(
         throw new OperationError('TIMEOUT', text);
       }
       await pause(Math.min(pauseMs, leftMs), signal);
-      refuseAborted(signal);
+      throwIfAborted(signal);
     }
   } catch (error) {
     throw toOperationError(error);

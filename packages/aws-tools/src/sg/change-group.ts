@@ -9,7 +9,7 @@ import {
 import { OperationError } from '@tserf/core/internal';
 import { type ChangeOptions, sendChange } from '../api/change.js';
 import { type Aws, abortBy } from '../api/client.js';
-import { refuseForeign } from '../api/tags.js';
+import { requireManaged } from '../api/tags.js';
 import { versionOf } from '../network/addresses.js';
 import { hasPorts } from '../network/ports.js';
 import type { GroupRule, Permission, SecurityGroup } from './group.js';
@@ -78,7 +78,7 @@ export async function removeGroup(
   { id, name, tags }: SecurityGroup,
   options: ChangeOptions = {},
 ): Promise<void> {
-  refuseForeign(`the security group "${name}"`, tags);
+  requireManaged(`the security group "${name}"`, tags);
   await sendChange(options, (more) =>
     ec2.send(new DeleteSecurityGroupCommand({ GroupId: id, ...more }), abortBy(options.signal)),
   );

@@ -3,7 +3,7 @@ import { OperationError } from '@tserf/core/internal';
 import { toOperationError } from '../api/aws-error.js';
 import { type ChangeOptions, dryRun, retryWhile } from '../api/change.js';
 import type { Aws } from '../api/client.js';
-import { clusterTags, refuseForeign, tagKeys, tagNew } from '../api/tags.js';
+import { clusterTags, requireManaged, tagKeys, tagNew } from '../api/tags.js';
 import { allPorts, portsText } from '../network/ports.js';
 import { changeRules } from './change-group.js';
 import { type GroupRule, type Permission, permissionText, type SecurityGroup } from './group.js';
@@ -87,7 +87,7 @@ export async function createGossipGroup(
   const [opening] = findOpenings(permissions);
   if (opening !== undefined && !isOpenToWorld) {
     const text = `this would open port ${portsText(opening.ports)} to the world`;
-    const remedy = 'specify only the networks that need access, or confirm with -i-know';
+    const remedy = 'specify only the networks that need access, or confirm with -allow-public';
     throw new OperationError('INVALID', text, { remedy });
   }
   const found = await findGroup(aws, name, vpc, signal).catch((error) => {
@@ -98,7 +98,7 @@ export async function createGossipGroup(
     const id = await createGroup(aws, name, options);
     return { id, isNew: true, added: gossipPermissions(id ?? 'self', options), removed: [] };
   }
-  refuseForeign(`the security group "${name}"`, found.tags);
+  requireManaged(`the security group "${name}"`, found.tags);
   refuseOtherCluster(found, options.cluster);
   const { added, removed } = await reconcileRules(aws, found, options);
   return { id: found.id, isNew: false, added, removed };

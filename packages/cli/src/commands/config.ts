@@ -39,7 +39,7 @@ const configCheck = defineCommand({
   async run({ flags, args, io }) {
     const { checkConfigFiles } = await import('@tserf/agent');
     const reports = await checkConfigFiles(args, {
-      isElsewhere: flags.elsewhere,
+      isForOtherHost: flags.elsewhere,
       newFile: flags.with,
     });
     for (const { file, problems, warnings, unchecked } of reports) {

@@ -12,7 +12,7 @@ import {
 } from '@tserf/command';
 import { askAllOperators, type NodeReport } from '@tserf/command/signing';
 import { errorText } from '@tserf/core/internal';
-import { fingerprintOf, parseTrust, roleMistakes } from '@tserf/signing';
+import { fingerprintOf, parseTrust, roleProblems } from '@tserf/signing';
 import type { Catalog } from '../discovery/catalog.js';
 
 export function operatorsCommand(catalog: Catalog): Command {
@@ -65,7 +65,7 @@ function read({ node, report, problem }: NodeReport) {
       validAfter: isoTime(signer.validAfterMs),
       validBefore: isoTime(signer.validBeforeMs),
     }));
-    const warnings = roleMistakes(trust.signers, report.pluginRoles);
+    const warnings = roleProblems(trust.signers, report.pluginRoles);
     return { node, rules: { ...report, operators, revoked: [...revoked], warnings } };
   } catch (error) {
     return { node, problem: errorText(error) };

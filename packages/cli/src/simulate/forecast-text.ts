@@ -65,8 +65,8 @@ export function forecastJson(plan: Plan, forecast: Forecast): JsonValue {
   });
 }
 
-function spreadOf({ expected, missed, halfMs, mostMs: p99Ms, allMs, curve }: Spread) {
-  return { expected, missed, halfMs, p99Ms, allMs, curve };
+function spreadOf({ expected, missed, p50Ms, p99Ms: p99Ms, allMs, curve }: Spread) {
+  return { expected, missed, p50Ms, p99Ms, allMs, curve };
 }
 
 function title({ nodes, profile, loss, latencyMs, join, kill, seed }: Plan): string {
@@ -74,8 +74,8 @@ function title({ nodes, profile, loss, latencyMs, join, kill, seed }: Plan): str
   return `${count(nodes)} nodes, profile ${profile}, ${network}, ${count(join)} joining, ${count(kill)} killed, seed ${seed}`;
 }
 
-function timesOf({ halfMs, mostMs, allMs }: Spread): string[] {
-  return [halfMs, mostMs, allMs].map((ms) => (ms === undefined ? '-' : showDuration(ms)));
+function timesOf({ p50Ms, p99Ms, allMs }: Spread): string[] {
+  return [p50Ms, p99Ms, allMs].map((ms) => (ms === undefined ? '-' : showDuration(ms)));
 }
 
 /** The percentage of nodes that were never reached. */

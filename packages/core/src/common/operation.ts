@@ -57,7 +57,7 @@ export function isOperationError(error: unknown): error is OperationError {
 }
 
 /** Throws an `ABORTED` error if the signal is aborted. */
-export function refuseAborted(signal: AbortSignal | undefined): void {
+export function throwIfAborted(signal: AbortSignal | undefined): void {
   if (signal?.aborted) throw new OperationError('ABORTED', 'interrupted');
 }
 
@@ -111,7 +111,7 @@ export async function doStep<T>(
   subject: string,
   task: () => Promise<T>,
 ): Promise<T> {
-  refuseAborted(signal);
+  throwIfAborted(signal);
   onStep?.({ name, subject, tookMs: undefined });
   const startedMs = performance.now();
   const result = await task();

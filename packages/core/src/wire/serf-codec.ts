@@ -14,7 +14,7 @@ import {
   userEvent,
 } from './serf-messages.js';
 import { decodeSerfState, encodeSerfState } from './serf-state-codec.js';
-import { atOnce } from './steps.js';
+import { runSync } from './steps.js';
 import {
   type Codec,
   int,
@@ -44,7 +44,7 @@ const writer = new MsgpackWriter();
  * Encodes a Serf message, including Serf's type byte but not memberlist's (protocol/serf §3, §4).
  */
 export function encodeSerfMessage(message: SerfMessage): Uint8Array {
-  if (message.type === 'state') return atOnce(encodeSerfState(message));
+  if (message.type === 'state') return runSync(encodeSerfState(message));
   writer.reset();
   writer.byte(serfMessageType[message.type]);
   switch (message.type) {
@@ -97,7 +97,7 @@ export function decodeSerfMessage(body: Uint8Array): SerfMessage {
     case serfMessageType.join:
       return joinIntent.read(reader);
     case serfMessageType.state:
-      return atOnce(decodeSerfState(body));
+      return runSync(decodeSerfState(body));
     case serfMessageType.userEvent:
       return userEvent.read(reader);
     case serfMessageType.query:

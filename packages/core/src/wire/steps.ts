@@ -14,7 +14,7 @@ export function isNextStep(index: number): boolean {
 }
 
 /** Runs all steps synchronously and returns the result. */
-export function atOnce<T>(steps: Steps<T>): T {
+export function runSync<T>(steps: Steps<T>): T {
   for (;;) {
     const step = steps.next();
     if (step.done) return step.value;

@@ -13,7 +13,7 @@ import type { PushPullState } from '../../src/wire/messages.js';
 import { decodeSerfMessage, encodeSerfMessage } from '../../src/wire/serf-codec.js';
 import type { SerfMessage, SerfState } from '../../src/wire/serf-messages.js';
 import { decodeSerfState } from '../../src/wire/serf-state-codec.js';
-import { atOnce } from '../../src/wire/steps.js';
+import { runSync } from '../../src/wire/steps.js';
 import { serfVersions } from '../../src/wire/versions.js';
 import { done } from '../steps.js';
 import { aliveOf } from '../swim/engine-under-test.js';
@@ -175,7 +175,7 @@ export class NodeUnderTest {
     const outputs = this.feed({ type: 'pushPullReady', exchange: -1, join: false });
     const sent = outputs.find((output) => output.type === 'pushPullSend');
     if (sent === undefined) throw new Error('the node sends no state');
-    return atOnce(decodeSerfState(atOnce(sent.state.userState)));
+    return runSync(decodeSerfState(runSync(sent.state.userState)));
   }
 
   /** Merges a state from a node without members. */
@@ -361,7 +361,7 @@ export class Network {
     const sent = (outputs: SerfOutput[]): PushPullState => {
       const output = outputs.find((each) => each.type === 'pushPullSend');
       if (output === undefined) throw new Error('a push/pull without a state');
-      return { ...output.state, userState: atOnce(output.state.userState) };
+      return { ...output.state, userState: runSync(output.state.userState) };
     };
     const request = sent(dialer.feed({ type: 'pushPullReady', exchange, join }));
     const from = dialer.endpoint;

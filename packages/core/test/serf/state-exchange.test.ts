@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { MsgpackWriter } from '../../src/wire/msgpack-writer.js';
 import type { SerfState } from '../../src/wire/serf-messages.js';
 import { decodeSerfState } from '../../src/wire/serf-state-codec.js';
-import { atOnce } from '../../src/wire/steps.js';
+import { runSync } from '../../src/wire/steps.js';
 import { Network, type NodeUnderTest } from './nodes-under-test.js';
 
 const hex = (text: string) => Uint8Array.from(Buffer.from(text.replace(/\s/g, ''), 'hex'));
@@ -94,7 +94,7 @@ describe('the state that a node sends', () => {
     const sent = under.mergeState({ ltime: 100 }).find(({ type }) => type === 'pushPullSend');
 
     if (sent?.type !== 'pushPullSend') throw new Error('no answer');
-    expect(atOnce(decodeSerfState(atOnce(sent.state.userState)))).toEqual(alone().state());
+    expect(runSync(decodeSerfState(runSync(sent.state.userState)))).toEqual(alone().state());
   });
 });
 
@@ -140,7 +140,7 @@ describe('the state of a large cluster', () => {
 
     under.mergeState({ ltime: 500 });
 
-    expect(atOnce(decodeSerfState(atOnce(userState)))).toMatchObject({ ltime: 6 });
+    expect(runSync(decodeSerfState(runSync(userState)))).toMatchObject({ ltime: 6 });
   });
 });
 

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { SwimOutput } from '../../src/swim/output.js';
 import type { PushPullNode } from '../../src/wire/messages.js';
 import { decodePushPull, encodePushPullInSteps } from '../../src/wire/push-pull.js';
-import { atOnce } from '../../src/wire/steps.js';
+import { runSync } from '../../src/wire/steps.js';
 import { done } from '../steps.js';
 import {
   aliveOf,
@@ -182,7 +182,7 @@ describe('a request', () => {
     const [send] = outputs;
     if (send?.type !== 'pushPullSend') throw new Error('no answer');
     expect(send).toMatchObject({ exchange, state: { join: true } });
-    expect(atOnce(send.state.userState)).toEqual(bytes('join true'));
+    expect(runSync(send.state.userState)).toEqual(bytes('join true'));
     expect(send.state.nodes).toHaveLength(2);
     const others = send.state.nodes.filter(({ name }) => name !== 'self');
     expect(others).toMatchObject([nodeOf('b', 2, { state: 'dead' })]);
@@ -200,7 +200,7 @@ test('an incrementally encoded state is unaffected by concurrent member changes'
   for (const name of names) engine.receive(deadOf(name, 1, name));
   merge(engine, [nodeOf('new', 5)]);
 
-  const { nodes } = decodePushPull(atOnce(steps).subarray(1));
+  const { nodes } = decodePushPull(runSync(steps).subarray(1));
   expect(nodes).toHaveLength(300);
   expect(new Set(nodes.map(({ state }) => state))).toEqual(new Set(['alive']));
 });

@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events';
-import { pause, refuseAborted } from '@tserf/core/internal';
+import { pause, throwIfAborted } from '@tserf/core/internal';
 import type Docker from 'dockerode';
 import type { ClusterNode } from '../inventory/find.js';
 import { followSightings, type Sighting } from './sightings.js';
@@ -88,7 +88,7 @@ export class Watch {
     const deadlineMs = this.elapsedMs + withinMs;
     while (!condition() && this.elapsedMs < deadlineMs) {
       await pause(20, signal);
-      refuseAborted(signal);
+      throwIfAborted(signal);
     }
   }
 

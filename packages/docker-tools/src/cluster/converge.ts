@@ -1,4 +1,4 @@
-import { OperationError, pause, refuseAborted } from '@tserf/core/internal';
+import { OperationError, pause, throwIfAborted } from '@tserf/core/internal';
 import type Docker from 'dockerode';
 import { statusOf } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
@@ -64,7 +64,7 @@ export async function waitForMembers(
     // Poll all agents, because their views determine when an exited agent can be restarted.
     toPoll = views.size < nodes.length ? nodes : waiting;
     await pause(pollMs, signal);
-    refuseAborted(signal);
+    throwIfAborted(signal);
   }
 }
 

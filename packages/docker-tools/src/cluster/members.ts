@@ -1,4 +1,4 @@
-import { OperationError, pause, refuseAborted } from '@tserf/core/internal';
+import { OperationError, pause, throwIfAborted } from '@tserf/core/internal';
 import type Docker from 'dockerode';
 import { statusOf } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
@@ -47,7 +47,7 @@ export async function pollAgent(
     const output = await runAgentCommand(docker, details, ['members', '-format=json'], abortSignal);
     return { health, members: output === undefined ? undefined : viewOf(output) };
   } catch (error) {
-    refuseAborted(signal);
+    throwIfAborted(signal);
     // The engine returns these statuses if the container has been removed, has exited or is paused.
     const isGone = [404, 409, 500].includes(statusOf(error) ?? 0);
     if (timeout.aborted || isGone) return { health, members: undefined };
@@ -150,7 +150,7 @@ export async function waitForLeave(
     }
     for (const name of present) await runOnAgent(docker, first, ['force-leave', name]);
     await pause(pollMs, signal);
-    refuseAborted(signal);
+    throwIfAborted(signal);
   }
 }
 

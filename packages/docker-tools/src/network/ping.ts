@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { OperationError, refuseAborted } from '@tserf/core/internal';
+import { OperationError, throwIfAborted } from '@tserf/core/internal';
 import type Docker from 'dockerode';
 import { inspectContainer, labels } from '../inventory/find.js';
 import { findNetwork } from './networks.js';
@@ -51,7 +51,7 @@ export async function pingContainer(
     const reason = counts.received > 0 ? undefined : await reasonFor(docker, shared);
     return { address, ...counts, reason };
   } catch (error) {
-    refuseAborted(options.signal);
+    throwIfAborted(options.signal);
     throw error;
   }
 }

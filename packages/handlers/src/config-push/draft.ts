@@ -12,13 +12,13 @@ import {
 import { basename, dirname, join } from 'node:path';
 import {
   errorCode,
-  fromDisk,
+  withDiskTimeout,
   type HandlerContext,
   isDirRefusal,
   runCommand,
   syncDir,
   systemErrorText,
-  writingTo,
+  withDiskFullContext,
 } from '@tserf/agent/plugin';
 import { sha256Of } from '@tserf/rollout';
 import { unlessMissing } from '../shared/unless-missing.js';
@@ -94,7 +94,7 @@ export class Draft {
       for (const dir of [host.dir, dirname(file)])
         await rm(join(dir, draftName(file, host)), { force: true });
     };
-    await fromDisk(dirname(target), discard).catch(() => undefined);
+    await withDiskTimeout(dirname(target), discard).catch(() => undefined);
   }
 
   private constructor(path: string, target: string, content: NewContent, host: DraftHost) {
@@ -134,7 +134,7 @@ export class Draft {
     try {
       if (owner !== undefined) await file.chown(draft.uid, draft.gid);
       if (draft.mode !== existing?.mode) await file.chmod(draft.mode & 0o777);
-      await this.#writingTo(
+      await this.#withDiskFullContext(
         dirname(this.#target),
         overwrite(this.#target, file, this.#new.content),
       );
@@ -149,19 +149,19 @@ export class Draft {
    * overwrites it.
    */
   async discard(): Promise<void> {
-    await fromDisk(this.path).then(
+    await withDiskTimeout(this.path).then(
       () => rm(this.path, { force: true }),
       () => undefined,
     );
   }
 
   /** Adds the target to system errors, which name no file although a push may contain many. */
-  #writingTo(dir: string, work: Promise<void>): Promise<void> {
+  #withDiskFullContext(dir: string, work: Promise<void>): Promise<void> {
     const nameTarget = (cause: unknown) => {
       const error = new Error(`cannot write ${this.#target}: ${systemErrorText(cause)}`, { cause });
       throw Object.assign(error, { code: errorCode(cause) });
     };
-    return writingTo(dir, work.catch(nameTarget));
+    return withDiskFullContext(dir, work.catch(nameTarget));
   }
 
   async #write(): Promise<this> {
@@ -177,7 +177,7 @@ export class Draft {
       // Set the attributes before writing, so that only users who may read the target can read the
       // content.
       await this.#setAttributes(file, existing);
-      await this.#writingTo(dirname(this.path), file.writeFile(this.#new.content));
+      await this.#withDiskFullContext(dirname(this.path), file.writeFile(this.#new.content));
       await file.sync();
       return this;
     } catch (error) {

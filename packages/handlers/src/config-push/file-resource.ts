@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { fromDisk, type HandlerContext, type Services } from '@tserf/agent/plugin';
+import { withDiskTimeout, type HandlerContext, type Services } from '@tserf/agent/plugin';
 import {
   type Preview,
   type Resource,
@@ -93,7 +93,7 @@ class FileResource implements Resource {
     const isRefused =
       destination.type === 'files' ? refusals.some(Boolean) : refusals.every(Boolean);
     if (isRefused) return refusals.find(Boolean);
-    await fromDisk(this.#files.locate(destination.dir));
+    await withDiskTimeout(this.#files.locate(destination.dir));
     return this.#refusesSecret(data);
   }
 

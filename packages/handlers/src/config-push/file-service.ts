@@ -83,7 +83,7 @@ export class FileService {
       signal: this.#host.context.signal,
       timeoutMs: rule.command_timeout,
       file,
-      leavesGroup: hook === 'reload',
+      keepBackground: hook === 'reload',
     }).catch((error) => {
       throw isSecret || this.#seesSecrets ? withoutOutput(error) : error;
     });

@@ -1,6 +1,6 @@
 import { mkdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { createPublicDir, fromDisk, syncDir, writingTo } from '@tserf/agent/plugin';
+import { createPublicDir, withDiskTimeout, syncDir, withDiskFullContext } from '@tserf/agent/plugin';
 import { sha256Of } from '@tserf/rollout';
 import { unlessMissing } from '../shared/unless-missing.js';
 import { Draft, type DraftHost, type NewContent } from './draft.js';
@@ -63,9 +63,9 @@ export class ManagedFiles {
   /** Undefined if there is no such file. */
   async read(path: string): Promise<FileOnDisk | undefined> {
     const file = this.locate(path);
-    const stats = await unlessMissing(fromDisk(file, () => stat(file)));
+    const stats = await unlessMissing(withDiskTimeout(file, () => stat(file)));
     if (stats?.isFile() === false) throw new Error(`${file} is not a file`);
-    const content = stats && (await unlessMissing(fromDisk(file, () => readFile(file))));
+    const content = stats && (await unlessMissing(withDiskTimeout(file, () => readFile(file))));
     return (
       content && stats && { content, mode: stats.mode & 0o7777, uid: stats.uid, gid: stats.gid }
     );
@@ -239,7 +239,7 @@ export class ManagedFiles {
       backups[path] = file ? { mode: file.mode, uid: file.uid, gid: file.gid } : null;
       if (file === undefined) continue;
       const backup = join(dir, sha256Of(path));
-      await writingTo(dir, writeFile(backup, file.content, { mode: 0o600, flush: true }));
+      await withDiskFullContext(dir, writeFile(backup, file.content, { mode: 0o600, flush: true }));
     }
     await syncDir(dir);
     const journal: Journal = {

@@ -1,6 +1,6 @@
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readJson, replaceFile, syncDir, writingTo, z } from '@tserf/agent/plugin';
+import { readJson, replaceFile, syncDir, withDiskFullContext, z } from '@tserf/agent/plugin';
 import { sha256Of } from '@tserf/rollout';
 import { unlessMissing } from '../shared/unless-missing.js';
 
@@ -91,7 +91,7 @@ export class PushStates {
     this.#states.set(resource, state);
     await mkdir(this.#dir, { recursive: true, mode: 0o700 });
     const path = `${this.backupDir(resource)}.json`;
-    await writingTo(this.#dir, replaceFile(path, JSON.stringify(state), 0o600));
+    await withDiskFullContext(this.#dir, replaceFile(path, JSON.stringify(state), 0o600));
   }
 
   async delete(resource: string): Promise<void> {

@@ -1,7 +1,7 @@
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { mkdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { fromDisk, type HandlerContext, replaceFile } from '@tserf/agent/plugin';
+import { withDiskTimeout, type HandlerContext, replaceFile } from '@tserf/agent/plugin';
 import { type Spec, sha256Of, signedText } from '@tserf/rollout';
 import {
   commandLifetimeMs,
@@ -62,7 +62,7 @@ export async function refuseAliases(
     const file = join(context.options.root, path);
     // Probe the disk first, because `resolved` is synchronous and would block the agent on a hung
     // disk.
-    await fromDisk(file);
+    await withDiskTimeout(file);
     if (trustFiles.includes(resolved(file)))
       throw new Error(`${path} defines the operators: change it with "tserf operators"`);
   }

@@ -3,7 +3,7 @@ import {
   checkResultOf,
   defineHandler,
   type HandlerDefinition,
-  oneAtATime,
+  createMutex,
   pause,
   runCheck,
 } from '@tserf/agent/plugin';
@@ -55,7 +55,7 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
     watchServices();
 
     const monitor = new ThresholdMonitor(services);
-    const serialize = oneAtATime();
+    const serialize = createMutex();
     const checkThresholds = () =>
       serialize(() =>
         monitor.update(thresholdsOf(context.options.thresholds, context.options.disk)),

@@ -36,7 +36,7 @@ vi.mock('@tserf/agent/plugin', async (original) => ({
   ...(await original<object>()),
   runCommand: async () => '',
   syncDir: async () => {},
-  fromDisk: async (_path: string, read?: () => Promise<unknown>) => read?.(),
+  withDiskTimeout: async (_path: string, read?: () => Promise<unknown>) => read?.(),
 }));
 
 const oldFiles = { foreign: 'x', 'old/removed': '1' };

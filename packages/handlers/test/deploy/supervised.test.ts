@@ -10,7 +10,7 @@ import { commandScript } from '../../src/deploy/supervised/units.js';
 import { testDir } from '../shared/files.js';
 
 const appsOf = (apps: object) => optionsSchema.parse({ apps }).apps;
-const here = { isElsewhere: false };
+const here = { isForOtherHost: false };
 
 test("without systemd, 'run' is refused with a pointer to hooks, unless the file is for another machine", () => {
   const apps = appsOf({ notes: { run: './notes' } });
@@ -19,7 +19,7 @@ test("without systemd, 'run' is refused with a pointer to hooks, unless the file
     { path: ['apps', 'notes', 'run'], message: expect.stringMatching(/needs systemd.*'after'/) },
   ]);
   expect(reviewApps(apps, here, true).problems).toEqual([]);
-  expect(reviewApps(apps, { isElsewhere: true }, false).problems).toEqual([]);
+  expect(reviewApps(apps, { isForOtherHost: true }, false).problems).toEqual([]);
 });
 
 test("a note names the apps that get the agent's permissions", () => {

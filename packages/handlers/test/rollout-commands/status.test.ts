@@ -194,7 +194,7 @@ test("the history's JSON has the documented fields, and omitted entries make it 
     {
       ...common,
       command: 'deploy',
-      began_at: '1970-01-01T00:00:00.000Z',
+      started_at: '1970-01-01T00:00:00.000Z',
       ended_at: '1970-01-01T00:00:01.000Z',
       reason: null,
       node_count: 12,

@@ -248,7 +248,7 @@ test("a rollout's JSON has the documented fields and no internal ones", async ()
     version: '1.2',
     by: 'ada@laptop',
     coordinator: 'ops',
-    began_at: '1970-01-01T00:00:00.000Z',
+    started_at: '1970-01-01T00:00:00.000Z',
     ended_at: '1970-01-01T00:00:01.000Z',
     result: 'failed',
     code: 'node_failed',

@@ -1,4 +1,4 @@
-import { after, type HandlerLog, reasonOf, type Timer, writingTo } from '@tserf/agent/plugin';
+import { after, type HandlerLog, reasonOf, type Timer, withDiskFullContext } from '@tserf/agent/plugin';
 import type { BatchRequest } from '../protocol/content.js';
 import type { Files } from '../resource/files.js';
 import type { Missing } from '../store/jobs.js';
@@ -80,7 +80,7 @@ export class ContentStore {
     const { jobs } = this.#options;
     await this.keepUpload(manifest);
     await this.#orDiscard(manifest, async () => {
-      const isStored = await writingTo(
+      const isStored = await withDiskFullContext(
         jobs.dir,
         jobs.run('writeBatch', { manifest, batch, bytes }),
       );

@@ -1,5 +1,5 @@
 import { chmod, mkdir } from 'node:fs/promises';
-import { syncTree, writingTo } from '@tserf/agent/plugin';
+import { syncTree, withDiskFullContext } from '@tserf/agent/plugin';
 import type { Files, InstallOptions, RepairOptions } from '../resource/files.js';
 import type { SliceEnd } from '../store/jobs.js';
 import type { Difference } from '../store/tree-reader.js';
@@ -44,7 +44,7 @@ export class StoredFiles implements Files {
       await chmod(dir, 0o755);
       await syncTree(dir, signal);
     };
-    await writingTo(dir, write());
+    await withDiskFullContext(dir, write());
   }
 
   async verify(dir: string, signal: AbortSignal): Promise<readonly Difference[]> {
@@ -64,7 +64,7 @@ export class StoredFiles implements Files {
     { asideDir, modifiedMs, signal }: RepairOptions,
   ): Promise<void> {
     const input = { manifest: this.manifest, dir, differences, asideDir, modifiedMs };
-    await writingTo(dir, this.#jobs.run('repair', input, signal));
+    await withDiskFullContext(dir, this.#jobs.run('repair', input, signal));
     await syncTree(dir, signal);
   }
 }

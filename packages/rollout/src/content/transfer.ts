@@ -1,4 +1,4 @@
-import { abortable, type HandlerContext, isDiskFull, writingTo } from '@tserf/agent/plugin';
+import { abortable, type HandlerContext, isDiskFull, withDiskFullContext } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { BatchReply, BatchRequest, ContentState } from '../protocol/content.js';
 import type { FetchOptions } from '../resource/files.js';
@@ -68,7 +68,7 @@ export class Transfer {
       if (isDiskFull(error)) await this.#options.onDiskFull(manifest);
       throw error;
     };
-    await writingTo(jobs.dir, running.catch(freeSpace));
+    await withDiskFullContext(jobs.dir, running.catch(freeSpace));
   }
 
   /** Whether this node has all of a manifest's files. Does not read them. */

@@ -102,8 +102,8 @@ export class Migration {
   async advance(sources: readonly string[]): Promise<void> {
     const { roster } = this.#context;
     if (roster.inState('queued', 'preparing').length > 0) return;
-    const unheard = roster.all.filter((node) => !node.isGone && !this.#inspected.has(node));
-    await (unheard.length > 0 ? this.#survey(unheard) : this.#start(sources));
+    const unsurveyed = roster.all.filter((node) => !node.isGone && !this.#inspected.has(node));
+    await (unsurveyed.length > 0 ? this.#survey(unsurveyed) : this.#start(sources));
   }
 
   /** Resumes after a coordinator restart. */

@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Dry runs".
 
-import { oneAtATime } from '@tserf/agent/plugin';
+import { createMutex } from '@tserf/agent/plugin';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { Executors } from '../executor/executors.js';
 import { orTimeout, type RolloutHost } from '../host/host.js';
@@ -34,7 +34,7 @@ export class Previews {
     { readonly spec: Spec; readonly result: Promise<NodePreview> }
   >();
   readonly #running = new Set<Spec>();
-  readonly #serialize = oneAtATime();
+  readonly #serialize = createMutex();
 
   constructor(parts: PreviewsParts) {
     this.#parts = parts;

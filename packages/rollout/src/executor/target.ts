@@ -1,4 +1,4 @@
-import { oneAtATime, reasonOf, serviceKey } from '@tserf/agent/plugin';
+import { createMutex, reasonOf, serviceKey } from '@tserf/agent/plugin';
 import { migratedIn } from '../desired-state/migrations.js';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
@@ -44,7 +44,7 @@ export class Target {
    * Serializes admissions. A retry must not overtake the first attempt, which consumes the
    * operator's signature.
    */
-  readonly #serialize = oneAtATime();
+  readonly #serialize = createMutex();
 
   constructor(parts: TargetParts) {
     this.#parts = parts;

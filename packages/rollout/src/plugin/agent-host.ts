@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { type HandlerContext, problemText, reasonOf, writingTo } from '@tserf/agent/plugin';
+import { type HandlerContext, problemText, reasonOf, withDiskFullContext } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { briefReason, commandOf, type HistoryEntry } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';
@@ -71,7 +71,7 @@ export async function openHost(
     pause: pausesUntil(signal),
     random: () => Math.random(),
     newId: () => randomUUID(),
-    write: (name, text) => writingTo(dir, state.write(name, text)),
+    write: (name, text) => withDiskFullContext(dir, state.write(name, text)),
   };
 }
 

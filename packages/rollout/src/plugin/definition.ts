@@ -135,7 +135,7 @@ export interface RolloutPluginSettings<Options, C extends Content> {
    */
   readonly options?: Schema<unknown, Options>;
   /** Checks the options against this machine, as in `defineHandler`. */
-  review?(options: NoInfer<Options>, place: { readonly isElsewhere: boolean }): OptionsReview;
+  review?(options: NoInfer<Options>, place: { readonly isForOtherHost: boolean }): OptionsReview;
   /** Limits on the files of one version. If omitted, the plugin accepts no files. */
   readonly files?: ManifestLimits | ((options: NoInfer<Options>) => ManifestLimits);
   /**

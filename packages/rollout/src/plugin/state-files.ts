@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createDir, oneAtATime, readJson, replaceFile, syncDir, z } from '@tserf/agent/plugin';
+import { createDir, createMutex, readJson, replaceFile, syncDir, z } from '@tserf/agent/plugin';
 
 const entrySchema = z.object({ name: z.string(), text: z.string() });
 
@@ -10,7 +10,7 @@ export class StateFiles {
   /** The store's contents at the time it was opened. */
   readonly saved = new Map<string, string>();
   readonly #dir: string;
-  readonly #serialize = oneAtATime();
+  readonly #serialize = createMutex();
 
   static async open(dir: string): Promise<StateFiles> {
     const store = new StateFiles(dir);

@@ -16,7 +16,7 @@ export type AcceptedSpec<C extends Content = Content> = Omit<Spec, 'content'> & 
  * The steps (`prepare`, `activate`, `start`, `prune`) run one at a time. They must be idempotent,
  * because they are retried after a crash. To fail a step, throw an error with a message for the
  * operator, or a {@link StepError} to include output. The other functions can be called at any time
- * and must settle within seconds, even if a network disk hangs (see `fromDisk`).
+ * and must settle within seconds, even if a network disk hangs (see `withDiskTimeout`).
  */
 export interface Resource<C extends Content = Content> {
   /**

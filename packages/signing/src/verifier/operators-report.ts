@@ -10,7 +10,7 @@ export const operatorsQuery = '_serf_tserf_operators';
 
 /** A node's response to {@link operatorsQuery}. */
 export interface OperatorsReport extends SigningPolicy {
-  /** The roles that the node's plugins check; see `roleMistakes`. */
+  /** The roles that the node's plugins check; see `roleProblems`. */
   readonly pluginRoles: readonly string[];
   /**
    * The contents of the trust files. If they cannot be read, `problem` gives the reason instead.

@@ -199,8 +199,8 @@ export interface Spread {
    * When 50%, 99% and 100% of the receivers had been reached, or `undefined` if that never
    * happened.
    */
-  readonly halfMs: number | undefined;
-  readonly mostMs: number | undefined;
+  readonly p50Ms: number | undefined;
+  readonly p99Ms: number | undefined;
   readonly allMs: number | undefined;
   /**
    * The fraction reached after each of 50 equal time steps. The last step ends at the last
@@ -226,8 +226,8 @@ export function spreadOf(delaysMs: readonly number[], expected: number): Spread 
   return {
     expected,
     missed: expected - sorted.length,
-    halfMs: after(0.5),
-    mostMs: after(0.99),
+    p50Ms: after(0.5),
+    p99Ms: after(0.99),
     allMs: after(1),
     curve: { stepMs: lastMs / curveSteps, shares },
   };

@@ -368,7 +368,7 @@ export class Host {
       return openPacket(packet, this.seal);
     } catch (error) {
       if (!(error instanceof DecodeError) || this.keyring === undefined) throw error;
-      this.#world.network.counters.unopened += 1;
+      this.#world.network.counters.undecryptable += 1;
       return undefined;
     }
   }

@@ -24,7 +24,7 @@ export interface NetworkModel {
 }
 
 /** A healthy LAN with no packet loss. */
-export const calmNetwork: NetworkModel = {
+export const healthyNetwork: NetworkModel = {
   latencyMs: 0.2,
   jitterMs: 0.3,
   loss: 0,
@@ -44,11 +44,11 @@ export interface NetworkCounters {
   /** Blocked by a cut or a partition. */
   cut: number;
   /** Sent to an address without a running process. */
-  unheard: number;
+  undeliverable: number;
   /** Dropped because the socket buffer of a paused process was full. */
   overflowed: number;
   /** Encrypted with a key that the receiver does not have. */
-  unopened: number;
+  undecryptable: number;
 }
 
 /** A broken link between nodes. With `sendErrors`, the sender gets an error. */
@@ -66,9 +66,9 @@ export class Network {
     lost: 0,
     duplicated: 0,
     cut: 0,
-    unheard: 0,
+    undeliverable: 0,
     overflowed: 0,
-    unopened: 0,
+    undecryptable: 0,
   };
   readonly #random: RandomSource;
   readonly #base: NetworkModel;

@@ -1,5 +1,5 @@
 import {
-  atOnce,
+  runSync,
   decodeMessage,
   decodePushPull,
   type Endpoint,
@@ -124,7 +124,7 @@ export class Streams {
   sendState(id: ExchangeId, own: OwnPushPullState): void {
     const exchange = this.#exchanges.get(id);
     if (exchange === undefined) return;
-    const state = { ...own, userState: atOnce(own.userState) };
+    const state = { ...own, userState: runSync(own.userState) };
     const bytes = this.#encodesStates ? encodePushPull(state) : undefined;
     if (bytes !== undefined) exchange.own.host.trace(bytes);
     this.#network.counters.streamBytes += bytes?.length ?? this.#lengthOf(state);

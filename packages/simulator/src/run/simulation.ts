@@ -21,7 +21,7 @@ import { Host } from '../host/host.js';
 import { introduce } from '../host/joining.js';
 import type { Address, Packet, World } from '../host/world.js';
 import { StepChecks } from '../invariants/step-checks.js';
-import { calmNetwork, Network } from '../network/network.js';
+import { healthyNetwork, Network } from '../network/network.js';
 import { Streams } from '../network/streams.js';
 import type {
   Delivery,
@@ -85,7 +85,7 @@ export class Simulation implements World {
     this.hash = new TraceHash(isChecked);
     this.checks = new StepChecks(this.time, isChecked);
     this.random = new RandomSource(seed);
-    this.network = new Network({ ...calmNetwork, ...scenario.network }, this.random.fork(1));
+    this.network = new Network({ ...healthyNetwork, ...scenario.network }, this.random.fork(1));
     const hostAt = (endpoint: Endpoint) => this.#hostAt(endpoint);
     this.streams = new Streams(this.time, this.network, hostAt, isChecked);
     this.retryJoinMs = scenario.retryJoinMs ?? 2_000;
@@ -187,7 +187,7 @@ export class Simulation implements World {
     counters.bytes += sealed.length;
     const target = this.#hostAt(packet.to);
     const cut = target && this.network.cutBetween(from.name, target.name);
-    if (target === undefined) counters.unheard += 1;
+    if (target === undefined) counters.undeliverable += 1;
     else if (cut === undefined) this.#deliver(sealed, from.endpoint, packet.to);
     else {
       counters.cut += 1;
@@ -230,11 +230,11 @@ export class Simulation implements World {
 
   /** Schedules the startup of the nodes. */
   start(): void {
-    const { nodes, startOverMs = 2_000 } = this.#scenario;
+    const { nodes, startWindowMs = 2_000 } = this.#scenario;
     const random = this.random.fork(2);
     for (const name of nodeNames(nodes)) {
       const host = this.host(name);
-      this.time.at(random.between(0, startOverMs), () => host.start());
+      this.time.at(random.between(0, startWindowMs), () => host.start());
     }
   }
 
@@ -301,7 +301,7 @@ export class Simulation implements World {
       this.time.at(this.time.nowMs + delayMs, () => {
         const host = this.#hostAt(to);
         if (host?.isUp) host.receive(packet, from);
-        else counters.unheard += 1;
+        else counters.undeliverable += 1;
       });
     }
   }

@@ -31,7 +31,7 @@ export interface Scenario {
    * Whether packets are encrypted, initially with key number 1. Default: false, which is faster.
    */
   readonly encryption?: boolean;
-  /** The fault-free network, as overrides of `calmNetwork`. */
+  /** The fault-free network, as overrides of `healthyNetwork`. */
   readonly network?: Partial<NetworkModel>;
   /** How many of the first nodes act as seeds for the others. Default: 3. */
   readonly seeds?: number;
@@ -43,7 +43,7 @@ export interface Scenario {
    */
   readonly snapshots?: boolean;
   /** The nodes start at random times within this period. Default: 2,000. */
-  readonly startOverMs?: number;
+  readonly startWindowMs?: number;
   /** The delay before a failed join is retried. Default: 2,000. */
   readonly retryJoinMs?: number;
   /**

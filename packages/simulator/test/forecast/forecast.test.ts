@@ -25,7 +25,7 @@ test('in a healthy cluster every node learns of all joins, events and failures',
   expect(result.events).toMatchObject({ expected: 3 * 20, missed: 0 });
   expect(result.events.allMs).toBeLessThan(50);
   expect(result.failures).toMatchObject({ expected: 2 * 18, missed: 0 });
-  expect(result.failures.halfMs).toBeGreaterThan(3_000);
+  expect(result.failures.p50Ms).toBeGreaterThan(3_000);
   expect(result.falseFailures).toBe(0);
 });
 

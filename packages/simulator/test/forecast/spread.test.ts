@@ -4,14 +4,14 @@ import { spreadOf } from '../../src/forecast/forecast.js';
 test('reports when 50, 99 and 100 percent were reached', () => {
   const delays = Array.from({ length: 100 }, (_, index) => 100 - index);
 
-  expect(spreadOf(delays, 100)).toMatchObject({ missed: 0, halfMs: 50, mostMs: 99, allMs: 100 });
+  expect(spreadOf(delays, 100)).toMatchObject({ missed: 0, p50Ms: 50, p99Ms: 99, allMs: 100 });
 });
 
 test('there is no time for a share that was not reached', () => {
   expect(spreadOf([3, 1], 4)).toMatchObject({
     missed: 2,
-    halfMs: 3,
-    mostMs: undefined,
+    p50Ms: 3,
+    p99Ms: undefined,
     allMs: undefined,
   });
 });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { RandomSource } from '../../src/determinism/random-source.js';
 import {
-  calmNetwork,
+  healthyNetwork,
   Network,
   type NetworkModel,
   oneWayCut,
@@ -9,7 +9,7 @@ import {
 } from '../../src/network/network.js';
 
 function networkWith(model: Partial<NetworkModel>): Network {
-  return new Network({ ...calmNetwork, ...model }, new RandomSource(5));
+  return new Network({ ...healthyNetwork, ...model }, new RandomSource(5));
 }
 
 function sendMany(network: Network, count: number): number[][] {

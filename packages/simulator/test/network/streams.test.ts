@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { RandomSource } from '../../src/determinism/random-source.js';
 import { VirtualTime } from '../../src/determinism/virtual-time.js';
 import type { Host } from '../../src/host/host.js';
-import { calmNetwork, Network, partition } from '../../src/network/network.js';
+import { healthyNetwork, Network, partition } from '../../src/network/network.js';
 import { Streams } from '../../src/network/streams.js';
 
 const address = { host: '10.0.0.2', port: 7946 };
@@ -11,7 +11,7 @@ const address = { host: '10.0.0.2', port: 7946 };
 /** Two minimal hosts, of which the first dials the second for a push/pull. */
 function dialOnce(target: Partial<Host> | undefined, network: (own: Network) => void = () => {}) {
   const time = new VirtualTime();
-  const lines = new Network({ ...calmNetwork, latencyMs: 5, jitterMs: 0 }, new RandomSource(1));
+  const lines = new Network({ ...healthyNetwork, latencyMs: 5, jitterMs: 0 }, new RandomSource(1));
   network(lines);
   const log: string[] = [];
   const common = { generation: 1, isUp: true, isSilent: false };

@@ -10,7 +10,7 @@ test('when 1,000 nodes join within 2 s, none fails and each knows most others 3 
     name: 'a large join storm',
     nodes: 1_000,
     seeds: 1,
-    startOverMs: 2_000,
+    startWindowMs: 2_000,
     runMs: 5_000,
     settleMs: 0,
     record: ['member-failed'],

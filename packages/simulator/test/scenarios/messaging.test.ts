@@ -122,7 +122,7 @@ test('a node that misses a key rotation is isolated, and rejoins with the new ke
     1,
   );
 
-  expect(result.network.unopened).toBeGreaterThan(0);
+  expect(result.network.undecryptable).toBeGreaterThan(0);
   expect(result.views.get('n1')?.find(({ name }) => name === 'n6')?.status).toBe('failed');
   for (const name of nodeNames(5)) {
     expect(result.views.get('n6')?.find((member) => member.name === name)?.status).toBe('failed');

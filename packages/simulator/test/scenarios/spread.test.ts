@@ -75,10 +75,10 @@ test('bursts need no more packets than waiting for the gossip intervals', () => 
     spread({ nodes: 40, runMs: 72_000, ...options }, { events: 0 }).packets;
 
   const waiting = spread({ nodes: 40, ...atIntervals });
-  const atOnce = spread({ nodes: 40 });
+  const immediate = spread({ nodes: 40 });
 
   expect(median(waiting.lastMs)).toBeGreaterThan(300);
-  expect(atOnce.packets - idlePackets({})).toBeLessThan(waiting.packets - idlePackets(atIntervals));
+  expect(immediate.packets - idlePackets({})).toBeLessThan(waiting.packets - idlePackets(atIntervals));
 });
 
 test.each([16, 40, 100])(

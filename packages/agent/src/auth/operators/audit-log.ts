@@ -1,5 +1,5 @@
 import { appendFile, open } from 'node:fs/promises';
-import { oneAtATime, printable, systemErrorText } from '@tserf/core/internal';
+import { createMutex, printable, systemErrorText } from '@tserf/core/internal';
 import {
   type AuditEntry,
   type AuditRecord,
@@ -32,7 +32,7 @@ export class AuditLog {
    */
   #recent = { sinceMs: Number.NEGATIVE_INFINITY, refusals: new Set<string>() };
   #skipped = 0;
-  readonly #inTurn = oneAtATime();
+  readonly #withLock = createMutex();
   /**
    * Terminates a partial line left by a full disk or a power failure. Undefined until the first
    * write.
@@ -77,7 +77,7 @@ export class AuditLog {
       (control) => `\\u00${control.charCodeAt(0).toString(16)}`,
     );
     syslog?.write(logRecord(level, `audit: ${line}`, now));
-    await this.#inTurn(() => this.#append(line));
+    await this.#withLock(() => this.#append(line));
   }
 
   /** Reopens the file for every write so that it can be rotated at any time. */

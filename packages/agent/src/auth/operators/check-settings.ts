@@ -11,10 +11,10 @@ interface CheckedSettings extends OperatorSettings {
   readonly handlers?: readonly { readonly signed?: boolean | undefined }[] | undefined;
 }
 
-/** With `isElsewhere`, the files belong to another machine and are not read. */
+/** With `isForOtherHost`, the files belong to another machine and are not read. */
 export async function* operatorProblems(
   settings: CheckedSettings,
-  isElsewhere: boolean,
+  isForOtherHost: boolean,
 ): AsyncGenerator<ConfigError> {
   const { operators, revoked_keys: revokedKeys, handlers = [] } = settings;
   if (!operators) {
@@ -30,7 +30,7 @@ export async function* operatorProblems(
       'so that commands signed for other clusters are refused (example: trust_domain: production)';
     yield missingSetting(['operators'], `'operators' needs a name for this cluster, ${reason}`);
   }
-  if (isElsewhere) return;
+  if (isForOtherHost) return;
   const { parseTrust, readTrustFiles } = await import('@tserf/signing');
   const files = { operators, revokedKeys };
   try {
@@ -48,10 +48,10 @@ export async function operatorWarnings(
   operators: string,
   pluginRoles: readonly string[],
 ): Promise<string[]> {
-  const { parseTrust, readTrustFiles, roleMistakes } = await import('@tserf/signing');
+  const { parseTrust, readTrustFiles, roleProblems } = await import('@tserf/signing');
   try {
     const { signers } = parseTrust(await readTrustFiles({ operators }));
-    return roleMistakes(signers, pluginRoles).map((problem) => `Warning: ${operators}: ${problem}`);
+    return roleProblems(signers, pluginRoles).map((problem) => `Warning: ${operators}: ${problem}`);
   } catch {
     return [];
   }

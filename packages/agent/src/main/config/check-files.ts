@@ -25,7 +25,7 @@ export interface FileReport {
   /** Problems that would not prevent the agent from starting. */
   readonly warnings: readonly string[];
   /**
-   * With `isElsewhere`: plugins and providers whose options were not checked, because they are not
+   * With `isForOtherHost`: plugins and providers whose options were not checked, because they are not
    * installed here.
    */
   readonly unchecked: readonly string[];
@@ -36,10 +36,10 @@ export interface CheckFilesOptions {
    * The configuration is for another machine, so interfaces, addresses, host names and referenced
    * files are not checked.
    */
-  readonly isElsewhere?: boolean;
+  readonly isForOtherHost?: boolean;
   /**
    * The target machine has additional configuration files, so a missing setting that they may
-   * provide, such as `operators`, is only a warning. Default: `isElsewhere`.
+   * provide, such as `operators`, is only a warning. Default: `isForOtherHost`.
    */
   readonly hasOtherFiles?: boolean;
   /** A file to check as if it had been copied in with the others. */
@@ -63,7 +63,7 @@ interface Finding {
  */
 export async function checkConfigFiles(
   paths: readonly string[],
-  { isElsewhere = false, hasOtherFiles = isElsewhere, newFile }: CheckFilesOptions = {},
+  { isForOtherHost = false, hasOtherFiles = isForOtherHost, newFile }: CheckFilesOptions = {},
 ): Promise<FileReport[]> {
   const present = await readConfigFiles(paths, agentFormat);
   const files = newFile ? await withFile(present, newFile) : present;
@@ -72,26 +72,26 @@ export async function checkConfigFiles(
   // Check each file on its own, because an invalid value is an error even if a later file overrides
   // it.
   for (const layer of layers.length > 1 ? layers : []) {
-    const own = await findingsOf([layer], { isElsewhere, isPartial: true });
+    const own = await findingsOf([layer], { isForOtherHost, isPartial: true });
     findings.push(...own.filter(({ code }) => code !== 'MISSING_SETTING'));
   }
   // The missing setting may be in another file that could not be decoded.
   const mayBeLost = ({ code, file }: Finding) =>
     code === 'MISSING_SETTING' && files.some((other) => other.error && other.file !== file);
-  const together = await findingsOf(layers, { isElsewhere });
+  const together = await findingsOf(layers, { isForOtherHost });
   findings.push(...together.filter((finding) => !mayBeLost(finding)));
   findings.sort((a, b) => a.line - b.line);
 
   const kindOf = ({ code }: Finding) => {
-    if (code === 'NOT_INSTALLED' && isElsewhere) return 'unchecked';
+    if (code === 'NOT_INSTALLED' && isForOtherHost) return 'unchecked';
     return code === 'MISSING_SETTING' && hasOtherFiles ? 'warning' : 'problem';
   };
   const withOperators = layers.findLast(({ settings }) => settings.operators);
-  const roleMistakes = isElsewhere
+  const roleProblems = isForOtherHost
     ? []
     : await roleWarnings(mergeHandlerEntries(layers).layers, { isolatesPlugins: true });
   const withHandlers = layers.findLast(({ settings }) => settings.handlers);
-  const notes = await notesOf(mergeHandlerEntries(layers).layers, isElsewhere);
+  const notes = await notesOf(mergeHandlerEntries(layers).layers, isForOtherHost);
   const reports: FileReport[] = [];
   for (const { file, layer, error } of files) {
     const own = findings.filter((finding) => (finding.file ?? files.at(-1)?.file) === file);
@@ -103,8 +103,8 @@ export async function checkConfigFiles(
       file,
       problems: [...(error?.problems ?? []), ...textsOf('problem')],
       warnings: [
-        ...(layer === undefined ? [] : await fileWarnings(file, layer, isElsewhere)),
-        ...(layer === withOperators ? roleMistakes.map((text) => `${file}: ${text}`) : []),
+        ...(layer === undefined ? [] : await fileWarnings(file, layer, isForOtherHost)),
+        ...(layer === withOperators ? roleProblems.map((text) => `${file}: ${text}`) : []),
         ...(layer === withHandlers ? notes.map((text) => `note: ${text}`) : []),
         ...textsOf('warning').map((text) => `${text}; another file on that machine must set it`),
       ],
@@ -130,9 +130,9 @@ async function withFile(
   ];
 }
 
-async function fileWarnings(file: string, layer: SettingsLayer, isElsewhere: boolean) {
+async function fileWarnings(file: string, layer: SettingsLayer, isForOtherHost: boolean) {
   const warnings = warningsOf(mergeHandlerEntries([layer]).layers);
-  if (!isElsewhere) warnings.push(...(await exposedSecrets(file, layer.settings)));
+  if (!isForOtherHost) warnings.push(...(await exposedSecrets(file, layer.settings)));
   return warnings.map((text) => `${file}: ${text}`);
 }
 
@@ -149,7 +149,7 @@ async function findingsOf(
   }
   await joinLists(layers, (problem) => problems.push(problem));
   problems.push(...(await addressProblems(settings)));
-  if (!options.isElsewhere) problems.push(...(await hostProblems(settings)));
+  if (!options.isForOtherHost) problems.push(...(await hostProblems(settings)));
   return [
     ...conflicts.map((conflict) => findingOf(conflict, given)),
     ...problems.map((problem) => findingOf(problem, layers)),

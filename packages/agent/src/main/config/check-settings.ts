@@ -31,7 +31,7 @@ export interface CheckOptions {
    * The configuration is for another machine, so interfaces, addresses, host names and referenced
    * files are not checked.
    */
-  readonly isElsewhere?: boolean;
+  readonly isForOtherHost?: boolean;
   /**
    * The layers are only part of the configuration, so plugins are not loaded: their options may be
    * incomplete.
@@ -48,19 +48,19 @@ export interface CheckOptions {
  */
 export async function* settingsProblems(
   layers: readonly SettingsLayer[],
-  { isElsewhere = false, isPartial = false, isolatesPlugins = false }: CheckOptions = {},
+  { isForOtherHost = false, isPartial = false, isolatesPlugins = false }: CheckOptions = {},
 ): AsyncGenerator<ConfigError> {
   const settings = mergeLayers(layers);
   const handlers = isPartial ? [] : handlersOf(layers);
-  yield* handlerProblems(settings, handlers, isolatesPlugins, isElsewhere);
+  yield* handlerProblems(settings, handlers, isolatesPlugins, isForOtherHost);
   yield* discoveryProblems(settings);
-  if (!isElsewhere) yield* interfaceProblems(settings);
+  if (!isForOtherHost) yield* interfaceProblems(settings);
   yield* valueProblems(settings);
-  yield* syslogProblems(settings, isElsewhere);
-  yield* rpcProblems(settings, isElsewhere);
+  yield* syslogProblems(settings, isForOtherHost);
+  yield* rpcProblems(settings, isForOtherHost);
   yield* httpProblems(settings);
   yield* healthProblems(settings);
-  yield* operatorProblems(settings, isElsewhere);
+  yield* operatorProblems(settings, isForOtherHost);
   yield* accessProblems(settings);
   yield* keyProblems(settings);
   yield* tagProblems(settings, settings.protocol || defaultConfig.protocol);
@@ -181,8 +181,8 @@ export function warningsOf(layers: readonly SettingsLayer[], fromFlags?: Setting
 }
 
 /** Returns notes about consequences of the plugins' options that the user should know about. */
-export function notesOf(layers: readonly SettingsLayer[], isElsewhere: boolean): Promise<string[]> {
-  return pluginNotes(handlersOf(layers), isElsewhere);
+export function notesOf(layers: readonly SettingsLayer[], isForOtherHost: boolean): Promise<string[]> {
+  return pluginNotes(handlersOf(layers), isForOtherHost);
 }
 
 /** Describes roles in the operators file that match no command. */

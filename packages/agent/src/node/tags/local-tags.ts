@@ -4,7 +4,7 @@ import {
   byCodePoint,
   changeTags,
   errorText,
-  oneAtATime,
+  createMutex,
   tagsProblem,
   withRemedy,
 } from '@tserf/core/internal';
@@ -49,7 +49,7 @@ export class LocalTags {
   /** Not persisted, because only a running plugin can keep them current. */
   #pluginTags: readonly PluginTag[] = [];
   /** Serializes changes. */
-  readonly #inTurn = oneAtATime();
+  readonly #withLock = createMutex();
   /** The last announced value of the `down` tag. */
   #sentDown: string | undefined;
   /** Persists the plugins' `down` tag across restarts. */
@@ -170,7 +170,7 @@ export class LocalTags {
 
   /** Runs a change after all earlier ones, and announces the tags whose names it returns. */
   async #change(announce: Announce, change: () => Promise<readonly string[]>): Promise<void> {
-    const { announced } = await this.#inTurn(async () => {
+    const { announced } = await this.#withLock(async () => {
       const names = [...(await change())];
       const tags = visibleTags(this.#tags, this.#pluginTags);
       // Piggyback a pending `down` change on any other change. It costs no extra message, and the

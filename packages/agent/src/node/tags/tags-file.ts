@@ -1,7 +1,7 @@
 import { readFile, stat } from 'node:fs/promises';
 import type { Tags } from '@tserf/core';
 import { replaceFile, systemErrorText, withRemedy } from '@tserf/core/internal';
-import { fromDisk } from '../../system/disk.js';
+import { withDiskTimeout } from '../../system/disk.js';
 
 /** The tags file cannot be used. The message is Serf's (protocol/agent §5.3, §17). */
 export class TagsFileError extends Error {
@@ -31,7 +31,7 @@ export async function writeTagsFile(path: string, tags: Tags): Promise<void> {
   try {
     // Fail fast on a hung disk, because all other tag changes, including those of plugins, wait for
     // this one.
-    await fromDisk(path);
+    await withDiskTimeout(path);
     await replaceFile(path, formatTags(tags), newFileMode);
   } catch (cause) {
     const reason = `open ${path}: ${systemErrorText(cause)}`;

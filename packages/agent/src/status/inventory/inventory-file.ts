@@ -1,6 +1,6 @@
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { errorCode, oneAtATime, readJson, replaceFile } from '@tserf/core/internal';
+import { errorCode, createMutex, readJson, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
 import type { Log } from '../../system/log/log-record.js';
 import { reasonOf } from '../../system/reason-of.js';
@@ -23,7 +23,7 @@ export class InventoryFile {
   readonly #path: string;
   readonly #table: InventoryTable;
   readonly #log: Log;
-  readonly #inTurn = oneAtATime();
+  readonly #withLock = createMutex();
   #saved = { changes: 0, atMs: Number.NEGATIVE_INFINITY };
   #problem: string | undefined;
   #queuedSave: Promise<void> | undefined;
@@ -51,7 +51,7 @@ export class InventoryFile {
 
   /** Writes the table if it has changed. At most one write is queued, in case the disk hangs. */
   save(): Promise<void> {
-    this.#queuedSave ??= this.#inTurn(async () => {
+    this.#queuedSave ??= this.#withLock(async () => {
       this.#queuedSave = undefined;
       await this.#write().catch((error) => this.#warn('save', error));
     });
@@ -61,7 +61,7 @@ export class InventoryFile {
   /** Deletes the file when this node has permanently left its cluster and may join another. */
   async delete(): Promise<void> {
     this.#isDeleted = true;
-    await this.#inTurn(() => rm(this.#path, { force: true })).catch((error) =>
+    await this.#withLock(() => rm(this.#path, { force: true })).catch((error) =>
       this.#warn('delete', error),
     );
   }

@@ -30,7 +30,7 @@ export interface CommandOptions extends Pick<ProcessOptions, 'onOutput'> {
    * Whether to leave background processes running after a success, such as a server that the
    * command started. Default: false.
    */
-  readonly leavesGroup?: boolean;
+  readonly keepBackground?: boolean;
 }
 
 /**
@@ -71,7 +71,7 @@ const quotedCharacters = 1_000;
 /**
  * Runs a command from a plugin's options, such as `nginx -t`, in the system shell. If it exits with
  * status 0, this resolves to the last 64 KiB of its combined standard output and error. Unless
- * `leavesGroup` is set, any background processes other than daemons are then killed.
+ * `keepBackground` is set, any background processes other than daemons are then killed.
  *
  * @param command A line for `/bin/sh` (cmd.exe on Windows), or an executable and its arguments,
  *   which are passed unchanged.
@@ -82,7 +82,7 @@ const quotedCharacters = 1_000;
  */
 export async function runCommand(
   command: string | readonly string[],
-  { signal, timeoutMs, name, file, dir, environment, input, leavesGroup, onOutput }: CommandOptions,
+  { signal, timeoutMs, name, file, dir, environment, input, keepBackground, onOutput }: CommandOptions,
 ): Promise<string> {
   const { script, program } = prepare(command, file, dir);
   return withSignal([signal], timeoutMs, async (limited) => {
@@ -93,7 +93,7 @@ export async function runCommand(
       outputLimitBytes,
       hasOwnGroup: true,
       waitsForOutput: false,
-      leavesGroup,
+      keepBackground,
       onOutput,
     };
     const result = await runProcess(options, limited);

@@ -3,7 +3,7 @@ import { closeSync, existsSync } from 'node:fs';
 import { Socket } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
 import { after, systemErrorText, type Timer } from '@tserf/core/internal';
-import { fromDisk } from '../disk.js';
+import { withDiskTimeout } from '../disk.js';
 import { isExecutable } from './is-executable.js';
 import { OutputTail } from './output-tail.js';
 import { makePipes, type StandardPipes, shell } from './pipes.js';
@@ -33,7 +33,7 @@ export interface ProcessOptions {
    * Whether to leave the rest of the group running after a success, such as a server that the
    * process started.
    */
-  readonly leavesGroup?: boolean | undefined;
+  readonly keepBackground?: boolean | undefined;
   /**
    * Receives output as it arrives. Returning a promise pauses reading until it resolves, unless the
    * process has exited.
@@ -84,7 +84,7 @@ export function runProcess(options: ProcessOptions, signal: AbortSignal): Promis
     const { file } = options.program;
     // Check the disk first, because `spawn` blocks the agent until the system has read the
     // executable.
-    const found = file !== shell && file.includes('/') ? fromDisk(file) : Promise.resolve();
+    const found = file !== shell && file.includes('/') ? withDiskTimeout(file) : Promise.resolve();
     found.then(makePipes).then(
       (pipes) => run.start(pipes),
       (error) => run.failed(error),
@@ -257,9 +257,9 @@ class ProcessRun {
       inputError: this.#inputError,
     };
     const pid = this.#child?.pid;
-    const { waitsForOutput, leavesGroup } = this.#options;
+    const { waitsForOutput, keepBackground } = this.#options;
     const hasSucceeded = end.type === 'exited' && end.code === 0;
-    if (pid === undefined || waitsForOutput || (leavesGroup && hasSucceeded)) this.#resolve(result);
+    if (pid === undefined || waitsForOutput || (keepBackground && hasSucceeded)) this.#resolve(result);
     else void this.#stopGroup().then(() => this.#resolve(result));
   }
 }

@@ -27,9 +27,9 @@ export const facilities: Readonly<Record<string, number>> = {
 
 export function* syslogProblems(
   { enable_syslog, syslog_facility }: SystemSettings,
-  isElsewhere: boolean,
+  isForOtherHost: boolean,
 ): Problems {
-  if (enable_syslog && !isElsewhere && process.platform === 'win32')
+  if (enable_syslog && !isForOtherHost && process.platform === 'win32')
     yield badValue(
       ['enable_syslog'],
       "Windows has no syslog (remove 'enable_syslog', and redirect the agent's output to a file)",

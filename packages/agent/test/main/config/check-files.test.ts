@@ -157,13 +157,13 @@ test('everything that an agent cannot use on this host is reported, in file orde
   );
 });
 
-test('isElsewhere skips the checks of this host', async () => {
+test('isForOtherHost skips the checks of this host', async () => {
   const file = await write(
     'a.yaml',
     'interface: nope0\nbind: nowhere.invalid\nkeyring_file: /nonexistent\nsnapshot_path: /nonexistent/x',
   );
 
-  expect(await checkConfigFiles([file], { isElsewhere: true })).toEqual([
+  expect(await checkConfigFiles([file], { isForOtherHost: true })).toEqual([
     { file, problems: [], warnings: [], unchecked: [] },
   ]);
 });
@@ -329,7 +329,7 @@ test("a forgotten 'unsigned' does not silently turn off the operators", async ()
 
 describe('for another machine', () => {
   const check = async (text: string, options: CheckFilesOptions = {}) =>
-    (await checkConfigFiles([await write('a.yaml', text)], { isElsewhere: true, ...options }))[0];
+    (await checkConfigFiles([await write('a.yaml', text)], { isForOtherHost: true, ...options }))[0];
 
   test.each(['strictObject', 'object'])(
     'a plugin with z.%s rejects a misspelled option',

@@ -71,7 +71,7 @@ const dir = fileURLToPath(new URL('mistakes', import.meta.url));
 test.each(Object.entries(mistakes))('%s: %s', async (name, problem) => {
   const file = join(dir, name);
 
-  expect(await checkConfigFiles([file], { isElsewhere: true })).toEqual([
+  expect(await checkConfigFiles([file], { isForOtherHost: true })).toEqual([
     { file, problems: [`${file}:${problem}`], warnings: [], unchecked: [] },
   ]);
 });

@@ -51,11 +51,11 @@ test('a command that times out has its process group killed', async () => {
   await eventually(() => !isRunning(sleeper));
 });
 
-test('a server that a command starts keeps running only with leavesGroup', async () => {
+test('a server that a command starts keeps running only with keepBackground', async () => {
   const start = 'sleep 600 > /dev/null 2>&1 & echo $!';
 
   const ended = Number(await runCommand(start, options));
-  const left = Number(await runCommand(start, { ...options, leavesGroup: true }));
+  const left = Number(await runCommand(start, { ...options, keepBackground: true }));
 
   expect(isRunning(ended)).toBe(false);
   expect(isRunning(left)).toBe(true);

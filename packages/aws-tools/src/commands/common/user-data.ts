@@ -57,7 +57,7 @@ export async function userDataOf(
     );
   }
   const { checkConfigFiles } = await import('@tserf/agent');
-  const reports = await checkConfigFiles([agent], { isElsewhere: true, hasOtherFiles: false });
+  const reports = await checkConfigFiles([agent], { isForOtherHost: true, hasOtherFiles: false });
   const problems = reports.flatMap((report) => report.problems);
   if (problems.length > 0) throw new OperationError('INVALID', problems.join('\n'));
   const make = (content: string) => tools.agentUserData({ config: content, cluster, packages });

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { unescape as decode } from 'node:querystring';
 import type { HttpClient, HttpExchange, HttpHost } from '@tserf/agent/http';
 import { HttpError, sendJson } from '@tserf/agent/http';
-import { oneAtATime } from '@tserf/core/internal';
+import { createMutex } from '@tserf/core/internal';
 import type { Recorder } from '../timeline/recorder.js';
 import { Runs } from '../view/runs.js';
 import { Viewers } from '../view/viewers.js';
@@ -33,7 +33,7 @@ export class Api {
   constructor(host: HttpHost, recorder: Recorder) {
     const runs = new Runs(host, recorder);
     const viewers = new Viewers(host, recorder, runs);
-    this.#parts = { host, recorder, runs, viewers, inTurn: oneAtATime() };
+    this.#parts = { host, recorder, runs, viewers, withLock: createMutex() };
   }
 
   /** @throws {HttpError} */

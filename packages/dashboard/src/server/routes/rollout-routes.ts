@@ -137,12 +137,12 @@ const outdated = (resource: string) =>
  * there is nothing to do.
  */
 async function change(
-  { host, viewers, client, by, inTurn, response }: Call,
+  { host, viewers, client, by, withLock, response }: Call,
   target: Pick<RolloutRequest, 'kind' | 'resource'>,
   decide: (resource: Resource) => Command | undefined,
 ): Promise<Outcome> {
   client.requirePermission('read');
-  return inTurn(async () => {
+  return withLock(async () => {
     // Skip requests whose client has disconnected, so that they can't clog the queue.
     if (response.destroyed) return { hasChanged: false };
     const view = await viewers.completeView();

@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import type { HttpClient, HttpHost } from '@tserf/agent/http';
 import type { z } from '@tserf/agent/plugin';
-import type { InTurn } from '@tserf/core/internal';
+import type { Mutex } from '@tserf/core/internal';
 import type { Recorder } from '../timeline/recorder.js';
 import type { Runs } from '../view/runs.js';
 import type { Viewers } from '../view/viewers.js';
@@ -17,7 +17,7 @@ export interface Call {
   readonly by: string;
   readonly response: ServerResponse;
   /** Serializes work across all requests. */
-  readonly inTurn: InTurn;
+  readonly withLock: Mutex;
 }
 
 /** An operation of the API. Input validation and the OpenAPI document are derived from it. */

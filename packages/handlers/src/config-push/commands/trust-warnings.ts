@@ -1,6 +1,6 @@
 import type { RpcClient } from '@tserf/command';
 import { askOperators } from '@tserf/command/signing';
-import { parseTrust, roleMistakes, type Trust } from '@tserf/signing';
+import { parseTrust, roleProblems, type Trust } from '@tserf/signing';
 
 /**
  * Returns warnings for an admin who is pushing new operators or revoked keys. Returns none for a
@@ -23,7 +23,7 @@ export async function trustWarnings(client: RpcClient, path: string, text: strin
         ({ principals }) =>
           `releases and files last signed by ${principals} with a removed key no longer reach new nodes (deploy or push them again)`,
       );
-    return [...roleMistakes(after, pluginRoles), ...new Set(removed)];
+    return [...roleProblems(after, pluginRoles), ...new Set(removed)];
   } catch {
     return [];
   }

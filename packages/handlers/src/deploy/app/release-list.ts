@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { fromDisk, isDiskFull, readJson, replaceFile, writingTo, z } from '@tserf/agent/plugin';
+import { withDiskTimeout, isDiskFull, readJson, replaceFile, withDiskFullContext, z } from '@tserf/agent/plugin';
 import type { Version } from '@tserf/rollout';
 import { unlessMissing } from '../../shared/unless-missing.js';
 import { nameSchema } from './options.js';
@@ -48,7 +48,7 @@ export class ReleaseList {
 
   async read(): Promise<z.output<typeof fileSchema>> {
     const { path } = this.#options;
-    const text = await unlessMissing(fromDisk(dirname(path), () => readFile(path, 'utf8')));
+    const text = await unlessMissing(withDiskTimeout(dirname(path), () => readFile(path, 'utf8')));
     return readJson(fileSchema, text ?? '') ?? { releases: [] };
   }
 
@@ -122,7 +122,7 @@ export class ReleaseList {
 
   #write(content: z.output<typeof fileSchema>): Promise<void> {
     const { path } = this.#options;
-    return writingTo(
+    return withDiskFullContext(
       dirname(path),
       replaceFile(path, `${JSON.stringify(content, null, 2)}\n`, 0o644),
     );

@@ -8,11 +8,11 @@ import type { AppOptions } from './options.js';
  */
 export function reviewApps(
   apps: Readonly<Record<string, AppOptions>>,
-  { isElsewhere }: { readonly isElsewhere: boolean },
+  { isForOtherHost }: { readonly isForOtherHost: boolean },
   hasSystemd = existsSync('/run/systemd/system'),
 ): OptionsReview {
   const entries = Object.entries(apps);
-  const unsupported = hasSystemd || isElsewhere ? [] : entries.filter(([, { run }]) => run);
+  const unsupported = hasSystemd || isForOtherHost ? [] : entries.filter(([, { run }]) => run);
   return {
     problems: unsupported.map(([name]) => ({
       path: ['apps', name, 'run'],

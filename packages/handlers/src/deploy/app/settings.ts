@@ -8,7 +8,7 @@ import {
   readJson,
   replaceFile,
   ShellCommandError,
-  writingTo,
+  withDiskFullContext,
   z,
 } from '@tserf/agent/plugin';
 import { InterruptedStepError, type StepContext, StepError, stepError } from '@tserf/rollout';
@@ -177,7 +177,7 @@ export class AppSettings {
 
   #write(content: z.output<typeof fileSchema>): Promise<void> {
     const text = JSON.stringify(content);
-    return writingTo(this.#context.stateDir, replaceFile(this.#path, text, 0o600));
+    return withDiskFullContext(this.#context.stateDir, replaceFile(this.#path, text, 0o600));
   }
 }
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { oneAtATime } from '@tserf/agent/plugin';
+import { createMutex } from '@tserf/agent/plugin';
 import { type Spec, type StepContext, StepError, type Version } from '@tserf/rollout';
 import type { AppContext } from '../app/app.js';
 import type { ContainerOptions } from '../app/options.js';
@@ -20,7 +20,7 @@ export class Images {
   readonly #lookedUp: ReleaseList;
   readonly #docker: Docker;
   readonly #repository: string;
-  readonly #serialize = oneAtATime();
+  readonly #serialize = createMutex();
 
   constructor(docker: Docker, { name, stateDir }: AppContext, { image, keep }: ContainerOptions) {
     const keyOf = (release: Version) => this.referenceOf(release);

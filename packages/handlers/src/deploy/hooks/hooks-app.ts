@@ -346,7 +346,7 @@ export class HooksApp implements App {
       name: `the hook '${hook}'`,
       signal: step.signal,
       timeoutMs: this.#options.command_timeout,
-      leavesGroup: hook === 'before' || hook === 'after',
+      keepBackground: hook === 'before' || hook === 'after',
     });
     const output = await this.#settings.masked(running);
     if (hook === 'before' || hook === 'after') this.#lastOutput = output;

@@ -4,7 +4,7 @@ import { basename, join, resolve } from 'node:path';
 import {
   createPublicDir,
   errorCode,
-  fromDisk,
+  withDiskTimeout,
   reasonOf,
   removeDir,
   runCommand,
@@ -54,7 +54,7 @@ export class ReleaseDirs {
   }
 
   exists(path: string): Promise<boolean> {
-    return fromDisk(this.#dir, () =>
+    return withDiskTimeout(this.#dir, () =>
       access(path).then(
         () => true,
         () => false,
@@ -65,7 +65,7 @@ export class ReleaseDirs {
   /** Whether `current` is missing or dangling. */
   async isEmpty(): Promise<boolean> {
     try {
-      await fromDisk(this.#dir, () => access(this.current));
+      await withDiskTimeout(this.#dir, () => access(this.current));
       return false;
     } catch (error) {
       if (['ENOENT', 'ENOTDIR'].includes(errorCode(error) ?? '')) return true;
@@ -76,7 +76,7 @@ export class ReleaseDirs {
   /** The target of `current`. Undefined if it is missing or not a link. */
   async target(): Promise<string | undefined> {
     try {
-      return await fromDisk(this.#dir, () => readlink(this.current));
+      return await withDiskTimeout(this.#dir, () => readlink(this.current));
     } catch (error) {
       if (['ENOENT', 'ENOTDIR', 'EINVAL'].includes(errorCode(error) ?? '')) return undefined;
       throw error;
@@ -170,7 +170,7 @@ export class ReleaseDirs {
   }
 
   async #temporaryPaths(): Promise<string[]> {
-    const names = await unlessMissing(fromDisk(this.#dir, () => readdir(this.releasesDir)));
+    const names = await unlessMissing(withDiskTimeout(this.#dir, () => readdir(this.releasesDir)));
     return (names ?? [])
       .filter((name) => name.startsWith(draftPrefix) || name.startsWith(trashPrefix))
       .map((name) => join(this.releasesDir, name));

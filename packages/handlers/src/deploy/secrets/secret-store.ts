@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { oneAtATime, readJson, replaceFile, writingTo, z } from '@tserf/agent/plugin';
+import { createMutex, readJson, replaceFile, withDiskFullContext, z } from '@tserf/agent/plugin';
 import { unlessMissing } from '../../shared/unless-missing.js';
 
 const fileKeySchema = z.object({
@@ -42,7 +42,7 @@ type State = Readonly<z.output<typeof stateSchema>>;
  */
 export class SecretStore {
   readonly #file: string;
-  readonly #serialize = oneAtATime();
+  readonly #serialize = createMutex();
   #state: State | undefined;
 
   constructor(file: string) {
@@ -107,7 +107,7 @@ export class SecretStore {
 
   async #save(state: State): Promise<void> {
     const dir = dirname(this.#file);
-    await writingTo(dir, replaceFile(this.#file, JSON.stringify(state), 0o600));
+    await withDiskFullContext(dir, replaceFile(this.#file, JSON.stringify(state), 0o600));
     this.#state = state;
   }
 }

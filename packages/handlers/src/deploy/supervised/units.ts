@@ -6,7 +6,7 @@ import {
   errorCode,
   formatGoDuration,
   isDiskFull,
-  oneAtATime,
+  createMutex,
   pause,
   replaceFile,
   requestControl,
@@ -65,7 +65,7 @@ const nearlyFullBytes = 64 * 1_024 ** 2;
 const outputLimitBytes = 64 * 1_024;
 
 /** Keyed by app and slot. The queues outlive `AppUnits` instances, which a reload replaces. */
-const queues = new Map<string, ReturnType<typeof oneAtATime>>();
+const queues = new Map<string, ReturnType<typeof createMutex>>();
 
 /**
  * The user, directories and systemd units of one app. The agent writes scripts to `control`, and
@@ -179,7 +179,7 @@ export class AppUnits {
   run(script: string, options: JobOptions): Promise<string> {
     const { slot = 'job', signal } = options;
     const key = `${this.#app} ${slot}`;
-    const serialize = queues.get(key) ?? oneAtATime();
+    const serialize = queues.get(key) ?? createMutex();
     queues.set(key, serialize);
     return serialize(async () => {
       signal.throwIfAborted();

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import {
   errorCode,
   type HandlerLog,
-  oneAtATime,
+  createMutex,
   readJson,
   reasonOf,
   replaceFile,
@@ -42,7 +42,7 @@ export function ledgerFile(path: string, log: HandlerLog): LedgerStore {
 /** A ledger that persists every change. */
 export class SavedLedger extends Ledger {
   readonly #store: LedgerStore | undefined;
-  readonly #serialize = oneAtATime();
+  readonly #serialize = createMutex();
   #digest = digestOf(this);
   #savedDigest = this.#digest;
 

@@ -1,6 +1,6 @@
 import { readFile, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { fromDisk, replaceFile, runCommand, systemErrorText } from '@tserf/agent/plugin';
+import { withDiskTimeout, replaceFile, runCommand, systemErrorText } from '@tserf/agent/plugin';
 import { unlessMissing } from '../unless-missing.js';
 import type { BackEnd } from './back-ends.js';
 import type { PoolTarget } from './pool-keeper.js';
@@ -62,12 +62,12 @@ export async function writeChecked(
     throw error;
   }
   if (reload !== undefined) await runCommand(reload, limits);
-  await fromDisk(file, () => rm(backup));
+  await withDiskTimeout(file, () => rm(backup));
   return true;
 }
 
 function textOf(path: string): Promise<string | undefined> {
-  return unlessMissing(fromDisk(path, () => readFile(path, 'utf8'))).catch((cause) => {
+  return unlessMissing(withDiskTimeout(path, () => readFile(path, 'utf8'))).catch((cause) => {
     throw new Error(`cannot read ${path}: ${systemErrorText(cause)}`, { cause });
   });
 }
@@ -75,7 +75,7 @@ function textOf(path: string): Promise<string | undefined> {
 /** Replaces a file atomically. Errors include the path. `mode` applies only to a new file. */
 export async function replace(path: string, content: string, mode = newFileMode): Promise<void> {
   try {
-    await fromDisk(path);
+    await withDiskTimeout(path);
     await replaceFile(path, content, mode);
   } catch (error) {
     throw new Error(`cannot write ${path}: ${systemErrorText(error)}`, { cause: error });

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fromDisk, replaceFile } from '@tserf/agent/plugin';
+import { withDiskTimeout, replaceFile } from '@tserf/agent/plugin';
 
 /** This namespace is not the role of any spec, and SSH's own signatures use a different format. */
 export const keyNamespace = 'receiver-key@tserf';
@@ -64,7 +64,7 @@ export function hostProofIn(dir: string) {
     // Certificates are renewed often, so they are read each time instead of being cached with the
     // signatures.
     const read = () => Promise.all(hostKeys(root).map((key) => textOf(`${key}-cert.pub`)));
-    const lines = await fromDisk(root, read).catch(() => undefined);
+    const lines = await withDiskTimeout(root, read).catch(() => undefined);
     if (lines === undefined) return [];
     if (own?.statement !== statement) own = { statement, signatures: signAsHost(statement, root) };
     let signatures = await own.signatures;

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { oneAtATime, replaceFile } from '@tserf/agent/plugin';
+import { createMutex, replaceFile } from '@tserf/agent/plugin';
 import { unlessMissing } from '../unless-missing.js';
 
 /** The key pair that this node uses to receive secrets. */
@@ -13,7 +13,7 @@ export interface NodeKey {
 }
 
 /** Serializes key creation, so that two plugins starting together don't each generate a key. */
-const serialize = oneAtATime();
+const serialize = createMutex();
 
 /**
  * Creates the key if it doesn't exist, and returns its path. Avoids loading the large age library,

@@ -2,7 +2,7 @@ import {
   after,
   type Call,
   type HandlerContext,
-  oneAtATime,
+  createMutex,
   readJson,
   type Timer,
   type z,
@@ -42,7 +42,7 @@ export class Sessions {
    */
   readonly #starting = new Map<string, Promise<string | undefined>>();
   /** Starts are serialized, because concurrent ones could exceed `runningLimit`. */
-  readonly #serialize = oneAtATime();
+  readonly #serialize = createMutex();
 
   /**
    * @param isUnsigned Whether a node without operators accepts commands, in which case they are

@@ -18,7 +18,7 @@ const rolePattern = /^([\w-]+|\*)(?:\.([^@]+))?(@\w*)?$/;
  *   resource, the same followed by a slash and a second star if resource names have two parts, or
  *   else `ACTION`.
  */
-export function roleMistakes(
+export function roleProblems(
   signers: readonly AllowedSigner[],
   pluginRoles: readonly string[],
 ): string[] {
