@@ -18,7 +18,10 @@ const lanes = {
   serial: { sequence: { groupOrder: 2 }, maxWorkers: 1 },
 };
 
-/** Starts the suites in their listed order instead of alphabetically, so that no long file starts last. */
+/**
+ * Starts the suites in their listed order instead of alphabetically, so that no long file starts
+ * last.
+ */
 class SuiteOrder extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const position = ({ project }: TestSpecification) =>

@@ -20,7 +20,10 @@ const programs = [
   '/usr/sbin',
 ].join(delimiter);
 
-/** These machines have no systemd, so `tserf unit VERB NAME` runs the machine's own command `unit-VERB NAME`. */
+/**
+ * These machines have no systemd, so `tserf unit VERB NAME` runs the machine's own command
+ * `unit-VERB NAME`.
+ */
 const tserfWithoutSystemd = `#!/bin/sh
 [ "$1" != unit ] || exec "unit-$2" "$3"
 exec '${join(root, 'node_modules/.bin/tserf')}' "$@"

@@ -23,7 +23,10 @@ export async function claimNetwork() {
   }
 }
 
-/** Whether 127.`network`.0.x are addresses of this computer. Linux has all of 127.0.0.0/8, and macOS only 127.0.0.1. */
+/**
+ * Whether 127.`network`.0.x are addresses of this computer. Linux has all of 127.0.0.0/8, and macOS
+ * only 127.0.0.1.
+ */
 export async function hasLoopbackNetwork(network) {
   const server = createServer();
   const error = await new Promise((resolve) => {
@@ -45,7 +48,9 @@ function ownAddresses(prefix) {
   };
 }
 
-/** 10.0.0.5:8080 becomes a port of 127.0.0.1. An address without a port stands for its gossip port. */
+/**
+ * 10.0.0.5:8080 becomes a port of 127.0.0.1. An address without a port stands for its gossip port.
+ */
 function sharedAddress(first) {
   const endpoints = [];
   const port = (address, number) => {

@@ -7,7 +7,10 @@ import { isNightly, skipsSlowTests } from './suites.mjs';
 /** Tests slower than this are listed under their file. */
 const slowTestMs = 20_000;
 
-/** @typedef {{ passed: number, skipped: number, nightly: number, slow: number, failures: string[] }} Counts */
+/**
+ * @typedef {{ passed: number, skipped: number, nightly: number, slow: number, failures: string[] }}
+ *   Counts
+ */
 
 /** @implements {import('vitest/node').Reporter} */
 export default class TestReporter {

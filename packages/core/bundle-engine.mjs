@@ -1,4 +1,5 @@
-// Replaces `dist/engine/thread/engine-program.js` with a module that has the engine's thread as one text.
+// Replaces `dist/engine/thread/engine-program.js` with a module that has the engine's thread as one
+// text.
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { engineProgramModule } from '../../tools/engine-program.mjs';

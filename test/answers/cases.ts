@@ -9,7 +9,10 @@ export interface Case {
   readonly env?: Readonly<Record<string, string>>;
   /** Omits `-rpc-addr`, which otherwise follows the command's name. */
   readonly noAddress?: boolean;
-  /** The output depends on timing, for example on responses close to a deadline, so the case is retried. */
+  /**
+   * The output depends on timing, for example on responses close to a deadline, so the case is
+   * retried.
+   */
   readonly isLive?: boolean;
 }
 

@@ -24,7 +24,10 @@ export const failing = (name: string, reason: string, minutes: number): Partial<
   problems: [{ kind: 'service', name, reason, since: minutesAgo(minutes) }],
 });
 
-/** No node serves postgres, web-7 has failed, and a rollout of api failed and was rolled back. Only the first affects users. */
+/**
+ * No node serves postgres, web-7 has failed, and a rollout of api failed and was rolled back. Only
+ * the first affects users.
+ */
 export function threeFaults(rollbackMinutes = 12): Sample {
   const reason = 'exit status 2: /var/run/postgresql:5432 - no response';
   const sample = clusterWith({
@@ -49,7 +52,10 @@ export function threeFaults(rollbackMinutes = 12): Sample {
   return { ...sample, entries };
 }
 
-/** web-2 is in maintenance, web-3 is drained, web-7 has shut down, shop fails on web-5, and the disk of web-1 is almost full. */
+/**
+ * web-2 is in maintenance, web-3 is drained, web-7 has shut down, shop fails on web-5, and the disk
+ * of web-1 is almost full.
+ */
 export function plannedWork(): Sample {
   const reason = 'the disk of / is 94 % full; the threshold is 90 %';
   return clusterWith(

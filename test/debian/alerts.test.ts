@@ -11,7 +11,10 @@ import { eventually } from '../harness/eventually.ts';
 import { followFirstDeploy, followRealAppSetup, webServers } from './real-app-site.ts';
 import { type Machine, Site, stepsOf } from './site.ts';
 
-/* Breaks the cluster of docs/guides/real-app.md in several ways, and counts the messages that its four agents send to one webhook. */
+/*
+ * Breaks the cluster of docs/guides/real-app.md in several ways, and counts the messages that its
+ * four agents send to one webhook.
+ */
 
 vi.setConfig({ testTimeout: 900_000, hookTimeout: 900_000 });
 

@@ -31,7 +31,10 @@ export async function followFirstDeploy(site: Site): Promise<void> {
   await follow('The first deploy', ['balancer']);
 }
 
-/** Continues after `followFirstDeploy`, until the balancer serves notes 1.0 over HTTPS. Resolves to the certificate of Caddy's CA. */
+/**
+ * Continues after `followFirstDeploy`, until the balancer serves notes 1.0 over HTTPS. Resolves to
+ * the certificate of Caddy's CA.
+ */
 export async function followRealAppSetup(site: Site): Promise<string> {
   await site.add('db');
   await Promise.all([followSection(site, 'The database'), followSection(site, 'The app')]);

@@ -80,7 +80,8 @@ export class Site {
   }
 
   /**
-   * Runs commands as root, and resolves to their stdout and stderr. With `answers`, they run in a terminal.
+   * Runs commands as root, and resolves to their stdout and stderr. With `answers`, they run in a
+   * terminal.
    *
    * @throws If one of the commands fails.
    */

@@ -49,7 +49,9 @@ export class FaultyPeer {
     return `127.0.0.1:${address.port}`;
   }
 
-  /** Sends the faulty reply to `command`, or as soon as a client connects if `command` is undefined. */
+  /**
+   * Sends the faulty reply to `command`, or as soon as a client connects if `command` is undefined.
+   */
   static async start(command: string | undefined, faultyReply: FaultyReply): Promise<FaultyPeer> {
     const server = createServer({ noDelay: true });
     const peer = new FaultyPeer(server);

@@ -87,7 +87,9 @@ export class Machine {
     await other.run(`ip addr add ${otherAddress}/24 dev lan0; ip link set lan0 up`);
   }
 
-  /** Connects `lan0`, with this address in a /24, to a port of the bridge `lan` on another machine. */
+  /**
+   * Connects `lan0`, with this address in a /24, to a port of the bridge `lan` on another machine.
+   */
   async plugInto(bridge: Machine, address: string): Promise<void> {
     const port = `port${address.split('.').at(-1)}`;
     const peer = ['peer', 'name', port, 'netns', bridge.#pid];

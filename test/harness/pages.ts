@@ -24,7 +24,8 @@ export const pages: readonly string[] = [
       .filter((file) => file.endsWith('.md') && file !== 'README.md')
       .map((file) => `docs/${part}/${file}`),
   ),
-  // The other pages in this directory are generated from help texts, whose examples are checked at the source.
+  // The other pages in this directory are generated from help texts, whose examples are checked at
+  // the source.
   'docs/reference/cli/README.md',
   'examples/README.md',
   ...['packages', 'examples'].flatMap((dir) =>

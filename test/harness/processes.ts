@@ -94,7 +94,10 @@ export class Running {
   }
 }
 
-/** The scheduler state of each thread, and the kernel function in which it waits. Empty without /proc. */
+/**
+ * The scheduler state of each thread, and the kernel function in which it waits. Empty without
+ * /proc.
+ */
 function threadsOf(pid: number): { state: string; waitsIn: string }[] {
   try {
     return readdirSync(`/proc/${pid}/task`).map((id) => {

@@ -12,7 +12,10 @@ export interface Setting extends Omit<AgentSettings, 'node'> {
   readonly withPeer?: boolean;
 }
 
-/** Runs the session with a Serf agent and with a tserf agent, and expects the same replies, except for ports. */
+/**
+ * Runs the session with a Serf agent and with a tserf agent, and expects the same replies, except
+ * for ports.
+ */
 export async function expectSameReplies(
   serf: CommandLine,
   setting: Setting,

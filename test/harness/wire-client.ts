@@ -66,7 +66,10 @@ export class WireClient {
     this.#wake();
   }
 
-  /** Waits for the next `count` objects. Returns fewer if the agent closes the connection or sends nothing in time. */
+  /**
+   * Waits for the next `count` objects. Returns fewer if the agent closes the connection or sends
+   * nothing in time.
+   */
   async take(count: number, withinMs = 10_000): Promise<readonly Received[]> {
     const deadline = performance.now() + withinMs;
     while (this.#received.length < this.#taken + count && !this.#received.includes(hungUp)) {

@@ -38,8 +38,9 @@ async function listenToAll(agents: readonly Agent[]): Promise<EventRecorder[]> {
 }
 
 /**
- * Gossip sends each message to a few random members at a time, and about one message in a hundred misses a member. That
- * member receives the event in the next push/pull: each node starts one every 30 s.
+ * Gossip sends each message to a few random members at a time, and about one message in a hundred
+ * misses a member. That member receives the event in the next push/pull: each node starts one every
+ * 30 s.
  */
 const eventArrivalMs = 75_000;
 

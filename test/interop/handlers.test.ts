@@ -41,8 +41,9 @@ afterEach(async () => {
 });
 
 /**
- * A cluster around one tserf or Serf agent whose handlers are tested. All other members are Serf agents, and the tests
- * use Serf's commands, so that two such clusters differ only in the tested agent.
+ * A cluster around one tserf or Serf agent whose handlers are tested. All other members are Serf
+ * agents, and the tests use Serf's commands, so that two such clusters differ only in the tested
+ * agent.
  */
 class TestCluster {
   readonly #dir: string;
@@ -77,7 +78,10 @@ class TestCluster {
     for await (const record of await client.monitor('DEBUG')) this.#log.push(record);
   }
 
-  /** A handler that records its input and environment, except for the RPC address, which only tserf sets. */
+  /**
+   * A handler that records its input and environment, except for the RPC address, which only tserf
+   * sets.
+   */
   recorder(): string {
     const script = join(this.#dir, 'record.sh');
     const lines = [
@@ -98,8 +102,8 @@ class TestCluster {
   }
 
   /**
-   * The events of one member, with its tags. Omits repeated events: Serf repeats a member's last update together with
-   * events of other members (protocol/serf §18).
+   * The events of one member, with its tags. Omits repeated events: Serf repeats a member's last
+   * update together with events of other members (protocol/serf §18).
    */
   eventsOf(node: string): string[] {
     const events = readFileSync(join(this.#dir, 'sequence'), 'utf8')
@@ -139,7 +143,10 @@ class TestCluster {
     await this.#peers.get(node)?.kill();
   }
 
-  /** Runs a Serf command against the peer `at`, or against the tested agent if there is no such peer. */
+  /**
+   * Runs a Serf command against the peer `at`, or against the tested agent if there is no such
+   * peer.
+   */
   async runSerf(at: string, command: string, ...args: readonly string[]): Promise<Finished> {
     const { rpc } = this.#peers.get(at) ?? this.#testedAgent();
     const done = await call(serf, command, `-rpc-addr=${rpc}`, ...args);
@@ -148,8 +155,8 @@ class TestCluster {
   }
 
   /**
-   * The recorded handler runs, sorted and without duplicates. A run for several members is split into one for each,
-   * since agents can group member events differently.
+   * The recorded handler runs, sorted and without duplicates. A run for several members is split
+   * into one for each, since agents can group member events differently.
    */
   handlerRuns(): string[] {
     const runs = readdirSync(this.#dir)
@@ -186,7 +193,10 @@ class TestCluster {
   }
 }
 
-/** Splits a run for several members into one for each, and sorts the tags, which Serf lists in random order. */
+/**
+ * Splits a run for several members into one for each, and sorts the tags, which Serf lists in
+ * random order.
+ */
 function splitByMember(run: string): string[] {
   const at = run.indexOf('\0input=');
   const environment = run.slice(0, at);

@@ -7,7 +7,8 @@ import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
 import { killAll } from '../harness/processes.ts';
 
-// Agents reap members every 15 s, and tserf searches for reaped ones every 30 s. Neither is configurable.
+// Agents reap members every 15 s, and tserf searches for reaped ones every 30 s. Neither is
+// configurable.
 vi.setConfig({ testTimeout: 300_000 });
 const limits = { withinMs: 200_000, everyMs: 500 };
 

@@ -55,7 +55,8 @@ describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags }) => {
   test('a killed tserf agent that immediately restarts on a new address keeps its name', async () => {
     const [lost] = ours(agents);
     const [seed] = theirs(agents);
-    // Starts before the kill, so that the others still list the old agent as alive when the new one joins.
+    // Starts before the kill, so that the others still list the old agent as alive when the new one
+    // joins.
     const again = await Agent.start(tserf, { node: lost.node, flags });
     await lost.kill();
     await again.join(seed);

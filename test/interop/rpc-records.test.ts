@@ -6,7 +6,10 @@ import { killAll } from '../harness/processes.ts';
 import { client, expectSameReplies, type Session, type Setting } from '../harness/same-replies.ts';
 import type { Received, WireClient } from '../harness/wire-client.ts';
 
-/* Most tests send the same requests to a tserf and a Serf agent, and expect the same replies and records. */
+/*
+ * Most tests send the same requests to a tserf and a Serf agent, and expect the same replies and
+ * records.
+ */
 
 const serf = serfUnderTest();
 const same = (setting: Setting, session: Session) => expectSameReplies(serf, setting, session);
@@ -16,7 +19,10 @@ const bytes = (text: string) => Buffer.from(text);
 const sorted = (received: readonly Received[]) =>
   received.toSorted((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
 
-/** Serf sometimes adds records without a sender at the end of a query (protocol/rpc §9.2); tserf does not. */
+/**
+ * Serf sometimes adds records without a sender at the end of a query (protocol/rpc §9.2); tserf
+ * does not.
+ */
 const hasSender = (record: Received) => (record as { readonly From?: string }).From !== '';
 
 /** Serf answers a `stream` request a moment before the stream receives events. */
@@ -222,7 +228,10 @@ describe('queries', () => {
 describe('an empty payload and a missing one', () => {
   const empty = new Uint8Array();
 
-  /** Replaces empty payloads with null if the Serf under test does so, such as 0.9.4 (protocol/rpc §17). */
+  /**
+   * Replaces empty payloads with null if the Serf under test does so, such as 0.9.4 (protocol/rpc
+   * §17).
+   */
   async function likeSerfUnderTest(): Promise<(received: unknown) => unknown> {
     const reference = await client(await Agent.start(serf, { node: 'reference' }));
     const [answer] = await reference.ask('query', 1, { Name: '_serf_ping', Payload: empty }, 1);

@@ -118,7 +118,9 @@ function until(args: string, pattern: RegExp): Promise<void> {
   return eventually(async () => expect(await kubectl(args)).toMatch(pattern), patiently);
 }
 
-/** Waits until the rollouts are complete, every pod sees all five alive, and no member has failed. */
+/**
+ * Waits until the rollouts are complete, every pod sees all five alive, and no member has failed.
+ */
 async function expectOneCluster(): Promise<void> {
   for (const app of ['agent', 'api']) await kubectl(`rollout status deployment/${app}`);
   await eventually(async () => {

@@ -109,7 +109,8 @@ test.each([
       source,
       `import { ${exported} } from '${name}';\nconsole.log(${exported}.name);\n`,
     );
-    // The repository's own compiler no longer has the module resolution that `commonjs` implies in version 5.
+    // The repository's own compiler no longer has the module resolution that `commonjs` implies in
+    // version 5.
     const attw = createRequire(tool('@arethetypeswrong/core/package.json'));
     const flags = ['--strict', '--module', 'commonjs', '--target', 'es2022', '--types', 'node'];
     const tsc = [attw.resolve('typescript/bin/tsc'), ...flags, '--typeRoots', tool('@types')];
@@ -180,7 +181,8 @@ async function runTyped(home: string, code: string): Promise<Finished> {
   );
   const compiled = await run(process.execPath, [tool('typescript/bin/tsc'), '-p', home]);
   if (compiled.code !== 0) return compiled;
-  // Readers also paste it into a JavaScript file, and the compiler would hide syntax that Node.js 20 lacks.
+  // Readers also paste it into a JavaScript file, and the compiler would hide syntax that Node.js
+  // 20 lacks.
   expect(code).not.toMatch(/^\s*(await )?using /m);
   // Otherwise, the AWS SDK would contact the instance metadata service when it finds no
   // credentials.

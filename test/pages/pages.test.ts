@@ -12,7 +12,10 @@ import { pages } from '../harness/pages.ts';
 
 const untilUp = 'until tserf members; do sleep 1; done';
 
-/** For pages that write to /var/tmp, which the simulated machine would otherwise share with the host. */
+/**
+ * For pages that write to /var/tmp, which the simulated machine would otherwise share with the
+ * host.
+ */
 const privateVarTmp = 'mount -t tmpfs none /var/tmp';
 
 const otherShells = 'each line is for another shell; tested in test/shells/completion.test.ts';

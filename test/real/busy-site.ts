@@ -33,7 +33,10 @@ type Resume = (status?: number) => void;
 /** Polls less often, because several sites run concurrently. */
 export const patient = { ...generous, everyMs: 250 };
 
-/** Three web servers behind HAProxy, under steady load. A test can hold a node in each phase of a rollout. */
+/**
+ * Three web servers behind HAProxy, under steady load. A test can hold a node in each phase of a
+ * rollout.
+ */
 export class BusySite extends Site {
   #traffic: Traffic | undefined;
   /** Keyed by the path that a command requests. */

@@ -14,7 +14,10 @@ export const balancer = 'balancer';
 /** Polls less often, because each poll is a command. */
 const patiently = { ...generous, everyMs: 300 };
 
-/** Long enough for a tag to reach HAProxy on a busy machine, and for the requests in progress to finish. */
+/**
+ * Long enough for a tag to reach HAProxy on a busy machine, and for the requests in progress to
+ * finish.
+ */
 export const drain = '3s';
 
 /** A load balancer and web servers that tests can break in realistic ways. */
@@ -25,7 +28,10 @@ export class Fleet extends Site {
     await this.start([balancer], { profile: 'lan', tags: { role: 'lb' }, apps, ...settings });
   }
 
-  /** Starts a web server. Before it switches to a release, it runs the script that `setHook` has written. */
+  /**
+   * Starts a web server. Before it switches to a release, it runs the script that `setHook` has
+   * written.
+   */
   async startWeb(name: string, settings: NodeSettings = {}): Promise<void> {
     const hook = this.path(name, 'hook');
     const health = { http: `http://127.0.0.1:${(await this.ports(name)).shop}/`, every: '1s' };
@@ -137,7 +143,10 @@ export class Fleet extends Site {
     });
   }
 
-  /** Sends slow requests to a load balancer before, during and after `scenario`, and expects that none of them is lost. */
+  /**
+   * Sends slow requests to a load balancer before, during and after `scenario`, and expects that
+   * none of them is lost.
+   */
   async losesNoRequest(
     scenario: (traffic: Traffic) => Promise<void>,
     port = this.haproxy.port,

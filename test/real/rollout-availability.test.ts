@@ -1,4 +1,5 @@
-// Two web servers with two apps behind HAProxy, under load. See docs/internals/protocol/rollouts.md, "Availability".
+// Two web servers with two apps behind HAProxy, under load. See
+// docs/internals/protocol/rollouts.md, "Availability".
 
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -1,4 +1,5 @@
-// Three web servers behind HAProxy, under load. See docs/internals/protocol/rollouts.md, "Reconciliation".
+// Three web servers behind HAProxy, under load. See docs/internals/protocol/rollouts.md,
+// "Reconciliation".
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';

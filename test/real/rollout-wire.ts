@@ -11,7 +11,10 @@ export function encodeReply(output: unknown): string {
   return `${JSON.stringify({ output })}\n`;
 }
 
-/** Sends a query from `memberQuery`. Resolves to the successful replies, with their attached bytes as text. */
+/**
+ * Sends a query from `memberQuery`. Resolves to the successful replies, with their attached bytes
+ * as text.
+ */
 export async function askMembers(
   member: Cluster,
   name: string,

@@ -32,7 +32,10 @@ HOME=/var/lib/tserf STATE_DIRECTORY=/var/lib/tserf setsid setpriv --reuid=tserf 
 until grep -q /run/tserf/ /proc/net/unix; do kill -0 $! || { cat /var/log/tserf.log; exit 1; }; sleep 0.2; done
 tserf members >/dev/null`;
 
-/** Gives a machine its own users, `/etc`, `/home` and `/srv`, and installs tserf as the package would. */
+/**
+ * Gives a machine its own users, `/etc`, `/home` and `/srv`, and installs tserf as the package
+ * would.
+ */
 const install = `
 mount --make-rprivate /
 mkdir -p /run/real-etc /run/etc /run/clone /run/sbin /run/sshd

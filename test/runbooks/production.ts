@@ -19,8 +19,9 @@ handlers:
 END`;
 
 /**
- * Five servers that `tserf init` has set up. Ada and Bob are admins. Bob also has a certificate, a login in the group `tserf` and a token,
- * and has signed the current release. Ada works on `laptop`; the attacker has a copy of Bob's credentials on `thief`.
+ * Five servers that `tserf init` has set up. Ada and Bob are admins. Bob also has a certificate, a
+ * login in the group `tserf` and a token, and has signed the current release. Ada works on
+ * `laptop`; the attacker has a copy of Bob's credentials on `thief`.
  */
 export class Production extends Network {
   readonly ada = TestKey.make(this.shared, 'ada');

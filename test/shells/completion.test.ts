@@ -8,7 +8,8 @@ import { blocksOf } from '../harness/pages.ts';
 import { killAll, run } from '../harness/processes.ts';
 
 /*
- * Loads the output of `tserf completion` into a real shell, and checks what the shell offers when the user presses Tab.
+ * Loads the output of `tserf completion` into a real shell, and checks what the shell offers when
+ * the user presses Tab.
  */
 
 const shells = ['bash', 'zsh', 'fish'] as const;
@@ -91,7 +92,10 @@ describe.each(shells)('%s', (shell) => {
   });
 });
 
-/** The shell's completions at the end of `line`, without the part that is already typed, sorted and unique. */
+/**
+ * The shell's completions at the end of `line`, without the part that is already typed, sorted and
+ * unique.
+ */
 async function offered(shell: Shell, line: string): Promise<string[]> {
   const ask = { bash: askBash, zsh: askZsh, fish: askFish }[shell];
   const words = await ask(line);

@@ -6,7 +6,10 @@ import { TestKey } from '../../packages/signing/test/keys.ts';
 import { Agent, call, tserf } from '../harness/agents.ts';
 import { killAll } from '../harness/processes.ts';
 
-/* `tserf operators add`, `remove`, `revoke` and `sign`. Each test continues from the state that the previous one left. */
+/*
+ * `tserf operators add`, `remove`, `revoke` and `sign`. Each test continues from the state that the
+ * previous one left.
+ */
 
 const dir = mkdtempSync(join(tmpdir(), 'tserf-change-operators-'));
 const ada = TestKey.make(dir, 'ada');

@@ -20,7 +20,10 @@ afterEach(async () => {
   await rm(dir, { recursive: true });
 });
 
-/** Every configuration key of Serf except `role`, `tags_file` and `encrypt_key`, which conflict with other keys. */
+/**
+ * Every configuration key of Serf except `role`, `tags_file` and `encrypt_key`, which conflict with
+ * other keys.
+ */
 const everyKey = () => ({
   node_name: 'web-1',
   disable_coordinates: false,

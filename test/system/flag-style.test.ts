@@ -7,8 +7,9 @@ import { expect, test } from 'vitest';
 import { pages, root } from '../harness/pages.ts';
 
 /*
- * Flags are written as in Serf: with one dash and `=` (`-format=json`), but with a space before a value that itself contains `=`
- * (`-tag role=web`). The parser accepts other forms, so only this test keeps the documentation, help and messages consistent.
+ * Flags are written as in Serf: with one dash and `=` (`-format=json`), but with a space before a
+ * value that itself contains `=` (`-tag role=web`). The parser accepts other forms, so only this
+ * test keeps the documentation, help and messages consistent.
  */
 
 /** The flags of every command and subcommand, keyed by name, such as `deploy status`. */

@@ -85,7 +85,8 @@ test('65,000 events with the same Lamport time in a push/pull delay neither prob
   // stable.
   expect(Math.max(...waitsMs, ...(await probes))).toBeLessThan(10_000);
   expect((cpuSeconds(target) - usedBefore) / pushes).toBeLessThan(1);
-  // The agent keeps a limited number of events for each Lamport time. It refuses and counts the rest.
+  // The agent keeps a limited number of events for each Lamport time. It refuses and counts the
+  // rest.
   await target.process.printed(/message refused: too many user events at Lamport time 5/);
   await eventually(
     async () => {

@@ -8,7 +8,8 @@ import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
 import { killAll } from '../harness/processes.ts';
 
-// Agents reap members every 15 s and look for lost ones every 30 s. These intervals are not configurable.
+// Agents reap members every 15 s and look for lost ones every 30 s. These intervals are not
+// configurable.
 vi.setConfig({ testTimeout: 300_000 });
 
 let dir: string;
@@ -20,7 +21,10 @@ afterEach(async () => {
   await rm(dir, { recursive: true, force: true });
 });
 
-/** The network as one half of the cluster sees it: the addresses of host names, and the unreachable addresses. */
+/**
+ * The network as one half of the cluster sees it: the addresses of host names, and the unreachable
+ * addresses.
+ */
 interface Network {
   readonly names: Readonly<Record<string, readonly string[]>>;
   readonly unreachable: readonly string[];

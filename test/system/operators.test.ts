@@ -10,7 +10,10 @@ import { Agent, call, tserf } from '../harness/agents.ts';
 import { eventually } from '../harness/eventually.ts';
 import { killAll, Running } from '../harness/processes.ts';
 
-/* `tserf operators`, `tserf exec` and `tserf history -verify`, through an agent that has neither operators nor plugins. */
+/*
+ * `tserf operators`, `tserf exec` and `tserf history -verify`, through an agent that has neither
+ * operators nor plugins.
+ */
 
 const dir = mkdtempSync(join(tmpdir(), 'tserf-operators-'));
 const ada = TestKey.make(dir, 'ada');

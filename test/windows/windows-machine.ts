@@ -23,7 +23,10 @@ export const isWine = process.platform !== 'win32';
 /** This timeout only catches hung tests. */
 export const generous = { withinMs: 120_000 };
 
-/** A Windows process. Its output goes to files, because Node.js cannot write to a Unix pipe under Wine. */
+/**
+ * A Windows process. Its output goes to files, because Node.js cannot write to a Unix pipe under
+ * Wine.
+ */
 export class WindowsProcess {
   readonly child: ChildProcess;
   readonly exited: Promise<number>;
@@ -63,7 +66,10 @@ export class WindowsProcess {
   }
 }
 
-/** Windows, or a new Wine prefix, with the packed packages installed in a directory whose name has a space. */
+/**
+ * Windows, or a new Wine prefix, with the packed packages installed in a directory whose name has a
+ * space.
+ */
 export class WindowsMachine {
   readonly #temp = realpathSync.native(mkdtempSync(join(tmpdir(), 'tserf-windows-')));
   /** Wine's drive Z is the Unix file system, where `/bin/sh` exists. */

@@ -1,7 +1,10 @@
 import { code, type Sections, table } from './markdown.ts';
 import { commentOf, declarationOf, exportedTypes } from './sources.ts';
 
-/** Types without a section: users never see a `DecodeError`, and the engine's codes are listed with `ClusterErrorCode`. */
+/**
+ * Types without a section: users never see a `DecodeError`, and the engine's codes are listed with
+ * `ClusterErrorCode`.
+ */
 const withoutSection = ['DecodeErrorCode', 'EngineStartErrorCode'];
 
 /** A table for each exported type named `…ErrorCode`, with the doc comments of its members. */

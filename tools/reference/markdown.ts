@@ -7,7 +7,8 @@ const section =
 /**
  * Replaces the text between each pair of markers.
  *
- * @throws {Error} Unless the page has exactly the given sections, so that none is forgotten or left behind.
+ * @throws {Error} Unless the page has exactly the given sections, so that none is forgotten or left
+ *   behind.
  */
 export function fillSections(path: string, page: string, sections: Sections): string {
   const found = [...page.matchAll(section)].map(([, , name = '']) => name);
@@ -41,7 +42,10 @@ export function code(text: string): string {
   return `\`${text}\``;
 }
 
-/** What is set as code, apart from quoted text: flags, names such as `retry_join` or `$TSERF_RPC_ADDR`, URLs and paths. */
+/**
+ * What is set as code, apart from quoted text: flags, names such as `retry_join` or
+ * `$TSERF_RPC_ADDR`, URLs and paths.
+ */
 const literals = [
   /--?[a-z][\w-]*(?:=\S+?| \w+=\S+?)?/,
   /\$?[A-Za-z]+(?:_[A-Za-z\d]+)+/,
@@ -66,7 +70,10 @@ export function prose(text: string): string {
   });
 }
 
-/** Separates a sentence such as "Default: 5s." from a description, for a column of its own. Both results are Markdown. */
+/**
+ * Separates a sentence such as "Default: 5s." from a description, for a column of its own. Both
+ * results are Markdown.
+ */
 export function splitDefault(text: string): { description: string; fallback: string } {
   const match = / Default: (.+?)\.(?= [A-Z]|$)/.exec(text);
   const [sentence = '', value = ''] = match ?? [];

@@ -23,7 +23,8 @@ export function inputSchemaOf(schema: z.ZodType): JsonSchema {
 }
 
 /**
- * A table of all options of an object, including nested ones. Health checks link to their own section instead.
+ * A table of all options of an object, including nested ones. Health checks link to their own
+ * section instead.
  *
  * @throws {Error} If an option has no description.
  */

@@ -19,7 +19,8 @@ export default defineRolloutPlugin({
   setup(context) {
     const store = () => new FlagStore(context.options.dir);
 
-    // While this fails, the node has the tag `down=flag-store`, and the dashboard and `tserf uptime` show why.
+    // While this fails, the node has the tag `down=flag-store`, and the dashboard and `tserf
+    // uptime` show why.
     context.services.watch('flag-store', () => store().verify(), { everyMs: 1_000 });
 
     /**

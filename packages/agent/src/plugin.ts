@@ -151,7 +151,7 @@ export {
   requestControl,
 } from './system/control-socket.js';
 export { createDir } from './system/create-dir.js';
-export { diskUsage, withDiskTimeout, removeDir } from './system/disk.js';
+export { diskUsage, removeDir, withDiskTimeout } from './system/disk.js';
 export { isDiskFull, withDiskFullContext } from './system/disk-full.js';
 export { createPublicDir, syncDir, syncTree } from './system/durable.js';
 export { memoryUsage } from './system/memory.js';
@@ -169,6 +169,7 @@ export {
   addressBytes,
   after,
   byCodePoint,
+  createMutex,
   distanceNanoseconds,
   errorCode,
   errorText,
@@ -179,7 +180,6 @@ export {
   memberMismatch,
   memberSelector,
   Networks,
-  createMutex,
   parseNetwork,
   pause,
   printable,

@@ -37,8 +37,8 @@ export {
   memberSelector,
   selectTargets,
 } from './common/member-selector.js';
+export { createMutex, type Mutex } from './common/mutex.js';
 export { nearestWord } from './common/nearest-word.js';
-export { type Mutex, createMutex } from './common/mutex.js';
 export {
   doStep,
   isOperationError,
@@ -47,8 +47,8 @@ export {
   type OperationErrorCode,
   type OperationErrorOptions,
   type OperationOptions,
-  throwIfAborted,
   type Step,
+  throwIfAborted,
 } from './common/operation.js';
 export { printable } from './common/printable.js';
 export { readJson } from './common/read-json.js';

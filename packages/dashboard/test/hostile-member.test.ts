@@ -6,7 +6,10 @@ import { PluginEntries } from '../src/server/view/plugin-entries.js';
 import { rolloutPlugins } from '../src/server/view/rollout-plugins.js';
 import type { QueryHost } from '../src/server/view/survey.js';
 
-/** An agent whose members send these replies. An undefined reply is never sent, and `db` never replies. */
+/**
+ * An agent whose members send these replies. An undefined reply is never sent, and `db` never
+ * replies.
+ */
 function hostWith(
   names: readonly string[],
   reply: (query: string, from: string, input: { ids?: string[] }) => unknown,

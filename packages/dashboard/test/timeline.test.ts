@@ -13,7 +13,10 @@ const member = (name: string, status = 'alive', tags = {}) =>
 
 const open = (dir = temporaryDir(), log = () => {}) => new Recorder(dir, member('self'), log);
 
-/** An entry's ID consists of its time and a counter, so a restart within the same millisecond would repeat one. */
+/**
+ * An entry's ID consists of its time and a counter, so a restart within the same millisecond would
+ * repeat one.
+ */
 async function reopen(dir: string): Promise<Recorder> {
   const closedMs = Date.now();
   await vi.waitUntil(() => Date.now() > closedMs, { interval: 1 });

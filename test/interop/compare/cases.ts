@@ -30,8 +30,8 @@ export const guardedCases: readonly Case[] = [
 ];
 
 /**
- * Regular expressions for member names, valid and invalid in Go. Other tests cover the matching; these cases test how
- * commands pass the patterns to the agent.
+ * Regular expressions for member names, valid and invalid in Go. Other tests cover the matching;
+ * these cases test how commands pass the patterns to the agent.
  */
 const patterns: readonly string[] = [
   'beta',

@@ -16,8 +16,8 @@ import {
 import { type Stage, setStage } from './stage.ts';
 
 /*
- * Each command has the same output and exit code in tserf and Serf, with a Serf agent and with a tserf agent.
- * normal-form.ts defines the permitted differences.
+ * Each command has the same output and exit code in tserf and Serf, with a Serf agent and with a
+ * tserf agent. normal-form.ts defines the permitted differences.
  */
 
 let stage: Stage;

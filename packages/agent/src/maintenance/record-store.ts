@@ -1,6 +1,6 @@
 import { mkdir, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { errorCode, createMutex, replaceFile } from '@tserf/core/internal';
+import { createMutex, errorCode, replaceFile } from '@tserf/core/internal';
 import type { NodeRecord } from '../node/node-record.js';
 import type { Log } from '../system/log/log-record.js';
 import { reasonOf } from '../system/reason-of.js';

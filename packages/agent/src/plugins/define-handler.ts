@@ -49,8 +49,9 @@ export interface HandlerDefinition<
   /** A schema for the entry's `with:` options, from Zod or any Standard Schema library. */
   readonly options?: Schema;
   /**
-   * Checks schema-valid options against this machine when the plugin is loaded. With `isForOtherHost`,
-   * the options are for another machine. It must be fast and have no side effects.
+   * Checks schema-valid options against this machine when the plugin is loaded. With
+   * `isForOtherHost`, the options are for another machine. It must be fast and have no side
+   * effects.
    */
   review?(options: OptionsOf<Schema>, place: { readonly isForOtherHost: boolean }): OptionsReview;
   /**

@@ -5,7 +5,10 @@ import { errorCode } from '@tserf/core/internal';
  *
  * @param work An operation that writes files in `dir`.
  */
-export async function withDiskFullContext<Result>(dir: string, work: Promise<Result>): Promise<Result> {
+export async function withDiskFullContext<Result>(
+  dir: string,
+  work: Promise<Result>,
+): Promise<Result> {
   try {
     return await work;
   } catch (error) {

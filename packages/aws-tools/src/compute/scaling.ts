@@ -87,7 +87,8 @@ function toScalingGroup(group: AutoScalingGroup): ScalingGroup {
     min: group.MinSize ?? 0,
     max: group.MaxSize ?? 0,
     desired: group.DesiredCapacity ?? 0,
-    launchTemplate: template?.LaunchTemplateName ?? template?.LaunchTemplateId ?? LaunchConfigurationName,
+    launchTemplate:
+      template?.LaunchTemplateName ?? template?.LaunchTemplateId ?? LaunchConfigurationName,
     instances: (group.Instances ?? []).map((instance) => ({
       id: instance.InstanceId ?? '',
       zone: instance.AvailabilityZone ?? '',

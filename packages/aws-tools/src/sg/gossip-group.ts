@@ -104,7 +104,10 @@ export async function createGossipGroup(
   return { id: found.id, isNew: false, added, removed };
 }
 
-/** Removing a cluster also removes its groups, so a group must not move from one cluster to another unnoticed. */
+/**
+ * Removing a cluster also removes its groups, so a group must not move from one cluster to another
+ * unnoticed.
+ */
 function refuseOtherCluster({ name, tags }: SecurityGroup, cluster: string | undefined): void {
   const present = tags.get(tagKeys.cluster);
   if (cluster === undefined || cluster === present) return;

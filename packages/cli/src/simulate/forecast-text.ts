@@ -65,7 +65,7 @@ export function forecastJson(plan: Plan, forecast: Forecast): JsonValue {
   });
 }
 
-function spreadOf({ expected, missed, p50Ms, p99Ms: p99Ms, allMs, curve }: Spread) {
+function spreadOf({ expected, missed, p50Ms, p99Ms, allMs, curve }: Spread) {
   return { expected, missed, p50Ms, p99Ms, allMs, curve };
 }
 

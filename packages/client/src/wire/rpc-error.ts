@@ -21,15 +21,24 @@ export type RpcErrorCode =
   | CallErrorCode
   /** No agent is listening at the address. `cause` is the Node.js error, if there is one. */
   | 'CONNECT_FAILED'
-  /** The connection closed before the reply was complete, so the request may have run. From `Client.connect`, check that the port is the RPC port. */
+  /**
+   * The connection closed before the reply was complete, so the request may have run. From
+   * `Client.connect`, check that the port is the RPC port.
+   */
   | 'CLOSED'
   /** The agent did not reply in time. */
   | 'TIMEOUT'
   /** The agent runs Serf, which cannot send a declared query. */
   | 'UNSUPPORTED'
-  /** The agent refused the request, and the message says why. A key change fails with a `KeyError`, which has a `report`. */
+  /**
+   * The agent refused the request, and the message says why. A key change fails with a `KeyError`,
+   * which has a `report`.
+   */
   | 'REFUSED'
-  /** The server does not speak Serf's RPC protocol. `cause` has the details; the message is Serf's `client closed`. */
+  /**
+   * The server does not speak Serf's RPC protocol. `cause` has the details; the message is Serf's
+   * `client closed`.
+   */
   | 'PROTOCOL';
 
 /** Thrown when a request to an agent fails. `code` gives the reason. */

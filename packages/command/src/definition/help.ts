@@ -47,7 +47,10 @@ export function didYouMean(typed: string | undefined, words: readonly string[]):
   return nearest === undefined ? '' : `. Did you mean "${nearest}"?`;
 }
 
-/** Formats one indented line per command, sorted by name. Names are padded to `width`, which defaults to the longest. */
+/**
+ * Formats one indented line per command, sorted by name. Names are padded to `width`, which
+ * defaults to the longest.
+ */
 export function formatCommandRows(
   table: readonly CommandEntry[],
   width = Math.max(0, ...table.map(({ name }) => name.length)),

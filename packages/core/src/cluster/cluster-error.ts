@@ -6,21 +6,37 @@ export type ClusterErrorCode =
   | EngineStartErrorCode
   /** The keyring file is not a JSON list of valid keys. */
   | 'BAD_KEYRING_FILE'
-  /** No address answered. A `JoinError` has each reason in `errors`. Fix the addresses, or use `seeds` instead of `join`. */
+  /**
+   * No address answered. A `JoinError` has each reason in `errors`. Fix the addresses, or use
+   * `seeds` instead of `join`.
+   */
   | 'JOIN_FAILED'
-  /** The node refused the operation, such as an event that is too large, or could not finish it in time. */
+  /**
+   * The node refused the operation, such as an event that is too large, or could not finish it in
+   * time.
+   */
   | 'REFUSED'
   | RequestErrorCode
-  /** A key change failed on some members. A `KeysError` names them in `report`. Retry when they are back. */
+  /**
+   * A key change failed on some members. A `KeysError` names them in `report`. Retry when they are
+   * back.
+   */
   | 'KEYS_FAILED'
-  /** Another member has the same name and won the cluster's vote, so this node was shut down. Use unique names. */
+  /**
+   * Another member has the same name and won the cluster's vote, so this node was shut down. Use
+   * unique names.
+   */
   | 'NAME_CONFLICT'
   /** The `Cluster` has been shut down. */
   | 'SHUT_DOWN'
-  /** The gossip engine crashed with the error in `cause`. Start a new `Cluster`, and report the bug. */
+  /**
+   * The gossip engine crashed with the error in `cause`. Start a new `Cluster`, and report the bug.
+   */
   | 'ENGINE_DIED';
 
-/** Why a request failed. After `UNREACHABLE` and `TIMEOUT`, the responder may or may not have run. */
+/**
+ * Why a request failed. After `UNREACHABLE` and `TIMEOUT`, the responder may or may not have run.
+ */
 export type RequestErrorCode =
   /** No member has this name. For an event with `to`: no live member matches. */
   | 'UNKNOWN_MEMBER'
@@ -28,7 +44,10 @@ export type RequestErrorCode =
   | 'UNREACHABLE'
   /** The member has no responder registered under this name. */
   | 'NO_RESPONDER'
-  /** The responder was not called: the request is too large, too many are in progress, or the sender is not allowed. */
+  /**
+   * The responder was not called: the request is too large, too many are in progress, or the sender
+   * is not allowed.
+   */
   | 'REFUSED'
   /** The responder threw an error (its message is included), or the response is too large. */
   | 'REMOTE_ERROR'

@@ -132,7 +132,9 @@ const checks: {
 
 const labelLimitBytes = 255;
 
-/** Checks all options and fills in the defaults. Rejects with a ClusterError that names the option. */
+/**
+ * Checks all options and fills in the defaults. Rejects with a ClusterError that names the option.
+ */
 export async function resolveOptions(options: NodeOptions): Promise<EngineOptions> {
   refuseUnknown(options, checks, 'options');
   for (const [key, value] of Object.entries(options)) {

@@ -34,7 +34,10 @@ import { Responders } from './responders.js';
  */
 const eventChannel = channel('tserf:event');
 
-/** The state behind a `Cluster`. It applies the engine's notices to the member list, and routes them to listeners, queries and responders. */
+/**
+ * The state behind a `Cluster`. It applies the engine's notices to the member list, and routes them
+ * to listeners, queries and responders.
+ */
 export class ClusterState {
   readonly link: EngineLink;
   readonly listeners: Listeners;

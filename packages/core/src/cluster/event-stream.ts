@@ -42,7 +42,9 @@ export class EventStream<T> implements AsyncIterableIterator<T> {
     else reader.resolve({ done: false, value: event });
   }
 
-  /** Ends the stream. Unread events can still be read; then the iteration ends, or throws `error`. */
+  /**
+   * Ends the stream. Unread events can still be read; then the iteration ends, or throws `error`.
+   */
   end(error?: Error): void {
     if (this.#end !== undefined) return;
     this.#end = { error };

@@ -66,7 +66,10 @@ export class Ownership {
     return () => void this.#watchers.delete(watcher);
   }
 
-  /** Changes that arrive together, as in a join, are reported as one. Resolves when the listeners have finished, and never rejects. */
+  /**
+   * Changes that arrive together, as in a join, are reported as one. Resolves when the listeners
+   * have finished, and never rejects.
+   */
   membersChanged(): Promise<void> {
     this.#pendingCheck ??= Promise.resolve().then(() => this.#checkAll());
     return this.#pendingCheck;

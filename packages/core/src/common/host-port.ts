@@ -91,7 +91,9 @@ export function joinHostPort(host: string, port: number | string): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** Parses a port as Go does (protocol/command-line §1.4); an empty one is 0. Throws an AddressError. */
+/**
+ * Parses a port as Go does (protocol/command-line §1.4); an empty one is 0. Throws an AddressError.
+ */
 export function parsePort(text: string): number {
   if (text === '') return 0;
   const port = /^[+-]?\d+$/.test(text) ? Number(text) : Number.NaN;

@@ -1,7 +1,10 @@
 /** Maximum edit distance that still counts as a typo. */
 const maxDistance = 3;
 
-/** Returns the word that was probably meant by `typed`, ignoring case, or undefined if none is similar. */
+/**
+ * Returns the word that was probably meant by `typed`, ignoring case, or undefined if none is
+ * similar.
+ */
 export function nearestWord(typed: string, words: readonly string[]): string | undefined {
   // A short word with two typos is usually a different word.
   let allowed = Math.min(maxDistance, Math.floor(typed.length / 3));

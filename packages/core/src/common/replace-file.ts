@@ -47,7 +47,10 @@ export async function replaceFile(path: string, content: string, mode: number): 
   }
 }
 
-/** Rejects with the system's error if `replaceFile` could neither write the file in place nor replace it. */
+/**
+ * Rejects with the system's error if `replaceFile` could neither write the file in place nor
+ * replace it.
+ */
 export function checkReplaceable(path: string): Promise<void> {
   return access(path, constants.W_OK).catch(() => access(dirname(path), constants.W_OK));
 }

@@ -14,7 +14,9 @@ export type LearnResult =
   /** The payload is not a coordinate. */
   | { readonly type: 'unreadable'; readonly reason: string };
 
-/** This node's coordinate, and those of the members that it has probed (protocol/coordinates §7). */
+/**
+ * This node's coordinate, and those of the members that it has probed (protocol/coordinates §7).
+ */
 export class Coordinates {
   readonly #self: string;
   readonly #vivaldi: Vivaldi;

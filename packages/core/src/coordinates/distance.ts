@@ -11,8 +11,8 @@ export function magnitude(vec: readonly number[]): number {
 }
 
 /**
- * The distance between two coordinates in seconds, without their adjustments (protocol/coordinates §3). Both must have
- * the same number of dimensions.
+ * The distance between two coordinates in seconds, without their adjustments (protocol/coordinates
+ * §3). Both must have the same number of dimensions.
  */
 export function rawDistanceSeconds(one: Coordinate, other: Coordinate): number {
   const between = one.vec.map((part, index) => part - (other.vec[index] as number));

@@ -9,8 +9,8 @@ export interface Direction {
 }
 
 /**
- * The direction from `other` to `one`. It is random if both are at the same position, so that the nodes move apart
- * (protocol/coordinates §4).
+ * The direction from `other` to `one`. It is random if both are at the same position, so that the
+ * nodes move apart (protocol/coordinates §4).
  */
 export function direction(
   one: readonly number[],

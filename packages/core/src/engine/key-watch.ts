@@ -116,7 +116,10 @@ export class KeyWatch {
   }
 }
 
-/** Identifies a key without revealing it: `printf KEY | base64 -d | sha256sum` starts with the same digits. */
+/**
+ * Identifies a key without revealing it: `printf KEY | base64 -d | sha256sum` starts with the same
+ * digits.
+ */
 function fingerprint(key: Uint8Array): string {
   return `sha256:${createHash('sha256').update(key).digest('hex').slice(0, 8)}`;
 }

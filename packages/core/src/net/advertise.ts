@@ -3,7 +3,9 @@ import { addressBytes } from '../wire/endpoint.js';
 import { isUnspecifiedHost, Networks, nonForwardable, specialPurpose } from '../wire/networks.js';
 import type { NetworkAddress } from './interfaces.js';
 
-/** There is no address that other members could reach. The message names the option that sets one. */
+/**
+ * There is no address that other members could reach. The message names the option that sets one.
+ */
 export class AdvertiseError extends Error {
   override readonly name = 'AdvertiseError';
 }
@@ -12,7 +14,10 @@ export class AdvertiseError extends Error {
 export interface AdvertiseChoice {
   readonly host: string;
   readonly port: number;
-  /** 16 bytes when the node is bound to 0.0.0.0, otherwise the short form, as in Serf (protocol/wire §3). */
+  /**
+   * 16 bytes when the node is bound to 0.0.0.0, otherwise the short form, as in Serf (protocol/wire
+   * §3).
+   */
   readonly address: Uint8Array;
   readonly reason: string;
 }

@@ -20,8 +20,8 @@ export interface BindAddress {
 }
 
 /**
- * Parses `host`, `host:port` or `:port` as Serf does for `-bind` and `-advertise` (protocol/agent §6.1). The default port is
- * 7946. Throws an AddressError.
+ * Parses `host`, `host:port` or `:port` as Serf does for `-bind` and `-advertise` (protocol/agent
+ * §6.1). The default port is 7946. Throws an AddressError.
  */
 export function parseBindAddress(text: string, what: 'bind' | 'advertise' = 'bind'): BindAddress {
   try {
@@ -87,9 +87,9 @@ export interface InterfaceBindAddress extends BindAddress {
 }
 
 /**
- * The address to bind when an interface is configured (protocol/agent §6.3). When `bind` is 0.0.0.0, it is the first
- * address of the interface that is not link-local. Otherwise `bind` must be an address of the interface. Throws an
- * AddressError with Serf's message.
+ * The address to bind when an interface is configured (protocol/agent §6.3). When `bind` is
+ * 0.0.0.0, it is the first address of the interface that is not link-local. Otherwise `bind` must
+ * be an address of the interface. Throws an AddressError with Serf's message.
  */
 export function interfaceBindAddress(
   name: string,

@@ -12,7 +12,10 @@ const containerMarkers = ['/.dockerenv', '/run/.containerenv'];
  */
 const deadlineMs = 2_000;
 
-/** The addresses that the container engine has assigned to this container's host name. Empty outside a container. */
+/**
+ * The addresses that the container engine has assigned to this container's host name. Empty outside
+ * a container.
+ */
 export async function containerAddresses(): Promise<readonly string[]> {
   if (!containerMarkers.some((path) => existsSync(path))) return [];
   try {

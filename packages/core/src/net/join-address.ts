@@ -10,8 +10,8 @@ export interface JoinAddress {
 }
 
 /**
- * Parses an entry of a join list. The default port is this node's own, because a cluster usually shares one port. Throws an
- * AddressError with Serf's message.
+ * Parses an entry of a join list. The default port is this node's own, because a cluster usually
+ * shares one port. Throws an AddressError with Serf's message.
  */
 export function parseJoinAddress(text: string, defaultPort: number): JoinAddress {
   const slash = text.indexOf('/');

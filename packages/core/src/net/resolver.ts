@@ -45,7 +45,10 @@ export class Resolver {
     this.#options = { ...defaults, ...options };
   }
 
-  /** Resolves to all addresses of `host`, canonical and without duplicates. Rejects with an AddressError. */
+  /**
+   * Resolves to all addresses of `host`, canonical and without duplicates. Rejects with an
+   * AddressError.
+   */
   async addressesOf(host: string): Promise<readonly string[]> {
     const literal = canonicalIp(host);
     if (literal !== undefined) return [literal];

@@ -19,7 +19,10 @@ const burstFactor = 8;
  */
 const framingBytes = 5;
 
-/** The length to which a queue is pruned, with `memberCount` members of any status (protocol/serf §20.2). */
+/**
+ * The length to which a queue is pruned, with `memberCount` members of any status (protocol/serf
+ * §20.2).
+ */
 export function queueDepthLimit(
   options: Pick<SerfOptions, 'maxQueueDepth' | 'minQueueDepth'>,
   memberCount: number,
@@ -31,7 +34,9 @@ export function queueDepthLimit(
 /** Overhead per message in a packet: the part length (2) and memberlist's type byte. */
 const messageOverheadBytes = 3;
 
-/** The three queues of the Serf layer, which share the free space of each packet (protocol/serf §9). */
+/**
+ * The three queues of the Serf layer, which share the free space of each packet (protocol/serf §9).
+ */
 export class BroadcastQueues {
   readonly #options: QueueOptions;
   readonly intents: BroadcastQueue;

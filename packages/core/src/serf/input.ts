@@ -38,7 +38,10 @@ export type TransportInput =
 /** An operation on the members' encryption keys. */
 export type KeyOperation = 'install' | 'use' | 'remove' | 'list';
 
-/** Everything that can happen to a node. Feed each input with the monotonic time at which it happened. */
+/**
+ * Everything that can happen to a node. Feed each input with the monotonic time at which it
+ * happened.
+ */
 export type SerfInput =
   | TransportInput
   | Tagged<{

@@ -48,8 +48,8 @@ export class LamportClock {
   }
 
   /**
-   * Advances the clock past `seen`, the time of a received message. Returns false and changes nothing for an
-   * implausible time.
+   * Advances the clock past `seen`, the time of a received message. Returns false and changes
+   * nothing for an implausible time.
    */
   witness(seen: number): boolean {
     return this.accepts(seen) && this.#advancePast(seen);

@@ -1,4 +1,6 @@
-/** The result of adding an item: it is new, older than the window, already known, or does not fit. */
+/**
+ * The result of adding an item: it is new, older than the window, already known, or does not fit.
+ */
 export type RingVerdict = 'new' | 'old' | 'known' | 'full';
 
 export interface RingRules<Item> {

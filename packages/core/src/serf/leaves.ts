@@ -161,7 +161,10 @@ export class Leaves {
     return this.#parts.members.hasOther('alive', 'leaving');
   }
 
-  /** Keeps this node running to answer probes until the leave has spread. A node that is alone need not wait. */
+  /**
+   * Keeps this node running to answer probes until the leave has spread. A node that is alone need
+   * not wait.
+   */
   #propagate(request: RequestId): void {
     this.#leave = { request, step: 'propagation' };
     if (!this.#hasReceivers) {

@@ -14,7 +14,9 @@ export interface MemberRecord {
   readonly statusLTime: number;
   /** When it left or failed, in monotonic milliseconds; set only while it is failed or left. */
   readonly leaveTimeMs: number | undefined;
-  /** When its last leave intent arrived, in monotonic milliseconds; set only while it is leaving. */
+  /**
+   * When its last leave intent arrived, in monotonic milliseconds; set only while it is leaving.
+   */
   readonly leavingSinceMs: number | undefined;
   /**
    * When a leave intent asked to prune the member while it was still alive or leaving, in monotonic

@@ -27,7 +27,10 @@ export function isAt({ address, port }: SerfMember, endpoint: Endpoint): boolean
   return address === endpoint.host && port === endpoint.port;
 }
 
-/** The kinds of membership change. `member-reap` means that a departed member was removed from the list. */
+/**
+ * The kinds of membership change. `member-reap` means that a departed member was removed from the
+ * list.
+ */
 export type MemberEventType =
   | 'member-join'
   | 'member-leave'

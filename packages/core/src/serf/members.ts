@@ -93,7 +93,9 @@ export class Members {
     for (const name of left) this.#left.add(name);
   }
 
-  /** Lamport time of the last intent that was applied to a member; `undefined` for an unknown name. */
+  /**
+   * Lamport time of the last intent that was applied to a member; `undefined` for an unknown name.
+   */
   statusLTime(name: string): number | undefined {
     return this.#byName.get(name)?.statusLTime;
   }

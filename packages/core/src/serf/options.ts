@@ -8,7 +8,10 @@ import type { Tags } from './member.js';
 export interface SerfOptions {
   readonly swim: SwimOptions;
   readonly tags: Tags;
-  /** The Serf protocol version that this node uses, 2 to 5. Below 3, the role is the only tag that is sent. */
+  /**
+   * The Serf protocol version that this node uses, 2 to 5. Below 3, the role is the only tag that
+   * is sent.
+   */
   readonly protocol: number;
   /** How long a leave, a forced leave or a tag update waits for its message to be broadcast. */
   readonly broadcastTimeoutMs: number;

@@ -78,7 +78,10 @@ export type SerfReport =
       memberEvent: { event: MemberEvent['type']; node: string; host: string };
       messageReceived: {
         kind: 'join' | 'leave' | 'userEvent' | 'query' | 'queryResponse';
-        /** The member that an intent is about, the name of an event or query, or the sender of a response. */
+        /**
+         * The member that an intent is about, the name of an event or query, or the sender of a
+         * response.
+         */
         name: string;
       };
       /** An event or query was dropped because it is too old to deduplicate. */

@@ -120,7 +120,10 @@ export class SerfNode {
     };
   }
 
-  /** The coordinate of a member; `undefined` if it has not been probed yet or coordinates are disabled. */
+  /**
+   * The coordinate of a member; `undefined` if it has not been probed yet or coordinates are
+   * disabled.
+   */
   coordinate(name: string): Coordinate | undefined {
     return this.#parts.coordinates.coordinate(name);
   }

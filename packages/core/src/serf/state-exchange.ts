@@ -137,7 +137,10 @@ export class StateExchange {
     }
   }
 
-  /** Delivers the events in the order of their Lamport times. A push/pull does not say whether they may be coalesced. */
+  /**
+   * Delivers the events in the order of their Lamport times. A push/pull does not say whether they
+   * may be coalesced.
+   */
   *#mergeEvents(groups: readonly (EventGroup | undefined)[]): Steps<void> {
     const filled = groups.filter((group) => group !== undefined);
     let index = 0;

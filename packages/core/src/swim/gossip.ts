@@ -7,7 +7,10 @@ import type { SwimState } from './state.js';
 import { checkForStall } from './suspect-rule.js';
 import { collectForPacket, sendParts, speaksChecksum } from './transmit.js';
 
-/** Sends the queued messages to a few random members at regular intervals (SWIM §4.1, protocol/membership §14). */
+/**
+ * Sends the queued messages to a few random members at regular intervals (SWIM §4.1,
+ * protocol/membership §14).
+ */
 export class Gossip {
   readonly #state: SwimState;
   readonly #clock: LoopClock;

@@ -1,6 +1,6 @@
 /**
- * The highest incarnation that a node announces. It excludes 2^32 − 1: a refutation of that would wrap to 0, and the
- * other members would ignore it (protocol/membership §7).
+ * The highest incarnation that a node announces. It excludes 2^32 − 1: a refutation of that would
+ * wrap to 0, and the other members would ignore it (protocol/membership §7).
  */
 const maxIncarnation = 0xffff_fffe;
 

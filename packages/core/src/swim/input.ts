@@ -15,7 +15,10 @@ export type ExchangeId = number;
  */
 export type Token = number;
 
-/** Everything that can happen to the membership layer. Feed each input with the monotonic time at which it happened. */
+/**
+ * Everything that can happen to the membership layer. Feed each input with the monotonic time at
+ * which it happened.
+ */
 export type SwimInput = Tagged<{
   /**
    * Registers this node as alive and starts the loops. Must be the first input, and only fed once.

@@ -11,8 +11,8 @@ export function isPresent(member: Member): boolean {
 }
 
 /**
- * All known members, in the order in which this node probes them (protocol/membership §1, §12). Indexes by name and by
- * endpoint avoid a search for each packet.
+ * All known members, in the order in which this node probes them (protocol/membership §1, §12).
+ * Indexes by name and by endpoint avoid a search for each packet.
  */
 export class MemberList {
   readonly #random: Random;
@@ -31,7 +31,10 @@ export class MemberList {
     return this.#members;
   }
 
-  /** The number of all members, including dead ones and those that left: the `n` of the scaling formulas. */
+  /**
+   * The number of all members, including dead ones and those that left: the `n` of the scaling
+   * formulas.
+   */
   get length(): number {
     return this.#members.length;
   }
@@ -55,7 +58,10 @@ export class MemberList {
     return names.map((name) => this.#byName.get(name) as Member);
   }
 
-  /** Adds a member at a random position, so that its first probe is expected after half a cycle (SWIM §4.3). */
+  /**
+   * Adds a member at a random position, so that its first probe is expected after half a cycle
+   * (SWIM §4.3).
+   */
   add(member: Member): void {
     this.#members.push(member);
     swap(this.#members, this.#members.length - 1, randomIndex(this.#members.length, this.#random));

@@ -37,8 +37,9 @@ export type RefusalReason =
 export const maxMetaBytes = 512;
 
 /**
- * Why an alive message is invalid, or `undefined` (protocol/membership M1, M2, M25). Checked before a member is
- * created, because random bytes can look like an alive message. The name is only checked if it is new.
+ * Why an alive message is invalid, or `undefined` (protocol/membership M1, M2, M25). Checked before
+ * a member is created, because random bytes can look like an alive message. The name is only
+ * checked if it is new.
  */
 export function aliveProblem(alive: Alive, isKnownName: boolean): RefusalReason | undefined {
   if (!isKnownName && memberNameProblem(alive.node) !== undefined) return 'name';
@@ -51,7 +52,10 @@ export function aliveProblem(alive: Alive, isKnownName: boolean): RefusalReason 
   return undefined;
 }
 
-/** Why an accusation is invalid, or `undefined`. An accusation of an unknown member is ignored anyway. */
+/**
+ * Why an accusation is invalid, or `undefined`. An accusation of an unknown member is ignored
+ * anyway.
+ */
 export function accusationProblem(accusation: Suspect | Dead): RefusalReason | undefined {
   if (!isIncarnation(accusation.incarnation)) return 'incarnation';
   if (memberNameProblem(accusation.from) !== undefined) return 'name';

@@ -72,9 +72,14 @@ export const nodeMetrics = {
   'serf.queue.Event': 'sample',
   /** Queries waiting to be gossiped. */
   'serf.queue.Query': 'sample',
-  /** Failed members that came back within a minute. An increase points to overloaded members or a bad network. */
+  /**
+   * Failed members that came back within a minute. An increase points to overloaded members or a
+   * bad network.
+   */
   flaps: 'counter',
-  /** Malformed messages. An increase means that another process, or an attacker, sends to this port. */
+  /**
+   * Malformed messages. An increase means that another process, or an attacker, sends to this port.
+   */
   bad_messages: 'counter',
   /** Events that arrived too late to be checked for duplicates. */
   old_events: 'counter',

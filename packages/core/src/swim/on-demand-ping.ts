@@ -7,7 +7,10 @@ import { sendWithGossip } from './transmit.js';
 
 type OnDemand = Extract<OpenPing, { type: 'onDemand' }>;
 
-/** Pings a node for the Serf layer, which only learns whether it answered (protocol/membership §11.6). */
+/**
+ * Pings a node for the Serf layer, which only learns whether it answered (protocol/membership
+ * §11.6).
+ */
 export function pingOnDemand(state: SwimState, input: Extract<SwimInput, { type: 'ping' }>): void {
   const { openPings, self, options, nowMs } = state;
   const { token, node, to, stream = false } = input;

@@ -11,11 +11,15 @@ export interface SwimProfile {
   readonly indirectChecks: number;
   /** Scales how often a broadcast is sent: `retransmitMult * ceil(log10(members + 1))` times. */
   readonly retransmitMult: number;
-  /** Scales the minimum suspicion timeout: `suspicionMult * max(1, log10(members))` probe intervals. */
+  /**
+   * Scales the minimum suspicion timeout: `suspicionMult * max(1, log10(members))` probe intervals.
+   */
   readonly suspicionMult: number;
   /** The timeout of an unconfirmed suspicion, as a multiple of the minimum. */
   readonly suspicionMaxTimeoutMult: number;
-  /** The interval between full state exchanges. It is scaled up above 32 members. 0 disables them. */
+  /**
+   * The interval between full state exchanges. It is scaled up above 32 members. 0 disables them.
+   */
   readonly pushPullIntervalMs: number;
   /** The interval between probes. 0 disables them. */
   readonly probeIntervalMs: number;

@@ -230,15 +230,15 @@ export class Prober {
   }
 
   #succeed(round: Round): void {
-    // If the direct ping could not be sent and others reached the target, the result says nothing about this node's
-    // health.
+    // If the direct ping could not be sent and others reached the target, the result says nothing
+    // about this node's health.
     if (!round.sendFailed) this.#state.awareness.apply(-1);
     this.#end(round);
   }
 
   /**
-   * Missing nacks are a sign that this node has a problem. If no nack was expected, every failed probe is such a sign
-   * (Lifeguard §IV-A).
+   * Missing nacks are a sign that this node has a problem. If no nack was expected, every failed
+   * probe is such a sign (Lifeguard §IV-A).
    */
   #fail(round: Round): void {
     this.#state.metrics.add('memberlist.degraded.probe');

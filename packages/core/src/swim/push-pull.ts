@@ -25,8 +25,8 @@ export const tooManyStates = 'too many pending state merges';
 type Received = Extract<SwimInput, { type: 'pushPullAnswer' | 'pushPullRequest' }>;
 
 /**
- * Exchanges the full state with a random member at regular intervals, which repairs what gossip missed
- * (protocol/membership §8, §17).
+ * Exchanges the full state with a random member at regular intervals, which repairs what gossip
+ * missed (protocol/membership §8, §17).
  */
 export class PushPull {
   readonly #state: SwimState;

@@ -23,9 +23,9 @@ export function answerPing(state: SwimState, ping: Ping) {
 }
 
 /**
- * Handles a ping that is for another node. If a member with this name advertises this node's own address, it must be
- * gone, because only this node listens there. The ping may be forged and the advertised address may be wrong, so the
- * member is only suspected: if it is alive, it refutes.
+ * Handles a ping that is for another node. If a member with this name advertises this node's own
+ * address, it must be gone, because only this node listens there. The ping may be forged and the
+ * advertised address may be wrong, so the member is only suspected: if it is alive, it refutes.
  */
 function handleWrongPing(state: SwimState, { node, sourceNode }: Ping): void {
   state.metrics.add('refused_message', 1, 'wrongPing');
@@ -84,7 +84,9 @@ export function relayAcked(state: SwimState, sequence: number, relay: Relay): vo
   sendWithGossip(state, relay.requester, ack);
 }
 
-/** Sends the requester a nack because the target hasn't responded. A late ack is still forwarded. */
+/**
+ * Sends the requester a nack because the target hasn't responded. A late ack is still forwarded.
+ */
 export function relayNackDue(state: SwimState, sequence: number): void {
   const relay = state.openPings.get(sequence);
   if (relay?.type !== 'relay' || !relay.nackIsDue) return;

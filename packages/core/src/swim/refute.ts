@@ -3,8 +3,8 @@ import type { Member } from './member.js';
 import type { SwimState } from './state.js';
 
 /**
- * Refutes a claim about this node with a higher incarnation (SWIM §4.2, protocol/membership §7). The claim is also a
- * sign that this node has a problem (Lifeguard §IV-A).
+ * Refutes a claim about this node with a higher incarnation (SWIM §4.2, protocol/membership §7).
+ * The claim is also a sign that this node has a problem (Lifeguard §IV-A).
  */
 export function refute(
   state: SwimState,

@@ -141,7 +141,8 @@ export class SwimState {
   }
 
   /**
-   * Queues a message about a member. It replaces an earlier message about the same member (protocol/membership §15).
+   * Queues a message about a member. It replaces an earlier message about the same member
+   * (protocol/membership §15).
    */
   broadcast(message: GossipMessage & { readonly node: string }, token?: Token): void {
     const isQueued = this.queue.add(encodeMessage(message), { name: message.node, token });

@@ -110,8 +110,9 @@ function suspicionBounds(state: SwimState): SuspicionBounds {
 }
 
 /**
- * Returns whether a timer is so late that the process must have been stalled. Running suspicions are then extended by
- * the delay, once for each stall, because refutations could not be received (protocol/membership §10, "Stalls").
+ * Returns whether a timer is so late that the process must have been stalled. Running suspicions
+ * are then extended by the delay, once for each stall, because refutations could not be received
+ * (protocol/membership §10, "Stalls").
  */
 export function checkForStall(state: SwimState, dueMs: number): boolean {
   const { delayMs, isNew } = state.stalls.notice(dueMs, state.nowMs);

@@ -5,9 +5,9 @@ export interface SuspicionBounds {
 }
 
 /**
- * How long a suspect has to refute. The time falls from `maxMs` to `minMs` with each confirmation by another member, on
- * a log scale, so that the first confirmations count most (Lifeguard §IV-B, "Local Health Aware Suspicion";
- * protocol/membership §9).
+ * How long a suspect has to refute. The time falls from `maxMs` to `minMs` with each confirmation
+ * by another member, on a log scale, so that the first confirmations count most (Lifeguard §IV-B,
+ * "Local Health Aware Suspicion"; protocol/membership §9).
  */
 export function suspicionTimeoutMs(bounds: SuspicionBounds, confirmations: number): number {
   const { minMs, maxMs, confirmationsWanted } = bounds;

@@ -69,8 +69,8 @@ export class Swim {
   }
 
   /**
-   * Handles one input at `nowMs` and returns what the shell must do. The first input is `start`. The caller owns the
-   * returned list, except for the empty one, which is shared and frozen.
+   * Handles one input at `nowMs` and returns what the shell must do. The first input is `start`.
+   * The caller owns the returned list, except for the empty one, which is shared and frozen.
    */
   handle(input: SwimInput, nowMs: number): SwimOutput[] {
     const state = this.#state;
@@ -201,7 +201,8 @@ export class Swim {
 
   #start() {
     const state = this.#state;
-    // Done before any message can arrive, so that only this node creates its own entry (protocol/membership §2, M14).
+    // Done before any message can arrive, so that only this node creates its own entry
+    // (protocol/membership §2, M14).
     announceSelf(state);
     const isEncrypted = state.packetOverheadBytes >= encryptionBytes;
     if (!isEncrypted && isPublicAddress(state.options.address)) {
@@ -300,8 +301,8 @@ function wrongOrder(input: SwimInput): Error {
 }
 
 /**
- * Broadcasts that this node is leaving. It keeps running to spread the message (protocol/membership §19). A second call
- * has no effect.
+ * Broadcasts that this node is leaving. It keeps running to spread the message (protocol/membership
+ * §19). A second call has no effect.
  */
 function leave(state: SwimState, token: Token, timeoutMs: number): void {
   if (state.hasLeft) {

@@ -62,8 +62,8 @@ export function collectForPacket(state: SwimState): Uint8Array[] {
 }
 
 /**
- * Whether all members at an endpoint understand the checksum wrapper (protocol 5). It is only used for known members
- * (protocol/wire §4.1).
+ * Whether all members at an endpoint understand the checksum wrapper (protocol 5). It is only used
+ * for known members (protocol/wire §4.1).
  */
 export function speaksChecksum(state: SwimState, to: Endpoint): boolean {
   const members = state.members.at(to);
@@ -114,8 +114,8 @@ export function sendUser(state: SwimState, to: Endpoint, node: string, body: Uin
 }
 
 /**
- * Sends new messages to several members. Each counts as sent to all of them. The caller has checked that they fit into a
- * packet.
+ * Sends new messages to several members. Each counts as sent to all of them. The caller has checked
+ * that they fit into a packet.
  */
 export function spread(
   state: SwimState,

@@ -132,7 +132,10 @@ function openWith(
   return new Uint8Array(plain.buffer, plain.byteOffset, plain.length);
 }
 
-/** The last byte is the length of the padding. Serf does not check it and can crash (protocol/wire §16 W1). */
+/**
+ * The last byte is the length of the padding. Serf does not check it and can crash (protocol/wire
+ * §16 W1).
+ */
 function withoutPadding(plain: Uint8Array): Uint8Array {
   const padding = plain[plain.length - 1] ?? 0;
   if (padding < 1 || padding > blockBytes || padding > plain.length) {

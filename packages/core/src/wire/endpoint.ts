@@ -26,7 +26,9 @@ export function formatEndpoint(endpoint: Endpoint): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** The reverse of `formatEndpoint`; `undefined` for anything but an IP address with a port above 0. */
+/**
+ * The reverse of `formatEndpoint`; `undefined` for anything but an IP address with a port above 0.
+ */
 export function parseEndpoint(text: string): Endpoint | undefined {
   const parts = /^(?:\[([^\]]+)\]|([^:]+)):(\d{1,5})$/.exec(text);
   const host = parts?.[1] ?? parts?.[2];

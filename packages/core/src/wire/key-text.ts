@@ -26,7 +26,10 @@ export function encodeKeyText(key: Uint8Array): string {
 const isLineBreak = (character: string | undefined): boolean =>
   character === '\n' || character === '\r';
 
-/** The index of the first character that is not valid base64, or the start of an incomplete last group. */
+/**
+ * The index of the first character that is not valid base64, or the start of an incomplete last
+ * group.
+ */
 function firstBadByte(text: string): number | undefined {
   let inGroup = 0;
   for (let index = 0; index < text.length; index += 1) {

@@ -7,8 +7,9 @@ export class KeyringError extends Error {
 }
 
 /**
- * The encryption keys of the cluster (protocol/wire §8.1). The first one is the primary: it encrypts, and it is tried
- * first when decrypting. Keys are copied when they are added; callers must not modify the returned ones.
+ * The encryption keys of the cluster (protocol/wire §8.1). The first one is the primary: it
+ * encrypts, and it is tried first when decrypting. Keys are copied when they are added; callers
+ * must not modify the returned ones.
  */
 export class Keyring {
   readonly #keys: Uint8Array[] = [];

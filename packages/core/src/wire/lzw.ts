@@ -1,6 +1,9 @@
 import { DecodeError } from './decode-error.js';
 
-/* LZW as in GIF and Go's compress/lzw: variable width, lowest bits first, 8-bit literals (protocol/wire §6). */
+/*
+ * LZW as in GIF and Go's compress/lzw: variable width, lowest bits first, 8-bit literals
+ * (protocol/wire §6).
+ */
 
 const clearCode = 256;
 const endCode = 257;

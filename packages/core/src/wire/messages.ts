@@ -22,12 +22,17 @@ export const messageType = {
 
 /** The message bodies of memberlist's gossip protocol (protocol/wire §3). */
 
-/** A direct probe. `node` is the expected name of the receiver; an empty name matches every node. */
+/**
+ * A direct probe. `node` is the expected name of the receiver; an empty name matches every node.
+ */
 export interface Ping {
   readonly type: 'ping';
   readonly sequence: number;
   readonly node: string;
-  /** Where to send the ack: 4 or 16 bytes. If it is absent (with port 0), the ack goes to the source of the packet. */
+  /**
+   * Where to send the ack: 4 or 16 bytes. If it is absent (with port 0), the ack goes to the source
+   * of the packet.
+   */
   readonly sourceAddress: Uint8Array | undefined;
   readonly sourcePort: number;
   readonly sourceNode: string;
@@ -79,7 +84,10 @@ export interface Alive {
   readonly type: 'alive';
   readonly incarnation: number;
   readonly node: string;
-  /** 4 bytes, or 16 for IPv6 and IPv4-mapped addresses. Kept as received, because members compare the bytes. */
+  /**
+   * 4 bytes, or 16 for IPv6 and IPv4-mapped addresses. Kept as received, because members compare
+   * the bytes.
+   */
   readonly address: Uint8Array;
   readonly port: number;
   readonly meta: Uint8Array;
@@ -95,7 +103,10 @@ export interface UserMessage {
 /** A message in a packet. */
 export type GossipMessage = Ping | IndirectPing | Ack | Nack | Suspect | Dead | Alive | UserMessage;
 
-/** A member in a push/pull. An invalid `state` is decoded as `unknown`, and the merge ignores the member. */
+/**
+ * A member in a push/pull. An invalid `state` is decoded as `unknown`, and the merge ignores the
+ * member.
+ */
 export interface PushPullNode {
   readonly name: string;
   readonly address: Uint8Array;

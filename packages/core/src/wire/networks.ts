@@ -65,8 +65,8 @@ function contains({ base, prefixBits }: Network, address: Uint8Array): boolean {
 }
 
 /**
- * Addresses that are never forwarded to other machines (protocol/agent §6.4 step 2). An IPv4-mapped address counts as
- * IPv4.
+ * Addresses that are never forwarded to other machines (protocol/agent §6.4 step 2). An IPv4-mapped
+ * address counts as IPv4.
  */
 export const nonForwardable = new Networks([
   '0.0.0.0/8',

@@ -36,7 +36,9 @@ export interface OpenedPacket {
 
 const noBytes = new Uint8Array(0);
 
-/** Compounds and compressed messages can contain each other. Go has no limit (protocol/wire §16 W6). */
+/**
+ * Compounds and compressed messages can contain each other. Go has no limit (protocol/wire §16 W6).
+ */
 const maxNesting = 8;
 /**
  * No agent sends more messages per packet than fit in one compound, or more data than a few
@@ -204,7 +206,10 @@ class Unwrapper {
 /** Type byte and CRC-32. */
 const checksumHeaderBytes = 5;
 
-/** Writes the header of the wrapper to `packet` at `at`, for all bytes that follow it (protocol/wire §7). */
+/**
+ * Writes the header of the wrapper to `packet` at `at`, for all bytes that follow it (protocol/wire
+ * §7).
+ */
 function writeChecksum(packet: Uint8Array, at: number): void {
   const sum = crc32(packet.subarray(at + checksumHeaderBytes));
   packet[at] = messageType.checksum;

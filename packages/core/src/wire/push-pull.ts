@@ -2,7 +2,7 @@ import { DecodeError } from './decode-error.js';
 import { messageType, type PushPullNode, type PushPullState } from './messages.js';
 import { MsgpackReader } from './msgpack-reader.js';
 import { MsgpackWriter } from './msgpack-writer.js';
-import { runSync, isNextStep, type Steps } from './steps.js';
+import { isNextStep, runSync, type Steps } from './steps.js';
 import { bool, type Codec, int, plainBytes, struct, text, u16, u32 } from './struct-codec.js';
 import { decodeVersions, encodeVersions, type NodeVersions } from './versions.js';
 

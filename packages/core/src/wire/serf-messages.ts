@@ -165,7 +165,8 @@ export interface EventGroup {
 }
 
 /**
- * The Serf layer's part of a push/pull. A Lamport time of 2^53 or more is decoded as Infinity, which no clock accepts.
+ * The Serf layer's part of a push/pull. A Lamport time of 2^53 or more is decoded as Infinity,
+ * which no clock accepts.
  */
 export interface SerfState {
   readonly type: 'state';

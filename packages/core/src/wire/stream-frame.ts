@@ -5,7 +5,8 @@ import { labelBytes } from './label.js';
 import { messageType } from './messages.js';
 
 /**
- * The largest encrypted frame, and the largest user message, that memberlist accepts on a stream (protocol/wire §12).
+ * The largest encrypted frame, and the largest user message, that memberlist accepts on a stream
+ * (protocol/wire §12).
  */
 export const maxStreamPayloadBytes = 20 * 1024 * 1024;
 

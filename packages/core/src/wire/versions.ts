@@ -16,8 +16,8 @@ export interface NodeVersions {
 export const versionsLength = 6;
 
 /**
- * The versions of an agent that uses Serf's `protocol`, 2 to 5. Memberlist's versions are always the same
- * (protocol/serf §1).
+ * The versions of an agent that uses Serf's `protocol`, 2 to 5. Memberlist's versions are always
+ * the same (protocol/serf §1).
  */
 export function serfVersions(protocol: number): NodeVersions {
   return {

@@ -21,7 +21,8 @@ test('an event reaches every member exactly once, including its sender', async (
 
   for (const [index, member] of members.entries()) {
     await member.event(`from-${member.name}`, Uint8Array.of(0, 255, 10, index));
-    // The payloads differ, because events with the same name, payload and Lamport time are delivered only once.
+    // The payloads differ, because events with the same name, payload and Lamport time are
+    // delivered only once.
     await member.event('same', member.name, { coalesce: true });
   }
 

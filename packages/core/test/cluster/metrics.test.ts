@@ -29,7 +29,8 @@ async function read(cluster: Cluster): Promise<Record<string, number>> {
 }
 
 test('everything is counted once', async () => {
-  // On a slow machine, a late answer to a probe would cause another connection and another alive message.
+  // On a slow machine, a late answer to a probe would cause another connection and another alive
+  // message.
   const quiet = { probeIntervalMs: 0, pushPullIntervalMs: 0 };
   const [a, b] = await Promise.all([start('a', quiet), start('b', quiet)]);
   const { address, port } = a.local;

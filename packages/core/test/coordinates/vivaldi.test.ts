@@ -277,7 +277,9 @@ describe('coordinate distances converge to the round-trip times (protocol/coordi
   });
 });
 
-/** One round trip for each pair, normally distributed: 100 ms on average, with a deviation of 10 ms. */
+/**
+ * One round trip for each pair, normally distributed: 100 ms on average, with a deviation of 10 ms.
+ */
 function drawnMs(count: number): (one: number, other: number) => number {
   const random = seeded(5);
   const normal = () => Math.sqrt(-2 * Math.log(1 - random())) * Math.cos(2 * Math.PI * random());

@@ -1,6 +1,6 @@
 /**
- * The metrics of protocol/agent §13.2 that the engine measures, without the service prefix. `<name>` is the name of an
- * event or a query.
+ * The metrics of protocol/agent §13.2 that the engine measures, without the service prefix.
+ * `<name>` is the name of an event or a query.
  */
 export const serfMetrics = {
   gauge: [

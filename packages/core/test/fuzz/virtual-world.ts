@@ -2,7 +2,10 @@ import { TimerQueue } from '../../src/engine/timer-queue.js';
 import { ConnectionError } from '../../src/net/connection.js';
 import { RecorderWorld } from '../engine/recorder-world.js';
 
-/** A fake machine whose timers run in virtual time. Its streams are refused unless the test prepares one. */
+/**
+ * A fake machine whose timers run in virtual time. Its streams are refused unless the test prepares
+ * one.
+ */
 export class VirtualWorld extends RecorderWorld {
   override connection: RecorderWorld['connection'] = new ConnectionError('connection refused');
   #alarm: { readonly atMs: number; readonly run: () => void } | undefined;

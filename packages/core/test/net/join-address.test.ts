@@ -2,7 +2,8 @@ import { expect, test } from 'vitest';
 import { AddressError } from '../../src/common/host-port.js';
 import { parseJoinAddress } from '../../src/net/join-address.js';
 
-// Every row was recorded from Serf v0.11.0 with the bind port 31946: the address that it dialed, or its error.
+// Every row was recorded from Serf v0.11.0 with the bind port 31946: the address that it dialed, or
+// its error.
 test.each([
   ['127.0.0.1', '', '127.0.0.1', 31946],
   ['127.0.0.1:1', '', '127.0.0.1', 1],

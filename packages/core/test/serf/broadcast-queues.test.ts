@@ -50,7 +50,8 @@ test('the retransmit limit grows with the number of members', () => {
     return count;
   };
 
-  // The local profile multiplies by 2. Below ten members there is one transmission for each other member.
+  // The local profile multiplies by 2. Below ten members there is one transmission for each other
+  // member.
   expect(transmitLimit(3)).toBe(2);
   expect(transmitLimit(4)).toBe(3);
   expect(transmitLimit(9)).toBe(4);

@@ -53,7 +53,10 @@ function seededRandom(seed: number): Random {
   };
 }
 
-/** A context for one part of a node, and the outputs of that part. Invalid messages are only counted. */
+/**
+ * A context for one part of a node, and the outputs of that part. Invalid messages are only
+ * counted.
+ */
 export function contextUnderTest(changes: Partial<SerfOptions> = {}) {
   const outputs: SerfOutput[] = [];
   const observe = (output: SerfOutput) => {

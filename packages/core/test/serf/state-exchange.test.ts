@@ -277,7 +277,8 @@ describe('a received state', () => {
 
     under.mergeState({ eventLTime: 1_031, events });
 
-    // In the order of the slots, the clock would be at 1031 before 600 came, which is still within the window.
+    // In the order of the slots, the clock would be at 1031 before 600 came, which is still within
+    // the window.
     expect(under.state().events).toEqual([group(600), group(1_026), group(1_030)]);
     expect(under.node.stats()['event_queue']).toBe('0');
   });

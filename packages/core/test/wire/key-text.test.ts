@@ -14,7 +14,8 @@ test('line breaks are allowed anywhere', () => {
   expect(decodeKeyText('aGFs\r\nbG8\n=\n')).toEqual(new TextEncoder().encode('hallo'));
 });
 
-// The positions where Serf's decoder stops; some were recorded, the others follow from the same rule.
+// The positions where Serf's decoder stops; some were recorded, the others follow from the same
+// rule.
 test.each([
   ['abc', 0],
   ['HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8', 40],

@@ -22,7 +22,10 @@ export type MemberView = ReadonlyMap<string, { readonly status: string; readonly
 
 /** The observed state of an agent. */
 interface AgentState {
-  /** Result of the image's health check: `healthy`, `unhealthy` or `starting`; `undefined` if the image has none. */
+  /**
+   * Result of the image's health check: `healthy`, `unhealthy` or `starting`; `undefined` if the
+   * image has none.
+   */
   readonly health: string | undefined;
   /** `undefined` if the agent doesn't respond. */
   readonly members: MemberView | undefined;
@@ -55,7 +58,10 @@ export async function pollAgent(
   }
 }
 
-/** Runs a command such as `join` on an agent, and ignores its result. Rejects with the engine's error. */
+/**
+ * Runs a command such as `join` on an agent, and ignores its result. Rejects with the engine's
+ * error.
+ */
 export async function runOnAgent(
   docker: Docker,
   { containerId }: Pick<ClusterNode, 'containerId'>,

@@ -7,7 +7,10 @@ import { seesAlive } from './converge.js';
 import { type MemberView, pollAgent } from './members.js';
 
 export interface NodeStatus extends ClusterNode {
-  /** Result of the image's health check: `healthy`, `unhealthy` or `starting`; `undefined` if the image has none. */
+  /**
+   * Result of the image's health check: `healthy`, `unhealthy` or `starting`; `undefined` if the
+   * image has none.
+   */
   readonly health: string | undefined;
   /** The host side of the container's veth pair, or `undefined` if unknown. */
   readonly veth: string | undefined;

@@ -14,7 +14,10 @@ import { captureFrames } from './tcpdump.js';
 /** A captured packet. */
 export interface CapturedPacket extends Packet {
   readonly time: Date;
-  /** The messages in a UDP packet of the gossip port, or the one that a TCP packet completes. Empty for other packets. */
+  /**
+   * The messages in a UDP packet of the gossip port, or the one that a TCP packet completes. Empty
+   * for other packets.
+   */
   readonly gossip: readonly GossipNote[];
   /** The packet as a pcap record, to be written after {@link captureHeader}. */
   readonly record: Uint8Array;

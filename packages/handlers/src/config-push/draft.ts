@@ -12,13 +12,13 @@ import {
 import { basename, dirname, join } from 'node:path';
 import {
   errorCode,
-  withDiskTimeout,
   type HandlerContext,
   isDirRefusal,
   runCommand,
   syncDir,
   systemErrorText,
   withDiskFullContext,
+  withDiskTimeout,
 } from '@tserf/agent/plugin';
 import { sha256Of } from '@tserf/rollout';
 import { unlessMissing } from '../shared/unless-missing.js';

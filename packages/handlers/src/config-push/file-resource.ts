@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { withDiskTimeout, type HandlerContext, type Services } from '@tserf/agent/plugin';
+import { type HandlerContext, type Services, withDiskTimeout } from '@tserf/agent/plugin';
 import {
   type Preview,
   type Resource,

@@ -1,6 +1,11 @@
 import { mkdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { createPublicDir, withDiskTimeout, syncDir, withDiskFullContext } from '@tserf/agent/plugin';
+import {
+  createPublicDir,
+  syncDir,
+  withDiskFullContext,
+  withDiskTimeout,
+} from '@tserf/agent/plugin';
 import { sha256Of } from '@tserf/rollout';
 import { unlessMissing } from '../shared/unless-missing.js';
 import { Draft, type DraftHost, type NewContent } from './draft.js';

@@ -1,7 +1,7 @@
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { mkdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { withDiskTimeout, type HandlerContext, replaceFile } from '@tserf/agent/plugin';
+import { type HandlerContext, replaceFile, withDiskTimeout } from '@tserf/agent/plugin';
 import { type Spec, sha256Of, signedText } from '@tserf/rollout';
 import {
   commandLifetimeMs,

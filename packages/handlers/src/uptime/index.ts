@@ -1,9 +1,9 @@
 import {
   CallError,
   checkResultOf,
+  createMutex,
   defineHandler,
   type HandlerDefinition,
-  createMutex,
   pause,
   runCheck,
 } from '@tserf/agent/plugin';

@@ -55,7 +55,10 @@ test('standard input reaches every node that permits it, and only as it was sign
 
   expect(sent.stdout.match(/\b[ab]\b(?=.*\| +32768$)/gm)?.sort()).toEqual(['a', 'b']);
   expect(sent.stderr).toContain("c: refused: standard input requires the 'allow_stdin' option");
-  expect(tooLarge).toMatchObject({ code: 1, stdout: expect.stringContaining('larger than 32 KiB') });
+  expect(tooLarge).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('larger than 32 KiB'),
+  });
   for (const { stderr } of [removed, added])
     expect(stderr).toContain('a, b, c: refused: standard input does not match the signed hash');
 }, 60_000);

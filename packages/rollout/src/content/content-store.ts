@@ -1,4 +1,10 @@
-import { after, type HandlerLog, reasonOf, type Timer, withDiskFullContext } from '@tserf/agent/plugin';
+import {
+  after,
+  type HandlerLog,
+  reasonOf,
+  type Timer,
+  withDiskFullContext,
+} from '@tserf/agent/plugin';
 import type { BatchRequest } from '../protocol/content.js';
 import type { Files } from '../resource/files.js';
 import type { Missing } from '../store/jobs.js';

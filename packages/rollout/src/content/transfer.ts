@@ -1,4 +1,9 @@
-import { abortable, type HandlerContext, isDiskFull, withDiskFullContext } from '@tserf/agent/plugin';
+import {
+  abortable,
+  type HandlerContext,
+  isDiskFull,
+  withDiskFullContext,
+} from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { BatchReply, BatchRequest, ContentState } from '../protocol/content.js';
 import type { FetchOptions } from '../resource/files.js';

@@ -1,6 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { type HandlerContext, problemText, reasonOf, withDiskFullContext } from '@tserf/agent/plugin';
+import {
+  type HandlerContext,
+  problemText,
+  reasonOf,
+  withDiskFullContext,
+} from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { briefReason, commandOf, type HistoryEntry } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';

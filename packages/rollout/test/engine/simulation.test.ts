@@ -1,4 +1,5 @@
-// Each of these changes to the engine makes the default seeds fail. Try them again after changing the seeds or the scenario.
+// Each of these changes to the engine makes the default seeds fail. Try them again after changing
+// the seeds or the scenario.
 // - Always allow downtime in `Rollout`: "the last serving node is taken".
 // - Leave the services out of a lease's keys: "two rollouts change one service".
 // - Accept a commit without its proof in `authorize`: "a failed rollout becomes the desired state".

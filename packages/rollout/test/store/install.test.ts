@@ -23,7 +23,8 @@ import { packId } from '../../src/store/pack.js';
 import { fileSet, fillStore, flipByte, limits, tempDir } from '../content/test-store.js';
 import { link } from '../manifest/entries.js';
 
-// `{ spy: true }` would also replace the methods of the real streams, in every later file of this worker.
+// `{ spy: true }` would also replace the methods of the real streams, in every later file of this
+// worker.
 vi.mock('node:fs', async (original) => {
   const fs = await original<typeof import('node:fs')>();
   return { ...fs, copyFileSync: vi.fn(fs.copyFileSync), writeFileSync: vi.fn(fs.writeFileSync) };

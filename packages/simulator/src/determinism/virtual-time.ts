@@ -33,7 +33,10 @@ export class VirtualTime {
     this.#push({ atMs: Math.max(atMs, this.#nowMs), order: this.#planned, action });
   }
 
-  /** Runs the next action if it is due by `untilMs`. Otherwise sets the clock to `untilMs` and returns false. */
+  /**
+   * Runs the next action if it is due by `untilMs`. Otherwise sets the clock to `untilMs` and
+   * returns false.
+   */
   step(untilMs: number): boolean {
     const first = this.#heap[0];
     if (first === undefined || first.atMs > untilMs) {

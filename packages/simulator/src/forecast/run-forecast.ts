@@ -67,7 +67,10 @@ function maxNodes(memoryMb: number, join: number): number {
   return Math.floor(Math.sqrt(perNode ** 2 + (memoryMb * 1024 ** 2) / entryBytes) - perNode);
 }
 
-/** macOS counts its file cache as used, and so reports almost nothing as available. Without /proc, Linux reports 0. */
+/**
+ * macOS counts its file cache as used, and so reports almost nothing as available. Without /proc,
+ * Linux reports 0.
+ */
 function availableBytes(): number {
   const reported = process.availableMemory();
   return process.platform === 'darwin' || reported === 0

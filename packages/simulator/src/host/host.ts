@@ -194,7 +194,9 @@ export class Host {
     });
   }
 
-  /** Pauses the process. Returns a function that resumes it, unless another fault still pauses it. */
+  /**
+   * Pauses the process. Returns a function that resumes it, unless another fault still pauses it.
+   */
   pause(first: 'packets' | 'timers' = 'packets'): () => void {
     const generation = this.#generation;
     if (!this.isUp) return () => undefined;

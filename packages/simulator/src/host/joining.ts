@@ -24,7 +24,10 @@ export function join(host: Machine, world: World): void {
   for (const seed of seeds) world.streams.pushPull(host, seed, true, finished);
 }
 
-/** Dials the members from before a restart one after another until one answers. After that, healing takes over. */
+/**
+ * Dials the members from before a restart one after another until one answers. After that, healing
+ * takes over.
+ */
 export function rejoin(host: Machine, world: World, [to, ...others]: readonly Endpoint[]): void {
   if (to === undefined) return;
   world.streams.pushPull(host, to, true, (success) =>

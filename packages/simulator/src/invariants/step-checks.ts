@@ -274,8 +274,9 @@ function timerBound(
     case 'swim.relayNack':
     case 'swim.relayDeadline':
       return recentRelays + 1;
-    // A suspicion schedules one timer at its start, one for each confirmation and one for a stall. A member that
-    // refutes may be suspected again in each probe interval while its earlier timers are still waiting.
+    // A suspicion schedules one timer at its start, one for each confirmation and one for a stall.
+    // A member that refutes may be suspected again in each probe interval while its earlier timers
+    // are still waiting.
     case 'swim.suspicion': {
       const armings = swim.suspicionMult;
       const longestMs = swim.suspicionMaxTimeoutMult * swim.suspicionMult * swim.probeIntervalMs;

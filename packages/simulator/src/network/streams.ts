@@ -1,5 +1,4 @@
 import {
-  runSync,
   decodeMessage,
   decodePushPull,
   type Endpoint,
@@ -10,6 +9,7 @@ import {
   type OwnPushPullState,
   type Ping,
   type PushPullState,
+  runSync,
   type SerfInput,
   type SerfOptions,
 } from '@tserf/core/pure';
@@ -94,7 +94,10 @@ export class Streams {
     this.#encodesStates = encodesStates;
   }
 
-  /** Dials for a push/pull. `finished` is called once, with whether the state of the other side was merged. */
+  /**
+   * Dials for a push/pull. `finished` is called once, with whether the state of the other side was
+   * merged.
+   */
   pushPull(
     host: Machine,
     to: Endpoint,

@@ -2,9 +2,10 @@ import type { MemberStatus, SerfMember, Tags } from '@tserf/core/pure';
 import type { Host } from '../host/host.js';
 
 /**
- * The first difference between the views of the running nodes, or between a view and the truth; `undefined` if there is
- * none. Every node must list each running node as alive, with its real address, tags and incarnation. Stopped nodes
- * must be failed or left, with the same status everywhere. All nodes must have delivered the same events.
+ * The first difference between the views of the running nodes, or between a view and the truth;
+ * `undefined` if there is none. Every node must list each running node as alive, with its real
+ * address, tags and incarnation. Stopped nodes must be failed or left, with the same status
+ * everywhere. All nodes must have delivered the same events.
  */
 export function firstDisagreement(hosts: Iterable<Host>): string | undefined {
   const all = [...hosts];

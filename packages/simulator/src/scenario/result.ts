@@ -49,7 +49,10 @@ export interface Result {
   readonly endMs: number;
   /** The number of inputs that nodes handled. */
   readonly steps: number;
-  /** The time from the end of the faults until all views agreed; absent if they did not, or were not compared. */
+  /**
+   * The time from the end of the faults until all views agreed; absent if they did not, or were not
+   * compared.
+   */
   readonly agreedAfterMs: number | undefined;
   /** Violated invariants. The run stops at the first step that violates one. */
   readonly violations: readonly Violation[];

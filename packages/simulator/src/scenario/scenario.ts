@@ -11,7 +11,10 @@ import type {
 } from '@tserf/core/pure';
 import type { NetworkModel, Nodes } from '../network/network.js';
 
-/** A cluster, its network, and the faults that happen. Times are virtual milliseconds from the start. */
+/**
+ * A cluster, its network, and the faults that happen. Times are virtual milliseconds from the
+ * start.
+ */
 export interface Scenario {
   readonly name: string;
   /** The number of nodes at the start, named `n1`, `n2`, … */
@@ -38,8 +41,8 @@ export interface Scenario {
   /** Whether nodes keep retrying missing seeds. Default: true. */
   readonly returnToSeeds?: boolean;
   /**
-   * Whether nodes keep snapshots. A restarted node then keeps its clocks and joins its last members instead of the
-   * seeds. Default: false.
+   * Whether nodes keep snapshots. A restarted node then keeps its clocks and joins its last members
+   * instead of the seeds. Default: false.
    */
   readonly snapshots?: boolean;
   /** The nodes start at random times within this period. Default: 2,000. */
@@ -101,8 +104,8 @@ export type Fault = Tagged<
     forceLeave: { node: string; target: string; prune?: boolean };
     setTags: { node: string; tags: Tags };
     /**
-     * Sends a user event. Events with the same name, payload and Lamport time are the same event, so each needs its own
-     * name.
+     * Sends a user event. Events with the same name, payload and Lamport time are the same event,
+     * so each needs its own name.
      */
     event: { node: string; name: string };
     /** Sends a query. Every node immediately responds with its name. */

@@ -22,7 +22,8 @@ test('a crashed node is marked as failed by all members within the suspicion tim
   });
 
   // A failed probe takes 1 s, and the shortest suspicion of 20 members 4 s × log10(20) = 5.2 s
-  // (protocol/membership §24). With 19 nodes that probe, the first probe and the two confirmations take a few rounds.
+  // (protocol/membership §24). With 19 nodes that probe, the first probe and the two confirmations
+  // take a few rounds.
   expect(Math.min(...delays)).toBeGreaterThan(6_200);
   expect(median(delays)).toBeLessThan(10_000);
   expect(Math.max(...delays)).toBeLessThan(33_000);

@@ -95,7 +95,10 @@ test('relays deliver responses that the direct path loses, and none is reported 
   expect(share(4)).toBeGreaterThan(share(0));
 });
 
-/** Gossip may miss a node, as in Serf, so each step is sent twice, as an operator does when a member is missing. */
+/**
+ * Gossip may miss a node, as in Serf, so each step is sent twice, as an operator does when a member
+ * is missing.
+ */
 const rotation = (node: string, atMs: number): Step[] =>
   [
     { operation: 'install', key: 2 } as const,

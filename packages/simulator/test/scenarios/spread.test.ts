@@ -78,7 +78,9 @@ test('bursts need no more packets than waiting for the gossip intervals', () => 
   const immediate = spread({ nodes: 40 });
 
   expect(median(waiting.lastMs)).toBeGreaterThan(300);
-  expect(immediate.packets - idlePackets({})).toBeLessThan(waiting.packets - idlePackets(atIntervals));
+  expect(immediate.packets - idlePackets({})).toBeLessThan(
+    waiting.packets - idlePackets(atIntervals),
+  );
 });
 
 test.each([16, 40, 100])(

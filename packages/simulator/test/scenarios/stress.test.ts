@@ -58,7 +58,10 @@ function heapMiB(): number {
   return process.memoryUsage().heapUsed / 1024 ** 2;
 }
 
-/** How often running members are reported as failed because some members receive nothing for 10 s at a time. */
+/**
+ * How often running members are reported as failed because some members receive nothing for 10 s at
+ * a time.
+ */
 function falseFailures(swim: Scenario['swim'], seed: number): number {
   const nodes = 60;
   const slow = nodeNames(nodes).slice(0, 10);

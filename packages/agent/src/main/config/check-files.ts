@@ -25,8 +25,8 @@ export interface FileReport {
   /** Problems that would not prevent the agent from starting. */
   readonly warnings: readonly string[];
   /**
-   * With `isForOtherHost`: plugins and providers whose options were not checked, because they are not
-   * installed here.
+   * With `isForOtherHost`: plugins and providers whose options were not checked, because they are
+   * not installed here.
    */
   readonly unchecked: readonly string[];
 }

@@ -181,7 +181,10 @@ export function warningsOf(layers: readonly SettingsLayer[], fromFlags?: Setting
 }
 
 /** Returns notes about consequences of the plugins' options that the user should know about. */
-export function notesOf(layers: readonly SettingsLayer[], isForOtherHost: boolean): Promise<string[]> {
+export function notesOf(
+  layers: readonly SettingsLayer[],
+  isForOtherHost: boolean,
+): Promise<string[]> {
   return pluginNotes(handlersOf(layers), isForOtherHost);
 }
 

@@ -3,8 +3,8 @@ import type { LogLevel, TagChanges, Tags } from '@tserf/core';
 import {
   byCodePoint,
   changeTags,
-  errorText,
   createMutex,
+  errorText,
   tagsProblem,
   withRemedy,
 } from '@tserf/core/internal';

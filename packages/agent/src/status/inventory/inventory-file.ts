@@ -1,6 +1,6 @@
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { errorCode, createMutex, readJson, replaceFile } from '@tserf/core/internal';
+import { createMutex, errorCode, readJson, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
 import type { Log } from '../../system/log/log-record.js';
 import { reasonOf } from '../../system/reason-of.js';

@@ -82,7 +82,17 @@ const quotedCharacters = 1_000;
  */
 export async function runCommand(
   command: string | readonly string[],
-  { signal, timeoutMs, name, file, dir, environment, input, keepBackground, onOutput }: CommandOptions,
+  {
+    signal,
+    timeoutMs,
+    name,
+    file,
+    dir,
+    environment,
+    input,
+    keepBackground,
+    onOutput,
+  }: CommandOptions,
 ): Promise<string> {
   const { script, program } = prepare(command, file, dir);
   return withSignal([signal], timeoutMs, async (limited) => {

@@ -259,7 +259,8 @@ class ProcessRun {
     const pid = this.#child?.pid;
     const { waitsForOutput, keepBackground } = this.#options;
     const hasSucceeded = end.type === 'exited' && end.code === 0;
-    if (pid === undefined || waitsForOutput || (keepBackground && hasSucceeded)) this.#resolve(result);
+    if (pid === undefined || waitsForOutput || (keepBackground && hasSucceeded))
+      this.#resolve(result);
     else void this.#stopGroup().then(() => this.#resolve(result));
   }
 }

@@ -329,7 +329,9 @@ test("a forgotten 'unsigned' does not silently turn off the operators", async ()
 
 describe('for another machine', () => {
   const check = async (text: string, options: CheckFilesOptions = {}) =>
-    (await checkConfigFiles([await write('a.yaml', text)], { isForOtherHost: true, ...options }))[0];
+    (
+      await checkConfigFiles([await write('a.yaml', text)], { isForOtherHost: true, ...options })
+    )[0];
 
   test.each(['strictObject', 'object'])(
     'a plugin with z.%s rejects a misspelled option',

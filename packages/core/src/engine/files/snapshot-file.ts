@@ -39,9 +39,9 @@ export class SnapshotFile implements SnapshotDisk {
   #sizeBytes = 0;
 
   /**
-   * Opens a snapshot, or creates an empty one, and passes each complete line to `line`. An incomplete last line, left by a
-   * crash, is removed, so that the next record does not continue it (protocol/serf §19.4). Rejects with a
-   * SnapshotError.
+   * Opens a snapshot, or creates an empty one, and passes each complete line to `line`. An
+   * incomplete last line, left by a crash, is removed, so that the next record does not continue it
+   * (protocol/serf §19.4). Rejects with a SnapshotError.
    */
   static async open(path: string, line: (text: string) => void): Promise<SnapshotFile> {
     const file = new SnapshotFile(path);

@@ -210,7 +210,10 @@ const minCompactionBytes = 131_072;
 /** File size allowed per known node before compaction. */
 const bytesPerNode = 256;
 
-/** The size in bytes above which a file is compacted. `compactedBytes` is its size after the last compaction. */
+/**
+ * The size in bytes above which a file is compacted. `compactedBytes` is its size after the last
+ * compaction.
+ */
 export function compactionThreshold(knownNodes: number, compactedBytes: number): number {
   return Math.max(minCompactionBytes, bytesPerNode * knownNodes, 2 * compactedBytes);
 }

@@ -63,8 +63,8 @@ export class DialedStreams {
   }
 
   /**
-   * Exchanges states with `to`. `ignoreOld` drops user events from before the join. Rejects with a ConnectionError or an
-   * ExchangeError.
+   * Exchanges states with `to`. `ignoreOld` drops user events from before the join. Rejects with a
+   * ConnectionError or an ExchangeError.
    */
   async pushPull(to: Endpoint, join: boolean, ignoreOld: boolean): Promise<void> {
     const startMs = this.#world.nowMs();
@@ -114,7 +114,10 @@ export class DialedStreams {
     }
   }
 
-  /** Sends a ping over a stream and reports to the core whether the ack arrived (protocol/wire §10.3). */
+  /**
+   * Sends a ping over a stream and reports to the core whether the ack arrived (protocol/wire
+   * §10.3).
+   */
   async probe(to: Endpoint, ping: Ping, deadlineMs: number): Promise<void> {
     const contact = await this.#pingOver(to, ping, deadlineMs);
     this.#feed({ type: 'streamProbeResult', sequence: ping.sequence, contact });

@@ -22,7 +22,9 @@ export interface HostListener {
  */
 const batchesPerAck = 4;
 
-/** Runs an engine in its own thread, so that a busy application does not make this node look failed. */
+/**
+ * Runs an engine in its own thread, so that a busy application does not make this node look failed.
+ */
 export function workerHost(listener: HostListener): EngineHost {
   const worker = openThread();
   let cause: Error | undefined;
@@ -61,7 +63,10 @@ export function workerHost(listener: HostListener): EngineHost {
   };
 }
 
-/** Runs an engine in the application's own thread. It needs less memory, but a busy application blocks it. */
+/**
+ * Runs an engine in the application's own thread. It needs less memory, but a busy application
+ * blocks it.
+ */
 export function inlineHost(listener: HostListener): EngineHost {
   let isEnded = false;
   const end = (cause: Error | undefined): void => {

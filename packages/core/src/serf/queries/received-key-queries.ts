@@ -158,7 +158,9 @@ function responseOf(result: boolean, message = ''): KeyResponse {
   return { type: 'keyResponse', result, message, keys: undefined, primaryKey: '' };
 }
 
-/** Serf ignores the type byte of the request; an empty request crashes it (protocol/serf §24, 6). */
+/**
+ * Serf ignores the type byte of the request; an empty request crashes it (protocol/serf §24, 6).
+ */
 function requestedKey(payload: Uint8Array | undefined): Uint8Array | undefined {
   if (payload === undefined || payload.length === 0) return undefined;
   const body = payload.slice();

@@ -70,8 +70,8 @@ const delayedLimit = 1_024;
 const relayingVersion = 5;
 
 /**
- * Sends acks and responses to the nodes that sent a query, and relays those of other members (protocol/serf §14.5,
- * §14.8).
+ * Sends acks and responses to the nodes that sent a query, and relays those of other members
+ * (protocol/serf §14.5, §14.8).
  */
 export class Replies {
   readonly #context: SerfContext;
@@ -107,8 +107,8 @@ export class Replies {
   }
 
   /**
-   * Relays only query responses, and only to members, so that this node cannot be used as a reflector
-   * (protocol/serf §24, 9).
+   * Relays only query responses, and only to members, so that this node cannot be used as a
+   * reflector (protocol/serf §24, 9).
    */
   relay(relay: Relay): void {
     const context = this.#context;

@@ -79,7 +79,10 @@ export interface ResultCounts {
   duplicateResponses: number;
 }
 
-/** Sends this node's queries and collects the results until their deadlines (protocol/serf §14.2, §14.6). */
+/**
+ * Sends this node's queries and collects the results until their deadlines (protocol/serf §14.2,
+ * §14.6).
+ */
 export class SentQueries {
   readonly #context: SerfContext;
   readonly #parts: SentQueriesParts;

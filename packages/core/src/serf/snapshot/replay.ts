@@ -1,7 +1,9 @@
 import { decodeSnapshotLine } from './snapshot-record.js';
 import { SnapshotState, type SnapshotStateOptions } from './snapshot-state.js';
 
-/** Reads a snapshot line by line. An invalid line does not affect the others (protocol/serf §19.4). */
+/**
+ * Reads a snapshot line by line. An invalid line does not affect the others (protocol/serf §19.4).
+ */
 export class Replay {
   readonly state: SnapshotState;
   readonly #rejoinAfterLeave: boolean;

@@ -9,8 +9,8 @@ import type { SnapshotState } from './snapshot-state.js';
 export type ClockTimes = Readonly<Record<ClockName, number>>;
 
 /**
- * Turns the outputs of a node into snapshot records (protocol/serf §19). The caller applies the records before the next
- * call.
+ * Turns the outputs of a node into snapshot records (protocol/serf §19). The caller applies the
+ * records before the next call.
  */
 export class SnapshotRecorder {
   readonly #self: string;

@@ -66,7 +66,10 @@ export class SnapshotState {
     }
   }
 
-  /** The shortest list of records for this state, in Serf's order, for a compacted file (protocol/serf §19.3). */
+  /**
+   * The shortest list of records for this state, in Serf's order, for a compacted file
+   * (protocol/serf §19.3).
+   */
   records(): SnapshotRecord[] {
     const times = Object.entries(this.#clocks) as [ClockName, number][];
     return [

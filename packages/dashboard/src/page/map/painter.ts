@@ -82,7 +82,10 @@ export class Painter {
     }
   }
 
-  /** Draws the shape once and copies it, which is several times faster than filling a path for each node. */
+  /**
+   * Draws the shape once and copies it, which is several times faster than filling a path for each
+   * node.
+   */
   #marks(mark: MarkName, spots: readonly Spot[], pixels: number): void {
     const side = Math.ceil(pixels * devicePixelRatio);
     const stamp = new OffscreenCanvas(side, side).getContext('2d');

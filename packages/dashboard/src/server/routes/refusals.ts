@@ -14,7 +14,10 @@ const requiredPermissions = {
 /** A plugin that hangs must not delay the state. */
 const pluginTimeoutMs = 200;
 
-/** The actions that would be denied, with the reasons. This is advisory: each action is checked when it is requested. */
+/**
+ * The actions that would be denied, with the reasons. This is advisory: each action is checked when
+ * it is requested.
+ */
 export async function refusalsOf({ host, client }: Call): Promise<State['refusals']> {
   const refused = Object.entries(requiredPermissions).filter(
     ([, action]) => !client.hasPermissionForAnyName(action),

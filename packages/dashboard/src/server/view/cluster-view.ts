@@ -56,7 +56,10 @@ interface Snapshot {
   readonly status: ClusterStatus;
 }
 
-/** The whole cluster as this agent sees it. It polls the other nodes, so it exists only while clients read it. */
+/**
+ * The whole cluster as this agent sees it. It polls the other nodes, so it exists only while
+ * clients read it.
+ */
 export class ClusterView {
   /** Resolves when the first replies have arrived. */
   readonly complete: Promise<void>;
@@ -77,7 +80,10 @@ export class ClusterView {
   #troubles = new Map<string, string>();
   readonly #dueMs = { nodes: 0, kinds: 0, services: 0 };
 
-  /** Resolves as soon as the status is known. The view then calls `onUpdate` twice a second, until `signal` is aborted. */
+  /**
+   * Resolves as soon as the status is known. The view then calls `onUpdate` twice a second, until
+   * `signal` is aborted.
+   */
   static async open(
     host: HttpHost,
     recorder: Recorder,

@@ -127,7 +127,10 @@ export class KindView {
     return merged.sort((a, b) => byCodePoint(a.name, b.name));
   }
 
-  /** The coordinator has the details. If it is gone or has restarted, the history still has the result. */
+  /**
+   * The coordinator has the details. If it is gone or has restarted, the history still has the
+   * result.
+   */
   #rolloutOf(name: string, byNode: ReadonlyMap<string, ReportedResource>): Rollout | undefined {
     const all: Rollout[] = [...byNode.values()].flatMap(({ rollout }) => rollout ?? []);
     const last = this.#history.entries.findLast(

@@ -4,7 +4,10 @@ import { entryId } from '../timeline/timeline-file.js';
 import { askNode, type QueryHost } from './survey.js';
 
 const limits = {
-  /** Total size of all entries, as JSON. Each node gets an equal share, so a noisy one displaces only its own older entries. */
+  /**
+   * Total size of all entries, as JSON. Each node gets an equal share, so a noisy one displaces
+   * only its own older entries.
+   */
   characters: 4_000_000,
   concurrentFetches: 16,
   /**
@@ -51,7 +54,8 @@ export class PluginEntries {
    */
   async fetch(newestIds: ReadonlyMap<string, string>): Promise<void> {
     this.#forgetRemovedMembers();
-    // Nodes take turns, so those that never reply or always have new entries cannot starve the others.
+    // Nodes take turns, so those that never reply or always have new entries cannot starve the
+    // others.
     const turns = new Map([...this.#attempts.keys()].map((node, turn) => [node, turn]));
     const due = [...newestIds]
       .filter(([node, id]) => {

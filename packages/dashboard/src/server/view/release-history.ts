@@ -16,7 +16,10 @@ const limits = { entries: 2_000, characters: 4_000_000, logsPerFetch: 16 };
 /** The backoff for a log that no member delivered, so that it can't starve the others. */
 const retryMs = 15_000;
 
-/** The finished rollouts and reconciliations of one kind in the whole cluster. Each entry is fetched once. */
+/**
+ * The finished rollouts and reconciliations of one kind in the whole cluster. Each entry is fetched
+ * once.
+ */
 export class ReleaseHistory {
   /** Oldest first. */
   entries: readonly HistoryEntry[] = [];

@@ -22,7 +22,9 @@ interface StoredReply<Output> {
   readonly characters: number;
 }
 
-/** The latest reply of each node to one query. Replies that would exceed the size limit are dropped. */
+/**
+ * The latest reply of each node to one query. Replies that would exceed the size limit are dropped.
+ */
 export class Survey<Query extends TwoWayQuery> {
   readonly #host: QueryHost;
   readonly #query: Query;

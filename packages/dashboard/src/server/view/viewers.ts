@@ -68,7 +68,10 @@ export class Viewers {
     return { self, at: Date.now(), isComplete, headline, services, nodes, kinds, resources, runs };
   }
 
-  /** Calls `listener` with all changes after the current `state`, until the returned function is called. */
+  /**
+   * Calls `listener` with all changes after the current `state`, until the returned function is
+   * called.
+   */
   listen(view: ClusterView, listener: (change: Change) => void): () => void {
     this.#publish(view);
     this.#listeners.add(listener);

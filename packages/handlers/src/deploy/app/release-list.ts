@@ -1,6 +1,13 @@
 import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { withDiskTimeout, isDiskFull, readJson, replaceFile, withDiskFullContext, z } from '@tserf/agent/plugin';
+import {
+  isDiskFull,
+  readJson,
+  replaceFile,
+  withDiskFullContext,
+  withDiskTimeout,
+  z,
+} from '@tserf/agent/plugin';
 import type { Version } from '@tserf/rollout';
 import { unlessMissing } from '../../shared/unless-missing.js';
 import { nameSchema } from './options.js';

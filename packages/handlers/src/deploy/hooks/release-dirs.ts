@@ -4,11 +4,11 @@ import { basename, join, resolve } from 'node:path';
 import {
   createPublicDir,
   errorCode,
-  withDiskTimeout,
   reasonOf,
   removeDir,
   runCommand,
   syncDir,
+  withDiskTimeout,
 } from '@tserf/agent/plugin';
 import { unlessMissing } from '../../shared/unless-missing.js';
 

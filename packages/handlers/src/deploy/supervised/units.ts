@@ -3,10 +3,10 @@ import { lstat, open, readlink, rename, rm, statfs, symlink, writeFile } from 'n
 import { basename, join } from 'node:path';
 import {
   ControlError,
+  createMutex,
   errorCode,
   formatGoDuration,
   isDiskFull,
-  createMutex,
   pause,
   replaceFile,
   requestControl,

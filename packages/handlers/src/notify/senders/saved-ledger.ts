@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import {
+  createMutex,
   errorCode,
   type HandlerLog,
-  createMutex,
   readJson,
   reasonOf,
   replaceFile,

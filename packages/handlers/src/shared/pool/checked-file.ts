@@ -1,6 +1,6 @@
 import { readFile, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { withDiskTimeout, replaceFile, runCommand, systemErrorText } from '@tserf/agent/plugin';
+import { replaceFile, runCommand, systemErrorText, withDiskTimeout } from '@tserf/agent/plugin';
 import { unlessMissing } from '../unless-missing.js';
 import type { BackEnd } from './back-ends.js';
 import type { PoolTarget } from './pool-keeper.js';

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { withDiskTimeout, replaceFile } from '@tserf/agent/plugin';
+import { replaceFile, withDiskTimeout } from '@tserf/agent/plugin';
 
 /** This namespace is not the role of any spec, and SSH's own signatures use a different format. */
 export const keyNamespace = 'receiver-key@tserf';

@@ -1,8 +1,8 @@
 import {
   after,
   type Call,
-  type HandlerContext,
   createMutex,
+  type HandlerContext,
   readJson,
   type Timer,
   type z,

@@ -234,7 +234,8 @@ export class Monitor {
   }
 
   #checkBatch({ service, plugin }: Change, { id, plan, to }: Spec, { targets }: Trace): void {
-    // A target that has granted its lease counts, even if it then restarts and misses the admission.
+    // A target that has granted its lease counts, even if it then restarts and misses the
+    // admission.
     const leased = [...(this.#leased.get(id) ?? [])].filter(
       (machine) =>
         machine.matches(to) &&
