@@ -129,7 +129,7 @@ test.for(['df -h', '-to role=web df --help', 'df -l /'])(
   async (line) => {
     expect(await run(['exec', ...line.split(' ')])).toMatchObject({
       code: 1,
-      stderr: expect.stringMatching(/^if -\S+ is for df, write .* then --/),
+      stderr: expect.stringMatching(/^if -\S+ is for df, put .* then --/),
     });
   },
 );
