@@ -79,7 +79,7 @@ END
       tserf push ${to} -path /etc/nginx/conf.d/site.conf /root/site.conf`;
 
     expect(failureOf(plain, push('return 200 one', `-to name=${strict}`))).toContain(
-      'may not create files in /etc/nginx/conf.d',
+      'has no permission to create files in /etc/nginx/conf.d',
     );
 
     inside(

@@ -171,8 +171,8 @@ test('300 members are written in batches, and foreign records are never deleted'
   expect(await bind.dig('127.0.1.101', 'PTR')).toEqual([`${last}.`]);
   expect(await bind.dig('web-7.node.cluster.test')).toEqual(['127.0.0.99']);
   expect(await bind.dig('_web-3._tcp.cluster.test', 'SRV')).toEqual([]);
-  expect(handler.problem).toContain("'web-7.node.cluster.test' is left alone");
-  expect(handler.problem).toContain("'db.cluster.test' is left alone");
+  expect(handler.problem).toContain("'web-7.node.cluster.test' was skipped");
+  expect(handler.problem).toContain("'db.cluster.test' was skipped");
 
   await handler.fail(...members.map(({ name }) => name));
   await eventually(
@@ -272,10 +272,10 @@ test.each([
     'an unknown key',
     { key: { name: 'other', secret } },
     {},
-    "it has no key 'other' for hmac-sha256",
+    "the server has no key 'other' for hmac-sha256",
   ],
   ['a locked zone', {}, { zone: 'locked.test' }, 'allow-update'],
-  ['an unknown zone', {}, { zone: 'unknown.test' }, 'check that it has the zone'],
+  ['an unknown zone', {}, { zone: 'unknown.test' }, 'check that it hosts the zone'],
 ])('%s is explained', async (_, change, options, message) => {
   const handler = await TestHandler.start(dns, { options: { ...optionsFor(change), ...options } });
 

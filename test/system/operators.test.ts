@@ -203,7 +203,7 @@ test('what one receiver knows neither starts nor reads the command on another', 
   expect(await askA('b', { signedCommand: order })).toContain(
     'did not send the command to this node',
   );
-  expect(await askA('b', {})).toContain('does not know the command');
+  expect(await askA('b', {})).toContain('has no record of the command');
 });
 
 test('history -verify accepts the log of an agent, and finds a changed record', async () => {

@@ -16,7 +16,10 @@ const options = z
       .regex(/^[\w.:/[\]-]+$/, 'expected an address such as 127.0.0.1:22121')
       .default('127.0.0.1:22121')
       .describe('The address that twemproxy listens on: `HOST:PORT` or the path of a socket.'),
-    redis: z.boolean().default(false).describe('`true` for Redis servers, `false` for memcached.'),
+    redis: z
+      .boolean()
+      .default(false)
+      .describe('Set to `true` for Redis servers, or `false` for memcached.'),
     settings: z
       .record(z.string().regex(/^\w+$/), z.union([z.string(), z.int(), z.boolean()]))
       .default({})
@@ -28,12 +31,12 @@ const options = z
       .min(1)
       .optional()
       .describe(
-        'The twemproxy configuration file. The plugin writes all of it. At least one of `file` and `json` is required.',
+        'The twemproxy configuration file. The plugin overwrites the entire file. At least one of `file` and `json` is required.',
       ),
     check: z
       .string()
       .default('nutcracker -t -c {}')
-      .describe('A command that fails if `file` is invalid. `{}` is the path of the file.'),
+      .describe('A command that validates `file`. `{}` is replaced with the path of the file.'),
     reload: z
       .string()
       .optional()
@@ -44,7 +47,7 @@ const options = z
       .string()
       .min(1)
       .optional()
-      .describe('The path of a JSON list of the servers, for applications to read.'),
+      .describe('The path of a JSON file that lists the servers, for applications to read.'),
   })
   .refine(({ file, json }) => file !== undefined || json !== undefined, {
     error: "needs 'file', 'json' or both",

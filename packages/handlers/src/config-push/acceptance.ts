@@ -28,7 +28,7 @@ export function accept(resource: string, context: Context): Accepted | string {
   const { options } = context;
   if (destination.type === 'files' && trustFileAt(resource, context)) {
     if (options.unsigned)
-      return `${resource} needs a signed command, and this node has the option 'unsigned'`;
+      return `${resource} needs a signed command, but this node is configured with 'unsigned'`;
     const rule = ruleSchema.parse({ path: resource });
     return { destination, rules: [rule], service: undefined, ruleOf: () => rule };
   }

@@ -14,7 +14,7 @@ const safePath = /^\/[\w./@%+=:,-]{0,1023}[\w@%+=:,-]$/;
 /** Returns why a file cannot be pushed to this path, or undefined if it is valid. */
 export function pathProblem(path: string): string | undefined {
   if (safePath.test(path) && posix.normalize(path) === path) return undefined;
-  return `'${path}' is not an absolute path of letters, digits and the characters . _ - @ % + = : ,`;
+  return `'${path}' is not an absolute path containing only letters, digits and the characters . _ - @ % + = : ,`;
 }
 
 /** Builds the resource name for these files in a directory, regardless of their order. */

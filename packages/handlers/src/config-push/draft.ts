@@ -123,12 +123,15 @@ export class Draft {
     } catch (cause) {
       if (!isDirRefusal(cause)) throw cause;
       if (existing === undefined)
-        throw new Error(`this agent may not create files in ${dirname(this.#target)}`, { cause });
+        throw new Error(
+          `this agent has no permission to create files in ${dirname(this.#target)}`,
+          { cause },
+        );
     }
     const hasSameAccess = draft.mode === existing?.mode && (owner === undefined || hasSameOwner);
     if (this.#new.isSecret && !hasSameAccess)
       throw new Error(
-        `${this.#target} can only be written in place: first give it the mode and the owner of the secret`,
+        `${this.#target} can only be written in place: first set its mode and owner to those requested for the secret`,
       );
     const file = await open(this.#target, 'r+');
     try {

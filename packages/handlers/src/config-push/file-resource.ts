@@ -128,7 +128,7 @@ class FileResource implements Resource {
       // Any member can make a rollout fail, and could thereby restore the keys that it removes.
       if (wouldChange && this.#isTrustFile)
         throw new Error(
-          'this file is never rolled back automatically (push the one that you want)',
+          'this file is never rolled back automatically (push the version that you want)',
         );
       if (step.isReconciling) await this.#refuseToLoseEdits(undefined, [], step);
       // Prefer the backups, because a template may render differently by now.

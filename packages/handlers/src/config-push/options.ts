@@ -21,13 +21,13 @@ export const ruleSchema = z
       .min(1)
       .optional()
       .describe(
-        'A command that makes the service read the file after it was replaced. `{}` is the path of the file, here and in `health` and `log`.',
+        'A command that makes the service reload the file after it is replaced. `{}` is the path of the file, here and in `health` and `log`.',
       ),
     allow_commands: z
       .boolean()
       .default(false)
       .describe(
-        "Whether a push may supply its own commands. The sender can then do anything that the agent's user can.",
+        "Whether a push may supply its own commands. This lets the sender run anything as the agent's user.",
       ),
     service: z
       .string()
@@ -37,7 +37,7 @@ export const ruleSchema = z
       )
       .optional()
       .describe(
-        'The service that reads the file, which `drain` requires. With it, `health` keeps running between rollouts, and a node where the check fails lists the service in its `down` tag.',
+        'The service that reads the file. Required for `drain`. If set, `health` keeps running between rollouts, and a node where the check fails lists the service in its `down` tag.',
       ),
     ...serviceShape,
   })
@@ -62,7 +62,7 @@ export const options = z.strictObject({
       "The directory that paths are resolved against, for an agent in a container that has the host's files mounted elsewhere.",
     ),
   quiet_period: duration('2s').describe(
-    'Templates are rendered again once the membership has been stable for this long.',
+    'How long membership must be stable before templates are rendered again.',
   ),
 });
 

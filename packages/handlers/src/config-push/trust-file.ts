@@ -134,7 +134,9 @@ export async function stampTrustFile(
   const existing = await unlessMissing(readFile(file, 'utf8'));
   if (existing === undefined || existing === next) return Buffer.from(next);
   if ((await changedMs(file, existing, context)) >= atMs)
-    throw new Error('the file here is newer than the pushed one (to replace it, push again)');
+    throw new Error(
+      'the file on this node is newer than the pushed one (to replace it, push again)',
+    );
   const stamp = readStamp(existing);
   const basisMs = preconditionOf(`${pushed}`) ?? Number.POSITIVE_INFINITY;
   const isConcurrent = stamp?.origin === 'signed' && stamp.atMs > basisMs;

@@ -30,14 +30,15 @@ export async function resolveContent(
       `no node has kept ${app} ${version}: specify its directory, archive or URL (write a directory with a slash, as in ./build)`,
     );
   const known = (await rollouts.status()).map(({ resource }) => resource);
-  if (known.includes(app)) throw new Error(`no node that -to selects has the app '${app}'`);
+  if (known.includes(app))
+    throw new Error(`none of the nodes selected by -to has the app '${app}'`);
   throw new Error(`no node has an app '${app}' (known apps: ${known.join(', ') || 'none'})`);
 }
 
 /** Queries the members directly, because the status omits apps that were forgotten or removed. */
 async function nodesWith(context: HandlerContext, app: string, members: readonly SerfMember[]) {
   const nodes = members.flatMap(({ name, status }) => (status === 'alive' ? name : []));
-  if (nodes.length === 0) throw new Error('-to selects no live member');
+  if (nodes.length === 0) throw new Error('-to does not match any live member');
   const options = { nodes, timeoutMs: 3_000, signal: context.signal };
   const found: string[] = [];
   for await (const reply of context.ask(placementProtocol.queries.placement, { app }, options))

@@ -56,7 +56,7 @@ const updateOptions = z.strictObject({
           .transform((text) => Buffer.from(text, 'base64'))
           .describe('The secret of the key in base64, as `tsig-keygen` prints it.'),
       },
-      { error: 'must have the name and the secret of a TSIG key' },
+      { error: 'must contain the name and the secret of a TSIG key' },
     )
     .describe('The TSIG key that signs the updates.'),
   owner: z
@@ -66,7 +66,7 @@ const updateOptions = z.strictObject({
     })
     .default('tserf')
     .describe(
-      'Marks the records that this cluster has written. Clusters that write to the same zone need different owners.',
+      'An identifier that marks the records written by this cluster. Clusters that write to the same zone need different owners.',
     ),
   max_records: z
     .int()
@@ -79,7 +79,7 @@ const updateOptions = z.strictObject({
   cleanup_after: seconds
     .default(30)
     .describe(
-      'How many seconds after startup the agent deletes the records of members that it does not know. Until then, they may still join.',
+      'How many seconds the agent waits after startup before it deletes the records of unknown members. The delay gives them time to join.',
     ),
 });
 
@@ -87,7 +87,7 @@ export const options = z
   .strictObject({
     zone: domain('cluster.internal')
       .refine((text) => !reverseZonePattern.test(text), {
-        error: 'must be a domain for names; reverse zones belong in reverse_zones',
+        error: 'must be a forward zone; reverse zones belong in reverse_zones',
       })
       .describe('The domain of the cluster, such as `cluster.internal`.'),
     reverse_zones: z
@@ -98,7 +98,7 @@ export const options = z
       )
       .default([])
       .describe(
-        "The reverse zones of the cluster's networks, such as `[0.10.in-addr.arpa]` for 10.0.0.0/16. The server then also answers that other addresses in these zones have no name. Without this option, it answers only for the addresses of members.",
+        "The reverse zones of the cluster's networks, such as `[0.10.in-addr.arpa]` for 10.0.0.0/16. The server returns `NXDOMAIN` for addresses in these zones that belong to no member. Without this option, it answers only for the addresses of members.",
       ),
     port_tag: z
       .string()
@@ -112,7 +112,7 @@ export const options = z
       )
       .default({})
       .describe(
-        'The service behind each role, such as `{ web: shop }`. A member is left out of the role while that service is down or drained. For a role without an entry, the check named after the role counts, as does a drain of any service.',
+        'The service behind each role, such as `{ web: shop }`. A member is left out of the role while that service is down or drained. If a role has no entry, a member is left out while the check named after the role is failing, or while any of its services is drained.',
       ),
     ttl: seconds.default(10).describe('How many seconds resolvers may cache a record.'),
     listen: z
@@ -125,7 +125,7 @@ export const options = z
         'The IP address that the server listens on, or `0.0.0.0` for all addresses. Default: `127.0.0.1`.',
       ),
     port: z
-      .int({ error: `${portError} (the tag with the port of a service is port_tag)` })
+      .int({ error: `${portError} (to name the tag that holds a service's port, use port_tag)` })
       .min(1, { error: portError })
       .max(65_535, { error: portError })
       .optional()

@@ -11,10 +11,10 @@ export const optionsSchema = z.strictObject({
     .boolean()
     .optional()
     .describe(
-      'Whether commands may receive standard input, from which an allowed program might read further commands. Default: `true` unless `allow` is set.',
+      'Whether commands may receive standard input. An allowed executable could read additional commands from it. Default: `true` unless `allow` is set.',
     ),
   time_limit: duration('1h').describe(
-    'A command is killed after this time. The `-timeout` flag can only shorten it.',
+    'How long a command may run before it is killed. The `-timeout` flag can only shorten this limit.',
   ),
 });
 

@@ -49,7 +49,7 @@ const options = z
           ),
         reload: z.string().default('nginx -s reload').describe('A command that reloads nginx.'),
         weight_interval: duration('1m').describe(
-          'The minimum time between a reload and the next one that only changes weights.',
+          'The minimum time since the last reload before nginx is reloaded just to change weights.',
         ),
       })
       .optional()

@@ -15,15 +15,15 @@ export const optionsSchema = z
         'Whether to send alerts about services, nodes and warnings. With `false`, only events are sent.',
       ),
     collect: duration('10s').describe(
-      'How long a change waits for related ones, so that one cause produces one message. Raise it if your checks run less often than every 10 seconds.',
+      'How long to wait for related changes before sending an alert, so that one cause produces one message. Raise it if your checks run less often than every 10 seconds.',
     ),
     failed_for: duration('1m').describe(
-      'How long a failed node may stay away before it is reported, unless a service is down because of it.',
+      'How long a node must be down before it is reported. This delay does not apply if the failure takes a service down.',
     ),
     quiet: duration('5m').describe(
-      'A problem that returns within this time is reported as flapping, and its recovery is reported only once it has lasted this long. Events with the same text are sent once in this time, and the next message says how often they occurred.',
+      'The window for flap detection and deduplication. A problem that recurs within this window is reported as flapping, and its recovery is reported only after it has been resolved for this long. Events with the same text are sent once per window, and the next message says how often they occurred.',
     ),
-    joins: z.boolean().default(false).describe('Whether to report new nodes too.'),
+    joins: z.boolean().default(false).describe('Whether to also report nodes that join.'),
   })
   .refine(
     (given) => given.mail !== undefined || webhookNames.some((name) => given[name] !== undefined),

@@ -15,11 +15,13 @@ export const thresholdsSchema = z.strictObject({
     })
     .optional()
     .describe(
-      'A percentage such as `90%` for the file system of the `disk` option, or one per path: `{ /: 90%, /srv: 80% }`. A disk that cannot be read also raises a warning.',
+      'The disk usage that raises a warning: a percentage such as `90%` for the file system of the `disk` option, or one per path, such as `{ /: 90%, /srv: 80% }`. A disk that cannot be read also raises a warning.',
     ),
   memory: percentage
     .optional()
-    .describe('A percentage such as `95%`. The file cache does not count.'),
+    .describe(
+      'The memory usage that raises a warning, such as `95%`. The page cache does not count as used.',
+    ),
   every: duration('30s').describe('The interval between measurements.'),
 });
 

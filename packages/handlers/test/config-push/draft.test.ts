@@ -90,7 +90,7 @@ test('writes a secret in place only if the file is already private', async () =>
   await files.writeFile(path, 'old');
   await files.chmod(path, 0o644);
   refuseRename('EBUSY');
-  await expect(replace(path, secret)).rejects.toThrow('first give it the mode');
+  await expect(replace(path, secret)).rejects.toThrow('first set its mode and owner');
   expect(await files.readFile(path, 'utf8')).toBe('old');
 
   await files.chmod(path, 0o600);
@@ -104,7 +104,9 @@ test('names what is in the way', async () => {
   await expect(replace(dir)).rejects.toThrow(`${dir} is not a file`);
   await expect(replace(join(dir, 'a'), { owner: 'no-such-user' })).rejects.toThrow('chown');
   refuseRename('EXDEV');
-  await expect(replace(join(dir, 'a'))).rejects.toThrow(`may not create files in ${dir}`);
+  await expect(replace(join(dir, 'a'))).rejects.toThrow(
+    `has no permission to create files in ${dir}`,
+  );
   expect(await files.readdir(dir)).toEqual([]);
 });
 

@@ -79,7 +79,7 @@ test("a member can read an app's logs neither without a signature nor with a com
   );
   await poll(ticketFor('self'), signed);
   expect(await poll(ticketFor('evil'), signed)).toMatchObject(refusal('did not send the command'));
-  expect(await poll(ticketFor('evil'))).toMatchObject(refusal('does not know the command'));
+  expect(await poll(ticketFor('evil'))).toMatchObject(refusal('has no record of the command'));
 });
 
 test('needs no signature with unsigned: true', async () => {

@@ -32,7 +32,7 @@ test.each([
   [{ keep: 3, apps: { blog: { dir: '/srv/blog' } } }, 'Unrecognized key'],
   [{ apps: { shop: {} } }, "needs exactly one of 'run'"],
   [{ apps: { shop: { dir: '/srv/shop', run: './shop' } } }, "needs exactly one of 'run'"],
-  [{ apps: { shop: { image: 'shop', run: '-p 80:80' } } }, "go into 'docker_options'"],
+  [{ apps: { shop: { image: 'shop', run: '-p 80:80' } } }, "belong in 'docker_options'"],
   [{ apps: { shop: { dir: '/srv/shop', command: 'serve' } } }, "is only for apps with 'image'"],
   [{ apps: { shop: { image: 'shop', build: 'make' } } }, "only for apps with 'run' or 'dir'"],
   // They would run as the agent, in a directory that the app controls.

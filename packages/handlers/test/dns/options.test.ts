@@ -22,7 +22,10 @@ test.each([
     { zone: 'a.test', update: { server: 'ns 1', key } },
     'update.server: must be the address of a DNS server',
   ],
-  [{ zone: 'a.test', update: { server: 'ns1' } }, 'update.key: must have the name and the secret'],
+  [
+    { zone: 'a.test', update: { server: 'ns1' } },
+    'update.key: must contain the name and the secret',
+  ],
   [
     { zone: 'a.test', update: { server: 'ns1', key }, port: 53 },
     'port: has no effect together with update',

@@ -36,7 +36,7 @@ test.each([
 
   expect(agent.sent()).toMatchObject({ plan: { pauseMs } });
   expect(stdout.split('\n').slice(2, 5)).toEqual([
-    'Paused after the canary. Unless it is promoted by 03:30:00, the rollout is canceled.',
+    'Paused after the canary. Unless it is promoted by 03:30:00, the rollout will be canceled.',
     '  To continue:  tserf deploy promote shop',
     '  To roll back: tserf deploy cancel shop',
   ]);

@@ -255,7 +255,7 @@ export class Operator {
     if (this.#options.sign === undefined)
       return Math.max(earliestMs, Math.floor(environment.clockMs()));
     const ahead = formatGoDuration(Math.ceil(aheadMs / 1_000) * 1_000);
-    const problem = `the last spec is ${ahead} in the future (check the clocks of this machine and of the signer)`;
+    const problem = `the latest spec is dated ${ahead} in the future (check the clocks of this machine and of the signer)`;
     if (aheadMs > commandLifetimeMs) throw new OperatorError(problem);
     if (aheadMs > 1_000) options.onClockSkew?.(problem);
     while (environment.clockMs() < earliestMs)

@@ -133,7 +133,7 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
   return defineAgentCommand({
     usage: `${kind.command} rollback [options] ${kind.noun} [version]`,
     description:
-      'Restores the previous version on all nodes that the last rollout targeted. A second rollback changes nothing. A rollout that fails is rolled back automatically, so right after one, this command does nothing and exits with 1, unless you specify the previous version.',
+      'Restores the previous version on all nodes that the last rollout targeted. A second rollback changes nothing. Failed rollouts are rolled back automatically, so if the last rollout failed, this command does nothing and exits with 1 unless you specify the previous version.',
     flags: { ...paceFlags, ...signerFlags },
     examples: example(kind, definition, 'rollback', 'Restore the previous version.'),
     failure: 'Error rolling back',

@@ -4,7 +4,10 @@ import { type Plan, planSchema } from '../protocol/spec.js';
 /** Flags shared by all commands that change nodes. */
 export const paceFlags = {
   batch: text('N', 'How many nodes to update at a time, as a number or a percentage.', '25%'),
-  'allow-downtime': bool('Allow updating the last node that is serving a service.', false),
+  'allow-downtime': bool(
+    'Allow updating a node even if it is the last one running the service.',
+    false,
+  ),
   'no-wait': bool('Fail instead of waiting for another rollout of the same service.', false),
 } satisfies FlagTable;
 
@@ -41,7 +44,7 @@ export const updateFlags = {
     'Cancel a paused rollout that was not promoted within this time. Default: 30m.',
   ),
   ...paceFlags,
-  'max-failures': integer('N', 'Roll back all changed nodes if more than this many fail.', 0),
+  'max-failures': integer('N', 'Roll back all changed nodes if more than this many nodes fail.', 0),
   ...signerFlags,
 } satisfies FlagTable;
 

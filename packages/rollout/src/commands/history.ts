@@ -35,7 +35,7 @@ export const command = defineCommand({
     ...agentFlags,
   },
   examples: [
-    ['tserf history -since=24h', 'Show the last day.'],
+    ['tserf history -since=24h', 'Show the last 24 hours.'],
     ['tserf history -verify -operators=operators audit.jsonl', 'Verify a copy of an audit log.'],
   ],
   check({ flags, args, given }) {
@@ -83,7 +83,7 @@ async function show(
   return {
     text,
     json,
-    note: `${omitted} older entries did not fit: choose a shorter -since`,
+    note: `${omitted} older entries were omitted: choose a shorter -since`,
     exitCode: 1,
   };
 }

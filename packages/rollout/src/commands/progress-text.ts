@@ -97,7 +97,7 @@ export function pauseText(
   const commandFor = (verb: string) => `tserf ${command} ${verb} ${showValue(resource)}`;
   const time = new Date(pausedUntilMs).toLocaleTimeString('en-US', { hourCycle: 'h23' });
   return [
-    `Paused after the canary. Unless it is promoted by ${time}, the rollout is canceled.`,
+    `Paused after the canary. Unless it is promoted by ${time}, the rollout will be canceled.`,
     `  To continue:  ${commandFor('promote')}`,
     `  To roll back: ${commandFor('cancel')}`,
   ].join('\n');

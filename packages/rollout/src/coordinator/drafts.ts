@@ -118,7 +118,7 @@ export class Drafts {
       throw new Error(`${resource} had no version before ${newest.version}`);
     if (expected !== undefined && expected !== previous)
       throw new Error(
-        `a rollback of ${resource} leads to ${previous}, not to ${expected} (to get another version, roll it out explicitly)`,
+        `a rollback of ${resource} would restore ${previous}, not ${expected} (to get another version, roll it out explicitly)`,
       );
   }
 

@@ -154,7 +154,7 @@ export class Migration {
       throw new RolloutError(
         'failed',
         'migration-failed',
-        'no target that has the migration is ready',
+        'none of the targets that can run the migration is ready',
       );
     // An interrupted migration may have outlived its agent, and only the node that started it can
     // wait for it.

@@ -185,7 +185,7 @@ export class Rollout {
 
   #stopUndecided(error: RolloutError): Acknowledgment {
     if (this.#state.stage === 'committing')
-      return rejected('finished', 'the rollout has succeeded');
+      return rejected('finished', 'the rollout has already succeeded');
     this.#stopWith(error);
     return { status: 'ok' };
   }

@@ -24,7 +24,7 @@ const unsignedSchema = z.looseObject({
     .boolean()
     .default(false)
     .describe(
-      'Accepts commands without a signature, so that any member can send them. Otherwise the plugin requires the agent setting `operators`.',
+      'Accepts unsigned commands, which lets any member send them. If `false`, the agent must have the `operators` setting.',
     ),
 });
 

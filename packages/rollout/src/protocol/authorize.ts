@@ -37,7 +37,7 @@ export function authorize(claim: Claim, facts: Facts): Rejection | undefined {
   if (desired !== undefined && compare(desired, spec) > 0)
     return rejected('superseded', `a newer spec requires ${desired.version} here`);
   if (isFinished || desired?.id === spec.id)
-    return rejected('finished', 'the rollout has finished');
+    return rejected('finished', 'the rollout has already finished');
   if (!isLeased) return rejected('lease-expired', "the rollout does not hold this node's lease");
   return undefined;
 }

@@ -10,7 +10,7 @@ const text = z.string().max(20_000);
 const patterns = z
   .record(name, name)
   .describe(
-    'Selects nodes like `-to`, with one pattern per tag or for `name`. Empty selects all nodes.',
+    'Selects nodes like `-to`, with one pattern per tag or for `name`. An empty object selects all nodes.',
   );
 const { result } = historyEntrySchema.shape;
 
@@ -27,7 +27,11 @@ export const kindNamesSchema = z.object({
   command: z.string().max(64),
   noun: z.string().max(64),
   canRestart: z.boolean().optional().describe('Whether the kind supports `tserf COMMAND restart`.'),
-  logsCommand: z.string().max(64).optional().describe("Prints a resource's output."),
+  logsCommand: z
+    .string()
+    .max(64)
+    .optional()
+    .describe("The subcommand that prints a resource's output."),
 });
 
 /** A resource's state on the responding node. */
@@ -40,7 +44,9 @@ export const localViewSchema = z.object({
     .optional()
     .describe('Why the node does not have the desired version yet. `problem` has the details.'),
   problem: text.optional(),
-  output: text.optional().describe('The output from when the desired version failed on this node.'),
+  output: text
+    .optional()
+    .describe('The output captured when the desired version failed on this node.'),
 });
 
 /** A resource's desired state, which is its newest committed spec. */
@@ -66,7 +72,7 @@ export const rolloutViewSchema = z.object({
   to: patterns,
   plan: z
     .object({ canary: z.int(), batch: z.int(), maxFailures: z.int() })
-    .describe('The plan, in numbers of nodes.'),
+    .describe('The rollout plan, with all values given as node counts.'),
   counts: z
     .partialRecord(z.enum(nodeStates), z.int())
     .describe('How many targets are in each state.'),

@@ -20,7 +20,7 @@ export async function missingFor(parts: Parts, service: string): Promise<string 
   const known = await lackingResource(parts, service);
   if (known !== undefined) return known;
   if (await antiEntropy.catchUp()) return lackingResource(parts, service);
-  return `waiting for the plugin ${host.kind.plugin} to reach another member, which may have something for ${service}`;
+  return `waiting for the plugin ${host.kind.plugin} to reach another member and check for resources that ${service} needs`;
 }
 
 async function lackingResource(

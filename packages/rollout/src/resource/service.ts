@@ -21,7 +21,7 @@ export const serviceShape = {
   drain: duration()
     .optional()
     .describe(
-      'Removes the service from load balancers before a change, using the `drain` tag, and waits this long for open requests.',
+      'Removes the service from load balancers before a change, using the `drain` tag, and waits this long for in-flight requests to finish.',
     ),
   health: checkSchema
     .refine(
@@ -33,10 +33,10 @@ export const serviceShape = {
       'The health check. It is retried after a change until it passes, and keeps running between rollouts.',
     ),
   health_timeout: duration('30s').describe(
-    'How long the service may take to pass `health`, counted from the end of the command that starts or reloads it.',
+    'How long the service has to pass `health`, measured from when the command that starts or reloads it exits.',
   ),
   healthy_for: duration('10s').describe(
-    'How long the service must then stay healthy before the next batch starts. Two consecutive failed checks fail the rollout.',
+    'How long the service must stay healthy after passing `health` before the next batch starts. Two consecutive failed checks fail the rollout.',
   ),
   log: z
     .string()

@@ -83,7 +83,7 @@ test('an unlock that arrives after the commit reports that', async () => {
 
   const { refusal } = await world.finish(client.operator.control('unlock', 'shop', rollout));
 
-  expect(refusal).toBe('ops says: the rollout has succeeded');
+  expect(refusal).toBe('ops says: the rollout has already succeeded');
 });
 
 test('a hotfix for a service that flaps everywhere is not rolled back', async () => {

@@ -19,8 +19,8 @@ import { trustWarnings } from './trust-warnings.js';
 export const command = defineRolloutCommand(kind, {
   arguments: 'file ...',
   description: [
-    'Writes a file to the nodes that accept its path, in batches. Each node validates it, replaces the old file atomically, reloads its service, and checks it. If a node fails, all nodes roll back to their previous file. Nodes that are offline or join later get the file automatically. Exits with 0 when all live nodes have it.',
-    'With several files, or one directory, -path is a directory. All files are validated, then all are replaced before a single reload, and the change succeeds or is rolled back as a unit. Files that an earlier push of the directory created, and that it no longer contains, are removed. In a directory, .tserfignore works like .gitignore.',
+    'Writes a file in batches to the nodes that accept its path. Each node validates the file, replaces the old one atomically, reloads its service, and runs a health check. If a node fails, all nodes roll back to their previous file. Nodes that are offline or join later get the file automatically. Exits with 0 when all live nodes have it.',
+    'With several files, or one directory, -path is a directory. All files are validated, then all are replaced before a single reload, and the change succeeds or is rolled back as a unit. Files from an earlier push of the directory are removed if it no longer contains them. In a directory, .tserfignore works like .gitignore.',
     'The agents must run the config-push plugin, whose configuration lists the files that they accept.',
   ],
   flags: {
@@ -35,11 +35,11 @@ export const command = defineRolloutCommand(kind, {
     owner: text('USER:GROUP', 'Owner of the file. Default: the existing owner.'),
     validate: text(
       'COMMAND',
-      'Must succeed before the file replaces the old one; {} is the new file. Default: the command configured on the node.',
+      'Command that must succeed before the old file is replaced; {} is the path of the new file. Default: the command configured on the node.',
     ),
     reload: text(
       'COMMAND',
-      'Runs after the file is replaced. Default: the command configured on the node.',
+      'Command to run after the file is replaced. Default: the command configured on the node.',
     ),
     template: bool(
       'Render the file on each node as a Liquid template, using the member list.',
@@ -47,7 +47,7 @@ export const command = defineRolloutCommand(kind, {
     ),
     overwrite: bool('Replace the file even on nodes where it was edited by hand.', false),
     secret: bool(
-      'Encrypt the file for its recipients, whose keys you confirm once. Its default mode is 600.',
+      'Encrypt the file for the target nodes. You confirm the key of each node on first use. The mode defaults to 600.',
     ),
     ...recipientsFlags,
   },
@@ -101,7 +101,7 @@ export const command = defineRolloutCommand(kind, {
 const showKey = defineAgentCommand({
   usage: 'push key [options]',
   description:
-    'Prints the public key that secrets for this agent are encrypted with. Run it on the node itself, and compare the key with the one that "tserf push -secret" shows.',
+    'Prints the public key used to encrypt secrets for this agent. Run it on the node itself, and compare the key with the one that "tserf push -secret" shows.',
   examples: [['tserf push key', "Show this node's key."]],
   failure: 'Error retrieving the key',
   async run(_, client) {

@@ -45,6 +45,6 @@ const rulesOf = (text = '') => text.replace(/^#.*\n?/gm, '').trim();
 
 function whyMissed(path: string, own: readonly string[]): string {
   return own.includes(path)
-    ? 'its config-push plugin does not respond'
+    ? 'its config-push plugin did not respond'
     : `it has ${own.join(' and ')} instead (push to that path, through its agent)`;
 }

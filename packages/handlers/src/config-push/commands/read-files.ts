@@ -95,7 +95,9 @@ function readTree(source: string, dir: string, limits: ManifestLimits): LocalFil
     if (entry.type === 'directory') return [];
     const path = dir + entry.path;
     if (entry.type === 'link')
-      throw new CommandError(`${entry.path} is a link: copy its file, or list it in .tserfignore`);
+      throw new CommandError(
+        `${entry.path} is a link: replace it with a copy of its target, or list it in .tserfignore`,
+      );
     const problem = pathProblem(path);
     if (problem !== undefined) throw new CommandError(problem);
     const bytes = Buffer.concat(entry.sha256.map((hash) => tree.read(hash)));

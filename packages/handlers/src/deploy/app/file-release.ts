@@ -17,7 +17,7 @@ const contentSchema = z.strictObject({ manifest: sha256Schema });
 /** Returns why a spec is not a valid file-based release. */
 export function specProblem({ resource, version, content }: Spec): string | undefined {
   if (!contentSchema.safeParse(content).success)
-    return `${resource} is installed from files, and the spec has none`;
+    return `${resource} is installed from files, but the spec has none`;
   return versionProblem(version);
 }
 

@@ -74,16 +74,18 @@ const appFieldsSchema = z.strictObject({
     .regex(/^\//, 'must be an absolute path')
     .optional()
     .describe(
-      "The directory of an app that you run yourself. It contains `releases/VERSION` for each release, `current`, a link to the active one, and `shared`. It must belong to the agent's user.",
+      "The directory of an app that you run yourself. It contains `releases/VERSION` for each release, `current` (a link to the active release) and `shared`. It must be owned by the agent's user.",
     ),
   image: z
     .string()
     .regex(/^[a-z0-9][a-z0-9._:/-]*$/, 'must be the name of an image')
     .refine((name) => !/:[^/]*$/.test(name), 'must not have a tag: the version is the tag')
     .optional()
-    .describe('The container image of the app, without a tag. The version is the tag.'),
+    .describe(
+      'The container image of the app, without a tag. The deployed version is used as the tag.',
+    ),
   build: commandSchema.describe(
-    'A command that runs once per release on each node, in the release directory, while the previous release is still serving. Not for apps with `image`.',
+    'A command that runs once per release on each node, in the release directory, while the previous release is still serving. Not supported for apps with `image`.',
   ),
   migrate: commandSchema.describe(
     "A command that runs once per new version, on one node, before any node switches to it. With `image`, it replaces the entrypoint of a one-off container, which gets the app's variables, volumes and `docker_options`, except published ports, labels, fixed addresses and network aliases. The image needs `/bin/sh` only if the command uses shell syntax.",
@@ -98,7 +100,7 @@ const appFieldsSchema = z.strictObject({
     .array(z.string().transform((path) => path.replace(/(?<=.)\/$/, '')))
     .default([])
     .describe(
-      "Directories that outlive releases, such as `[uploads, var/log]`. With `image`, they are absolute paths in the container, and each is a Docker volume. A volume starts with the image's files and owner at that path, so create the directory in the image if the app does not run as root.",
+      "Directories that persist across releases, such as `[uploads, var/log]`. With `image`, they are absolute paths in the container, and each is a Docker volume. A new volume inherits the image's files and owner at that path, so create the directory in the image if the app does not run as root.",
     ),
   before: commandSchema.describe(
     'A command that runs once per release on each node, after the node is drained and before it switches. Use `migrate` for databases. Only for apps with `dir` or `image`. With `image`, it runs on the node with `DEPLOY_IMAGE` set and, like `after`, `health` and `log`, gets neither `env` nor secrets.',
@@ -113,14 +115,14 @@ const appFieldsSchema = z.strictObject({
       'Files and directories outside a release that its symbolic links may point to, such as `[/etc/shop.conf]`. A relative path is resolved against `dir`. Only for apps with `dir`.',
     ),
   docker_options: commandSchema.describe(
-    'Options for `docker run`, such as `-p 80:8080`, split and expanded as in a shell. The container is named after the app, and has `--restart unless-stopped` unless you set another policy. Only for apps with `image`.',
+    'Options for `docker run`, such as `-p 80:8080`, split and expanded as in a shell. The container is named after the app, and runs with `--restart unless-stopped` unless you set another policy. Only for apps with `image`.',
   ),
   command: commandSchema.describe(
     'The arguments that follow the image in `docker run`. Only for apps with `image`.',
   ),
   ...serviceShape,
   drain: serviceShape.drain.describe(
-    'Removes the app from load balancers before a change, and waits this long for open requests. Default: `5s`, or none with `dir`.',
+    'Removes the app from load balancers before a change, and waits this long for in-flight requests to finish. Default: `5s`, or no drain for apps with `dir`.',
   ),
   log: serviceShape.log.describe(
     'A command that prints the recent output of the app. It is shown when a release does not become healthy. Only for apps with `dir` or `image`.',
@@ -164,8 +166,8 @@ const appSchema = appFieldsSchema.superRefine((app, context) => {
 function* appProblems(app: AppOptions): Generator<{ path: PropertyKey[]; message: string }> {
   const [kind, second] = kindKeys.filter((key) => app[key] !== undefined);
   if (kind === undefined || second !== undefined) {
-    const hint = app.run && app.image ? " (Docker's options go into 'docker_options')" : '';
-    const message = `needs exactly one of 'run' (tserf runs the app), 'dir' (your hooks do) and 'image' (a container)${hint}`;
+    const hint = app.run && app.image ? " (Docker's options belong in 'docker_options')" : '';
+    const message = `needs exactly one of 'run' (tserf runs the app), 'dir' (your hooks run it) and 'image' (it runs in a container)${hint}`;
     yield { path: [], message };
     return;
   }
@@ -212,13 +214,13 @@ export const optionsSchema = z
       })
       .prefault({})
       .describe(
-        'Size limits for the releases of all apps. The limits of the coordinating agent apply too.',
+        'Size limits for the releases of all apps. The limits of the coordinating agent also apply.',
       ),
     apps: z
       .record(appNameSchema, appSchema)
       .default({})
       .describe(
-        'The apps that may be deployed to this node, by name. Each needs exactly one of `run`, `dir` and `image`. Without any app, the agent can only start deploys.',
+        'The apps that may be deployed to this node, by name. Each needs exactly one of `run`, `dir` and `image`. An agent with no apps can only coordinate deploys.',
       ),
   })
   .refine(

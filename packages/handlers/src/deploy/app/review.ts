@@ -25,12 +25,12 @@ export function reviewApps(
 
 function permissionsNote(name: string, app: AppOptions): string | undefined {
   if (app.image !== undefined)
-    return `${name} runs in Docker, which gives the agent root-equivalent access; only 'docker_options' and Docker's defaults confine its images`;
+    return `${name} runs in Docker, which gives the agent root-equivalent access; its containers are confined only by 'docker_options' and Docker's defaults`;
   const { run, build, migrate, before, after, log, health } = app;
   if (
     run !== undefined ||
     (build ?? migrate ?? before ?? after ?? log ?? health?.command) === undefined
   )
     return undefined;
-  return `the commands of ${name} run as the agent's user. If they execute files of a release, a key that may deploy ${name} controls this agent; with 'run', an app gets its own user`;
+  return `the commands of ${name} run as the agent's user. If they execute files from a release, anyone who can deploy ${name} can control this agent. Use 'run' to give the app its own user`;
 }

@@ -46,7 +46,7 @@ export async function download(url: string, path: string, options: DownloadOptio
       'the URL is ambiguous: percent-encode @ / ? and # in its credentials, and @ in its path (%40 %2F %3F %23)',
     );
   const stalled = new AbortController();
-  const watch = () => after(stallMs, () => stalled.abort(new Error('the server has stalled')));
+  const watch = () => after(stallMs, () => stalled.abort(new Error('the download has stalled')));
   let timer = watch();
   try {
     refuseUnprotected(url);

@@ -12,8 +12,8 @@ export const command = defineRolloutCommand(kind, {
   arguments: 'app [version] [source]',
   argument: 'file',
   description: [
-    'Installs a release of an app in batches, on the nodes that have the app in their deploy plugin configuration. It stops rather than take down the last node serving the app. If a node fails, all nodes roll back to their previous release. Nodes that are offline or join later get the release automatically. The agent coordinates the deploy, which continues when this command exits. Exits with 0 when all live targets run the release.',
-    'The source is a directory, an archive (.tar, .tar.gz or .zip), or the http or https URL of an archive. Only what has changed is sent. In a directory, .tserfignore works like .gitignore. In a Git checkout, the version defaults to the commit; in that case, write the source with a slash, as in ./build.',
+    'Installs a release of an app in batches, on the nodes that have the app in their deploy plugin configuration. It stops rather than take down the last node serving the app. If a node fails, all nodes roll back to their previous release. Nodes that are offline or join later get the release automatically. The agent coordinates the deploy, which continues even if this command is interrupted. Exits with 0 when all live targets run the release.',
+    'The source is a directory, an archive (.tar, .tar.gz or .zip), or the http or https URL of an archive. Only changed data is sent. In a directory, .tserfignore works like .gitignore. In a Git checkout, the version defaults to the commit; in that case, write the source with a slash, as in ./build.',
     'No source is needed for a container, or for a release that the nodes have kept. Repeating a deploy repairs a damaged release.',
   ],
   flags: {
@@ -66,7 +66,7 @@ export const command = defineRolloutCommand(kind, {
     const files = await readSource(source, { sha256, keepsTopDir, limits, progress, printNote });
     if (files.contents.entries.some(({ path }) => path === '.env'))
       printNote(
-        'The release contains .env, which is not encrypted (.tserfignore can leave it out)',
+        'The release contains .env, which is not encrypted (to exclude it, list it in .tserfignore)',
       );
     return { version: nameOf(files.manifest), files };
   },
@@ -79,7 +79,9 @@ export const command = defineRolloutCommand(kind, {
 function signedImage(offered: Content, printNote: (note: string) => void): Content | undefined {
   const image = imageContentSchema.safeParse(offered).data;
   if (image !== undefined)
-    printNote(`Image ${image.digest} (a version that nodes have kept stays pinned; see -checksum)`);
+    printNote(
+      `Image ${image.digest} (nodes that have kept this version keep its original image; see -checksum)`,
+    );
   return image?.isFromTag ? image : undefined;
 }
 

@@ -57,7 +57,9 @@ export function splitEnvironment(variables: Readonly<Record<string, string>>) {
     if (!/[\r\n]/.test(value) && Buffer.byteLength(line) < envLineLimitBytes)
       lines.push(`${line}\n`);
     else if (clientVariable.test(name))
-      throw new StepError(`${name} must be a single line in a container, or have another name`);
+      throw new StepError(
+        `${name} must be a single line in a container: change the value, or rename the variable`,
+      );
     else inherited[name] = value;
   }
   return { file: lines.join(''), inherited };

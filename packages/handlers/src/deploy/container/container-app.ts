@@ -262,7 +262,7 @@ export class ContainerApp implements App {
     if (!/^running( healthy)?$/.test(words.join(' ')))
       throw new StepError(`the container is ${words.join(' and ')}`);
     if (Date.now() - Date.parse(since) < startedMs)
-      throw new StepError('the container has just been started');
+      throw new StepError('the container has only just started');
   }
 
   /**

@@ -49,7 +49,9 @@ export async function checkLinksWithShared(
     const target = await readlink(join(releaseDir, path));
     const names = target.replace(/^(\.{0,2}\/)*/, '').split('/');
     if (names.includes('..', 1))
-      throw new Error(`${problem} with 'shared': write ${target} with '..' only at its start`);
+      throw new Error(
+        `${problem} when 'shared' is set: rewrite ${target} so that '..' appears only at the start`,
+      );
   }
 }
 

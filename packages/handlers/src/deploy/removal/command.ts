@@ -42,9 +42,9 @@ const outputLimit = 16_384;
 export const removeCommand = defineAgentCommand({
   usage: 'deploy remove [options] app',
   description: [
-    "Drains an app, stops it permanently on all nodes, and deletes its releases. Its secrets and its data in 'shared' are kept, and the command prints where. Afterward, you can delete the app's entry from the nodes' configuration, or deploy it again.",
-    'Your SSH key needs the role deploy.APP@tserf, and with -delete-data also delete-data.APP@tserf and, if it has secrets, secret.APP/*@tserf.',
-    'Exits with 1 if the app may still be on a node, such as one that is down. The command is safe to rerun.',
+    "Drains an app, stops it permanently on all nodes, and deletes its releases. Its secrets and its data in 'shared' are kept, and the command prints their location. Afterward, you can delete the app's entry from the nodes' configuration, or deploy it again.",
+    'Your SSH key needs the role deploy.APP@tserf. With -delete-data, it also needs delete-data.APP@tserf, plus secret.APP/*@tserf if the app has secrets.',
+    'Exits with 1 if the app may still be installed on any node, such as one that is down. The command is safe to rerun.',
   ],
   flags: {
     'delete-data': bool(

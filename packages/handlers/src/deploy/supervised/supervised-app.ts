@@ -205,7 +205,7 @@ export class SupervisedApp implements App {
 
   async difference({ version }: Spec): Promise<string | undefined> {
     const current = await this.#units.current();
-    if (current !== version) return `it runs ${current ?? 'no release'}`;
+    if (current !== version) return `it is running ${current ?? 'no release'}`;
     if (!(await this.#units.hasRelease(version))) return this.#missing(version);
     return this.#settings.pendingChange();
   }

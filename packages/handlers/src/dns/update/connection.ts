@@ -54,7 +54,7 @@ export class DnsConnection {
       return answers;
     } catch (cause) {
       const isTruncated = cause instanceof RangeError;
-      const reason = isTruncated ? 'it sent a malformed response' : systemErrorText(cause);
+      const reason = isTruncated ? 'the server sent a malformed response' : systemErrorText(cause);
       throw new Error(`${this.#server}: ${reason}`, { cause });
     }
   }
@@ -78,11 +78,11 @@ export class DnsConnection {
       for await (const response of messagesOf(this.#socket)) {
         const id = response.length < 2 ? -1 : response.readUInt16BE(0);
         const waiting = this.#waiting.get(id);
-        if (waiting === undefined) throw new Error('it sent a response without a request');
+        if (waiting === undefined) throw new Error('the server sent an unexpected response');
         this.#waiting.delete(id);
         waiting.resolve(response);
       }
-      throw new Error('it closed the connection');
+      throw new Error('the server closed the connection');
     } catch (error) {
       for (const { reject } of this.#waiting.values()) reject(error);
     }

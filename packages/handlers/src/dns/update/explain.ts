@@ -5,22 +5,22 @@ import type { SignatureReport, TsigKey } from './tsig.js';
 function explainSignature({ error, serverTime }: SignatureReport, key: TsigKey): string {
   switch (error) {
     case 16:
-      return `it rejects the signature (BADSIG): compare update.key.secret with the secret of the key '${key.name}' on the server`;
+      return `the server rejected the signature (BADSIG): compare update.key.secret with the secret of the key '${key.name}' on the server`;
     case 17:
-      return `it has no key '${key.name}' for ${key.algorithm} (BADKEY): compare update.key.name and update.key.algorithm with the server's configuration`;
+      return `the server has no key '${key.name}' for ${key.algorithm} (BADKEY): compare update.key.name and update.key.algorithm with the server's configuration`;
     case 18:
       return `the clocks of this machine and of the server differ${differenceTo(serverTime)} (BADTIME): correct the one that is off, for example with NTP`;
     default:
-      return `it rejects the signature (TSIG error ${error})`;
+      return `the server rejected the signature (TSIG error ${error})`;
   }
 }
 
 const explanations: Readonly<Record<number, string>> = {
-  1: 'it cannot read the request (FORMERR)',
-  2: 'it cannot carry out the request (SERVFAIL): see its log. Common causes are a zone that failed to load, an unwritable directory, and too many records for one name',
-  4: 'it does not support updates (NOTIMP)',
-  5: 'it refuses the request (REFUSED): check that it has the zone and that the key may update and query it (in BIND: allow-update or update-policy)',
-  9: 'it is not the primary server of the zone, or does not accept the key (NOTAUTH): check the name of the zone, update.server and update.key',
+  1: 'the server could not parse the request (FORMERR)',
+  2: 'the server failed to process the request (SERVFAIL): see its log. Common causes are a zone that failed to load, an unwritable directory, and too many records for one name',
+  4: 'the server does not support updates (NOTIMP)',
+  5: 'the server refused the request (REFUSED): check that it hosts the zone and that the key is allowed to update and query it (in BIND: allow-update or update-policy)',
+  9: 'the server is not the primary for the zone, or did not accept the key (NOTAUTH): check the name of the zone, update.server and update.key',
   10: 'a record is outside the zone (NOTZONE)',
 };
 
@@ -31,7 +31,7 @@ export function explain(code: number, report: SignatureReport, key: TsigKey): st
   if (report.error !== 0) return explainSignature(report, key);
   const noSuchName = 3;
   if (code !== 0 && code !== noSuchName)
-    return explanations[code] ?? `it returned error code ${code}`;
+    return explanations[code] ?? `the server returned error code ${code}`;
   return report.isSigned
     ? undefined
     : 'the response has no signature: check that the server supports TSIG';

@@ -83,7 +83,7 @@ export function startUpdates(
         const { added, deleted, foreign, omitted } = await updater.update(connection, desired);
         if (added + deleted > 0) log.info(`records in ${zone}: ${added} added, ${deleted} deleted`);
         for (const name of foreign)
-          notes.push(`'${name}' is left alone: it has records that this cluster did not write`);
+          notes.push(`'${name}' was skipped: it has records that this cluster did not write`);
         for (const group of new Set(omitted.map(groupOf)))
           notes.push(`not all records fit in '${group}' (update.max_records)`);
       } catch (error) {

@@ -13,7 +13,7 @@ const silenceLimitMs = 5_000;
 export const stdinFlag = {
   stdin: choice(
     'MODE',
-    'auto: send standard input unless it is a terminal, and fail if it is silent for 5s; wait: read it until EOF; none: do not read it.',
+    'auto: send standard input unless it is a terminal, and fail if no data arrives for 5s; wait: read it until EOF; none: do not read it.',
     ['auto', 'wait', 'none'],
   ),
 } satisfies FlagTable;
@@ -29,7 +29,7 @@ export async function readStdin(mode: 'auto' | 'wait' | 'none', io: Io): Promise
   const giveUp = () =>
     input.destroy(
       new Error(
-        `it is open, but has been silent for ${silenceLimitMs / 1_000} s (use -stdin=none to send none, or -stdin=wait to wait for it)`,
+        `it is open, but no data has arrived for ${silenceLimitMs / 1_000} s (use -stdin=none to ignore it, or -stdin=wait to keep waiting)`,
       ),
     );
   const watch = () => (mode === 'auto' ? after(silenceLimitMs, giveUp) : undefined);
@@ -53,7 +53,7 @@ export async function readStdin(mode: 'auto' | 'wait' | 'none', io: Io): Promise
   if (bytes.length > 0)
     printLine(
       io.stderr,
-      `Sending ${bytes.length} bytes of standard input (-stdin=none sends none)`,
+      `Sending ${bytes.length} bytes of standard input (to disable this, use -stdin=none)`,
     );
   return bytes;
 }

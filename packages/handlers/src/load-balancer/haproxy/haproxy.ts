@@ -56,7 +56,7 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
     if (names.length === 0) return;
     const size = `backend '${backend}' has ${servers.length} server slots`;
     throw new Error(
-      `${size}, and none for ${names.join(', ')}: raise the number in server-template`,
+      `${size}, with none left for ${names.join(', ')}: raise the number in server-template`,
     );
   }
 

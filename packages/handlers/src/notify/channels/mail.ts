@@ -19,7 +19,7 @@ export const mailOptions = z
         return server ?? z.NEVER;
       })
       .describe(
-        '`smtp://USER:PASSWORD@HOST:PORT`, or `smtps://` for implicit TLS, which port 465 also selects. The login is optional. Without a port, it is 25, or 587 with a login, or 465 for `smtps://`.',
+        'The SMTP server, as `smtp://USER:PASSWORD@HOST:PORT`. Credentials are optional. Use `smtps://` or port 465 for implicit TLS. The port defaults to 465 for `smtps://`, 587 with credentials, and 25 otherwise.',
       ),
     user: z
       .string()
@@ -40,7 +40,7 @@ export const mailOptions = z
       .boolean()
       .default(false)
       .describe(
-        'Accepts any certificate, and sends the login even if the server does not offer TLS.',
+        'Accepts any certificate, and sends the credentials even if the server does not offer TLS.',
       ),
     from: z.string().min(1).describe('The sender address.'),
     to: z
@@ -49,7 +49,9 @@ export const mailOptions = z
     subject: template
       .pipe(z.string())
       .default('{{ title }}')
-      .describe('A Liquid template with the variables `title`, `text` and `node`.'),
+      .describe(
+        'The subject line, as a Liquid template with the variables `title`, `text` and `node`.',
+      ),
   })
   .transform(({ server, user = server.user, password = server.password, ...rest }) => {
     const submissionPort = user === undefined ? 25 : 587;

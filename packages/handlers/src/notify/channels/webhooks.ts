@@ -108,11 +108,13 @@ export const webhooks = {
     .describe('Opens and resolves a PagerDuty incident for each alert. Events are not sent.'),
   webhook: z
     .strictObject({
-      url: address.describe('The URL to post to. A login in it is sent as Basic authentication.'),
+      url: address.describe(
+        'The URL to post to. Credentials in the URL are sent using Basic authentication.',
+      ),
       body: template
         .default({ text: '{{ text }}' })
         .describe(
-          'A string or any JSON value. Strings are Liquid templates with the variables `title`, `text` and `node`.',
+          'The request body: a string or any JSON value. Strings are Liquid templates with the variables `title`, `text` and `node`.',
         ),
       headers: z
         .record(z.string(), z.string())

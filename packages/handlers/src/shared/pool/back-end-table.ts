@@ -52,7 +52,7 @@ export class BackEndTable {
       const remedy = isGone ? ' (if they are gone for good, run tserf force-leave NAME)' : '';
       const size = alive.length + lost.length;
       problems.push(
-        `${lost.length} of ${size} servers failed at once: they stay in the pool${remedy}`,
+        `${lost.length} of ${size} servers failed at the same time, so they stay in the pool${remedy}`,
       );
     }
     const next = dedupeByAddress(alive, lost, problems);

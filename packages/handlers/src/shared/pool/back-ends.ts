@@ -26,13 +26,15 @@ export const backEndOptions = {
     .superRefine(async (select, context) => {
       await memberSelector(select).catch((error) => context.addIssue(errorText(error)));
     })
-    .describe('Patterns for tags and `name` that select the members of the pool, as with `-to`.'),
+    .describe(
+      'Selects the members of the pool by matching patterns against tags and `name`, like `-to`.',
+    ),
   service: z
     .string()
     .regex(serviceNamePattern, 'expected the name of a service, such as web')
     .optional()
     .describe(
-      'The service behind the pool: the name of a `deploy` app or an `uptime` check. A member leaves the pool while this service is down or drained. Without it, the check named after the role in `select` counts, as does a drain of any service.',
+      'The service behind the pool: the name of a `deploy` app or an `uptime` check. A member leaves the pool while this service is down or drained. If unset, a member leaves while the check named after the role in `select` is failing, or while any of its services is drained.',
     ),
   port: z
     .union([z.int().min(1).max(65_535), z.string().min(1)])
@@ -50,7 +52,7 @@ export const backEndOptions = {
     .max(1)
     .default(0.5)
     .describe(
-      'If a larger fraction of the servers fails or goes down within a minute, they stay in the pool. With `1`, failed servers are always removed.',
+      'If more than this fraction of the servers fail or go down within a minute, they stay in the pool. Set it to `1` to always remove failed servers.',
     ),
 };
 

@@ -21,16 +21,16 @@ import { type Recipient, readRecipients, recipientsFile } from './recipients-fil
 export const recipientsFlags = {
   recipients: text(
     'FILE',
-    'The keys that you have confirmed for secrets. Default: $TSERF_RECIPIENTS, or ~/.config/tserf/recipients.',
+    'File of node keys that you have confirmed for secrets. Default: $TSERF_RECIPIENTS, or ~/.config/tserf/recipients.',
   ),
   'new-recipients': choice(
     'WHAT',
-    'For nodes that are not in this file: "ask", "skip", or "accept", which trusts every member that claims the tags.',
+    'How to handle nodes that are not in the recipients file: "ask", "skip", or "accept". Accepting trusts every member that claims the tags.',
     ['ask', 'skip', 'accept'],
   ),
   'known-hosts': text(
     'FILE',
-    'The SSH host keys that sign the keys of new recipients. Default: the known hosts files of ssh.',
+    "File of SSH host keys used to verify the keys of new recipients. Default: ssh's known hosts files.",
   ),
 } satisfies FlagTable;
 
@@ -64,7 +64,7 @@ export async function chooseRecipients(
       `more than ${recipientsLimit} nodes have these tags (narrow the selection with -to)`,
     );
   if (new Set(claimed.claims.map(({ node }) => node)).size < claimed.claims.length)
-    throw new CommandError('the agent reports two keys for one node: do not trust this agent');
+    throw new CommandError('the agent reported two keys for one node: do not trust this agent');
   const file = recipientsFile(flags.recipients, io);
   const all = await readRecipients(file);
   const cluster = clusterOf(context, all, claimed);
@@ -130,7 +130,7 @@ async function checkHosts(
 ): Promise<(string | undefined)[]> {
   if (file)
     await readFile(file).catch((error) => {
-      throw new CommandError(`cannot read the known hosts: ${errorText(error)}`);
+      throw new CommandError(`cannot read the known hosts file: ${errorText(error)}`);
     });
   const hosts = [];
   for (const { node, key, proof } of claims) {
@@ -166,10 +166,13 @@ function clusterOf(
 async function confirm(context: RecipientsContext, count: number, unsigned: number) {
   const { io, keyCommand, confirmCommand } = context;
   const how = confirmCommand === undefined ? '' : ` (as with "${confirmCommand}")`;
-  const compare = `No known SSH host has signed for ${countNodes(unsigned)}: compare with "${keyCommand}" there.`;
+  const compare = `No known SSH host has signed the key for ${countNodes(unsigned)}: compare it with the output of "${keyCommand}" there.`;
   if (unsigned > 0) printLine(io.stderr, compare);
-  printLine(io.stderr, 'Any member can claim tags, so check that each name belongs here.');
-  if (io.onKey && (await isConfirmed(io, `May ${countNodes(count)} read the secret?`, false)))
+  printLine(
+    io.stderr,
+    'Any member can claim any tags, so check that you expect every node listed.',
+  );
+  if (io.onKey && (await isConfirmed(io, `Allow ${countNodes(count)} to read the secret?`, false)))
     return;
   throw new CommandError(
     io.onKey

@@ -61,7 +61,9 @@ export async function follow(node: string, command: SessionCommand): Promise<Ses
       await pause(delayMs);
       delayMs = Math.min(2 * delayMs, delays.maxMs);
     }
-    const reason = hasStarted ? 'stopped responding' : 'no response (does it run Serf?)';
+    const reason = hasStarted
+      ? 'stopped responding'
+      : 'no response (is it running Serf instead of tserf?)';
     return { result: 'failed', reason };
   } finally {
     output.end(node);

@@ -66,8 +66,7 @@ export class Sessions {
     if (refusal !== undefined) return { end: { result: 'refused', reason: refusal } };
     const known = this.#byTicket.get(ticket);
     if (known === undefined) {
-      const reason =
-        'the node does not know the command (its agent has restarted, or lost contact)';
+      const reason = 'the node has no record of the command (its agent restarted, or lost contact)';
       return { end: { result: 'failed', reason } };
     }
     known.lease?.cancel();

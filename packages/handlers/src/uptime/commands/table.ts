@@ -8,7 +8,7 @@ const titles = ['NODE', 'SERVICE', 'STATE', 'FOR', 'DAY', 'WEEK', 'MONTH', 'LAST
 const optional = ['WEEK', 'MONTH', 'DAY'].map((title) => titles.indexOf(title));
 
 const noServices =
-  'No services: add "checks" to the handler "@tserf/handlers/uptime" of the agents.';
+  'No services: add "checks" to the "@tserf/handlers/uptime" handler on the agents.';
 
 /** Formats the output of `tserf uptime` for the given terminal width. */
 export function uptimeLines(

@@ -15,13 +15,13 @@ import { runTop } from './session.js';
 export const command = defineCommand({
   usage: 'top [options]',
   description: [
-    'Shows the whole cluster live: status, load, memory, disk, uptime and round-trip time of each member. Keys sort and filter the list.',
-    'Members report these figures if their agents run the "@tserf/handlers/uptime" handler. In a pipe, or with -format=json, the list is printed once.',
+    'Shows a live view of the cluster: the status, load, memory, disk, uptime and round-trip time of each member. Use the keyboard to sort and filter the list.',
+    'Members report these metrics if their agents run the "@tserf/handlers/uptime" handler. When the output is piped, or with -format=json, the list is printed once.',
   ],
   flags: {
-    sort: choice('COLUMN', `What to sort by: ${sortKeys.join(', ')}.`, sortKeys, 'load'),
+    sort: choice('COLUMN', `Column to sort by: ${sortKeys.join(', ')}.`, sortKeys, 'load'),
     filter: text('TEXT', 'Show only members with this text in their name, status or tags.', ''),
-    interval: duration('DURATION', 'Time between two updates, at least 500ms.', 2_000),
+    interval: duration('DURATION', 'Refresh interval (minimum 500ms).', 2_000),
     ...agentFlags,
   },
   examples: [
@@ -33,7 +33,7 @@ export const command = defineCommand({
     const { interval: intervalMs, filter, sort } = flags;
     if (intervalMs < 500) return printFailure(io, 'Error', '-interval must be at least 500ms');
 
-    return withAgent(context, 'Error reading the cluster', async (client) => {
+    return withAgent(context, 'Error retrieving the cluster status', async (client) => {
       if (io.stdout.isTTY === true && io.onKey !== undefined && flags.format === 'text') {
         await runTop({ intervalMs, sort, filter }, client, io);
         return 0;

@@ -92,7 +92,7 @@ function scrollNote(first: number, shown: readonly TopRow[], arranged: readonly 
 }
 
 function keyLine({ filter, isTyping }: TopState): string {
-  if (isTyping) return `Filter: ${filter}█  (Enter keeps it, Esc clears it)`;
+  if (isTyping) return `Filter: ${filter}█  (Enter to apply, Esc to clear)`;
   const filtered = filter === '' ? '/ filter' : `/ filter: ${filter}`;
   return `Sort: ${sortKeys.map((key) => `[${key[0]}]${key.slice(1)}`).join(' ')}  ${filtered}  ↑↓ scroll  q quit`;
 }

@@ -80,7 +80,7 @@ const exitsWith = (code: number, text: string) => ({ code, stdout: expect.string
 
 test.each([
   ['set shop TOKEN=swordfish', 'a value must not be an argument'],
-  ['set shop A B', 'for several, use -env-file'],
+  ['set shop A B', 'to set several, use -env-file'],
   ['set shop PATH', 'PATH is reserved'],
   ['set shopp A', "no node has an app 'shopp'"],
   ['unset shop NONE', 'shop has no secret NONE'],

@@ -88,7 +88,7 @@ test('keeps failed members when most fail within a minute, even one after anothe
 
   pool = table.update(members('failed', 'failed', 'failed', 'alive'), 20_000);
   expect(names(pool)).toEqual(['web-1', 'web-2', 'web-3', 'web-4']);
-  expect(pool.problems).toEqual([expect.stringMatching(/^3 of 4 servers failed at once/)]);
+  expect(pool.problems).toEqual([expect.stringMatching(/^3 of 4 servers failed at the same time/)]);
 
   // They stay until enough of them are back, or until an operator says that they are gone.
   pool = table.update(members('failed', 'failed', 'failed', 'alive'), 9_000_000);
@@ -121,7 +121,9 @@ test('a member whose service is down leaves the pool, unless most of them do', (
 
   const pool = update(byRole, 'web', 'web', '');
   expect(names(pool)).toEqual(['web-0', 'web-1', 'web-2']);
-  expect(pool.problems).toEqual(['2 of 3 servers failed at once: they stay in the pool']);
+  expect(pool.problems).toEqual([
+    '2 of 3 servers failed at the same time, so they stay in the pool',
+  ]);
 
   expect(names(update(byRole, '', 'web', ''))).toEqual(['web-0', 'web-2']);
 });

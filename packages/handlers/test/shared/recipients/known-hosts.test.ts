@@ -150,7 +150,9 @@ test('a signed key still needs confirmation, and no flag accepts an invalid sign
   expect(stderr()).not.toContain('tserf push key');
 
   await expect(choose('ask', { ...claim, proof: [] })).rejects.toThrow('nothing was sent');
-  expect(stderr()).toMatch(/UNPROVEN +age1db {2}db-1\n.*1 node: compare with "tserf push key"/);
+  expect(stderr()).toMatch(
+    /UNPROVEN +age1db {2}db-1\n.*1 node: compare it with the output of "tserf push key"/,
+  );
 
   const other = { ...claim, cluster: 'test', proof: await signed('db', { cluster: 'test' }) };
   await expect(choose('accept', other)).rejects.toThrow('NOT SIGNED BY THE KNOWN HOST db-1');

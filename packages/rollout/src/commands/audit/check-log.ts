@@ -96,7 +96,7 @@ function problemOf(record: AuditRecord, { trust, trustDomain }: Rules): string |
   ] as const;
   const mismatch = fields.find((field) => record[field] !== signed[field]);
   if (mismatch !== undefined)
-    return `the ${mismatch} is '${record[mismatch] ?? ''}' in the record, and '${signed[mismatch]}' in the signed command`;
+    return `the ${mismatch} is '${record[mismatch] ?? ''}' in the record, but '${signed[mismatch]}' in the signed command`;
   if (isRefused || (trustDomain ?? command.trustDomain) === command.trustDomain) return undefined;
   return `the command is for the trust domain '${command.trustDomain}'`;
 }

@@ -11,13 +11,13 @@ import { changeFlags, openRestart, Transaction } from './transaction.js';
 export const setCommand = defineAgentCommand({
   usage: 'secret set [options] app [name ...]',
   description: [
-    'Sets environment variables of an app, encrypted for its nodes, whose keys you confirm once. It prompts for each value, or reads one from standard input and strips the trailing newline. Values are never passed as arguments.',
-    'When the nodes have stored the values, the app is restarted once, in batches. If that fails, the previous values are restored. An app without a release gets the secrets with its first one.',
+    'Sets environment variables for an app, encrypted for its nodes. You confirm the key of each node on first use. The command prompts for each value, or reads a single value from standard input and strips the trailing newline. Values are never passed as arguments.',
+    'Once the nodes have stored the values, the app is restarted once, in batches. If that fails, the previous values are restored. If the app has no release yet, the secrets apply from its first deploy.',
   ],
   flags: {
     'env-file': text(
       'FILE',
-      'Read lines of NAME=value from this file; "-" is standard input. Without names, all are set.',
+      'Read NAME=value lines from this file ("-" for standard input). If no names are given, all variables in the file are set.',
     ),
     ...recipientsFlags,
     ...changeFlags,
@@ -32,7 +32,7 @@ export const setCommand = defineAgentCommand({
     if (problem !== undefined || flags['env-file'] !== undefined) return problem;
     if (names.length === 0) return 'missing argument: name (or use -env-file)';
     if (names.length === 1 || io.onKey !== undefined) return undefined;
-    return 'standard input holds one value: for several, use -env-file';
+    return 'standard input can only supply one value: to set several, use -env-file';
   },
   async run(context, client) {
     const { flags, io } = context;
@@ -63,7 +63,7 @@ export const setCommand = defineAgentCommand({
 export const unsetCommand = defineAgentCommand({
   usage: 'secret unset [options] app name ...',
   description:
-    'Restarts an app once without these secrets, and deletes them from its nodes. If the restart fails, they are restored. Offline nodes delete them when they return.',
+    'Deletes secrets from the nodes of an app, and restarts the app once without them. If the restart fails, they are restored. Offline nodes delete them when they return.',
   flags: changeFlags,
   examples: [['tserf secret unset notes OLD_TOKEN', 'Remove a secret.']],
   failure: 'Error unsetting the secret',
@@ -84,7 +84,7 @@ export const unsetCommand = defineAgentCommand({
 
 function namesProblem(names: readonly string[]): string | undefined {
   if (names.some((name) => name.includes('=')))
-    return 'a value must not be an argument, because other users and the shell history can see it: pass only the name';
+    return 'a value must not be an argument, because it would be visible to other users and in the shell history: pass only the name';
   if (new Set(names).size < names.length) return 'a name is given twice';
   return names.map(nameProblem).find((problem) => problem !== undefined);
 }

@@ -22,7 +22,7 @@ const pollMs = 500;
 export const grantCommand = defineAgentCommand({
   usage: 'secret grant [options] app',
   description: [
-    'Shares the secrets of an app with its new nodes, after you confirm their keys. They fetch the values from other nodes, so you do not need to know them, and no other node restarts. A new node then installs the app automatically.',
+    'Shares the secrets of an app with its new nodes, after you confirm their keys. The new nodes fetch the values from other nodes, so you do not need to know the values, and no other node restarts. Each new node then installs the app automatically.',
     'Exits with 0 when all live nodes of the app have all its secrets. For an app without secrets, it only confirms the keys.',
   ],
   flags: { ...recipientsFlags, ...signerFlags },
@@ -69,7 +69,7 @@ function checkGrant({ secrets }: Overview, nodeCount: number): void {
   const later = secrets.find(({ atMs }) => atMs >= Date.now());
   if (later !== undefined)
     throw new CommandError(
-      `${later.name} was set in the future (is the clock of this machine or of its signer wrong?)`,
+      `${later.name} has a timestamp in the future (check the clocks of this machine and of the signer)`,
     );
 }
 
@@ -91,14 +91,14 @@ function resultOf(
 ): Result {
   const lacking = lackingNodes(overview);
   for (const node of nodes)
-    if (!overview.nodes.includes(node)) lacking.set(node, 'it does not respond');
+    if (!overview.nodes.includes(node)) lacking.set(node, 'it did not respond');
   const granted = nodes.filter((node) => !lacking.has(node));
   const leftOut = [...lacking].flatMap(([node, reason]) => (isLive(node) ? { node, reason } : []));
   const lines = leftOut.map(({ node, reason }) => `Not on ${node}: ${reason}`);
   if (granted.length > 0) lines.unshift(`The secrets of ${app} are now on ${granted.join(', ')}`);
   const idle =
     overview.secrets.length === 0
-      ? `${app} has no secrets yet; its nodes are confirmed`
+      ? `Confirmed the node keys for ${app}. It has no secrets to share yet.`
       : `All live nodes already have the secrets of ${app}`;
   const ok = leftOut.length === 0;
   return {

@@ -10,7 +10,7 @@ export const command = defineCommandGroup({
     'Manages the secrets of an app: environment variables that only its confirmed nodes can decrypt. The agents must run the deploy plugin.',
   commands: commandTable({
     set: ['Sets secrets, and restarts the app once', async () => setCommand],
-    list: ['Shows the names of the secrets, and who set them', async () => listCommand],
+    list: ['Lists the secrets by name, and who set them', async () => listCommand],
     unset: ['Deletes secrets, and restarts the app once', async () => unsetCommand],
     grant: ['Shares the secrets with new nodes', async () => grantCommand],
     key: ["Shows this node's public key for secrets", async () => keyCommand],
@@ -20,7 +20,7 @@ export const command = defineCommandGroup({
 const keyCommand = defineAgentCommand({
   usage: 'secret key [options]',
   description:
-    'Prints the public key that secrets for this agent are encrypted with. Run it on the node itself, and compare the key with the one that "tserf secret set" or "tserf secret grant" shows.',
+    'Prints the public key used to encrypt secrets for this agent. Run it on the node itself, and compare the key with the one that "tserf secret set" or "tserf secret grant" shows.',
   examples: [['tserf secret key', "Show this node's key."]],
   failure: 'Error retrieving the key',
   async run(_, client) {

@@ -12,7 +12,7 @@ import { askOverview, type SecretState } from './overview.js';
 export const listCommand = defineAgentCommand({
   usage: 'secret list [options] app',
   description:
-    'Lists the secrets of an app by name, with who set them and when, and which nodes lack one. It never shows a value. Exits with 1 if a node lacks a secret.',
+    'Lists the secrets of an app by name, showing who set each one, when, and which nodes are missing it. Values are never shown. Exits with 1 if any node is missing a secret.',
   examples: [['tserf secret list notes', 'Show the secrets of an app.']],
   failure: 'Error listing the secrets',
   async run({ args: [app = ''] }, client) {

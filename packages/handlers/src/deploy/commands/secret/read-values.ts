@@ -21,7 +21,7 @@ export async function readEnvFile(file: string, names: readonly string[], io: Io
   const bytes = await readAll(file === '-' ? io.input : createReadStream(file), source);
   if (!isUtf8(bytes)) throw new CommandError(`${source} is not UTF-8 text`);
   const all = parseEnvFile(bytes.toString(), source);
-  if (all.size === 0) throw new CommandError(`${source} sets no variable`);
+  if (all.size === 0) throw new CommandError(`${source} does not set any variables`);
   const values = new Map<string, Uint8Array>();
   for (const name of names.length > 0 ? names : all.keys()) {
     const value = all.get(name);

@@ -65,7 +65,8 @@ export async function openRestart(
   if (context.flags['no-restart'] || !isReleased) return undefined;
   const options = { context, client, kind, resource: app, otherActions: [], checksRole: true };
   return Submitter.open(options).catch((error) => {
-    const hint = 'The restart needs this role. With -no-restart, the change is only stored';
+    const hint =
+      'Restarting the app requires this role. To store the change without a restart, use -no-restart';
     throw new CommandError(`${failureText(error)}\n${hint}`);
   });
 }
@@ -210,7 +211,7 @@ export class Transaction {
     const names = showValue(nodes.join(', '));
     if (typeof progress === 'object' && progress.end?.result === 'succeeded')
       return `Restarted again with the previous values: ${names}`;
-    return `May still run with the new values: ${names} (see "tserf deploy status ${this.#session.app}")`;
+    return `May still be running with the new values: ${names} (see "tserf deploy status ${this.#session.app}")`;
   }
 }
 

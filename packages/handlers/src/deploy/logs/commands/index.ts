@@ -21,7 +21,7 @@ export const command = defineAgentCommand({
   description: [
     'Shows the output of an app on all its nodes, merged by time. Each line is prefixed with its node name. With -format=json, each line is an object with node, time and text.',
     'The agent must run the "@tserf/handlers/deploy" plugin, and your SSH key needs the role logs.APP@tserf.',
-    'Exits with 1 if the output is incomplete: a node is down or refuses, or lines were dropped.',
+    'Exits with 1 if the output is incomplete, because a node is down, a node refused the request, or lines were dropped.',
   ],
   flags: {
     f: bool('Follow: print new lines until Ctrl-C.', false),
@@ -54,7 +54,7 @@ export const command = defineAgentCommand({
       if (!hasLeft || status.nodes.some((node) => node.name === name)) reportProblem(name, reason);
     for (const name of orphaned) reportProblem(name, `${app} is no longer in its 'apps' option`);
     if (configured.length === 0)
-      throw new CommandError(`no reachable selected node has an app '${app}'`);
+      throw new CommandError(`none of the selected nodes that responded has an app '${app}'`);
 
     const terms: LogsTerms = { lines: flags.lines, follows: flags.f };
     const sign = await findSessionSigner(context, client, logsSubject(app));
