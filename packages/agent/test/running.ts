@@ -8,7 +8,7 @@ import { runAgent } from '../src/main/run-agent.js';
 import type { AgentSignal } from '../src/main/signals.js';
 
 /**
- * An agent that runs as a command does, but in this process. Tests read its output and send it
+ * An agent that runs like `tserf agent`, but in this process. Tests read its output and send it
  * signals.
  */
 export class RunningAgent {
@@ -46,7 +46,7 @@ export class RunningAgent {
   }
 }
 
-/** Flags for an agent on loopback with free ports. */
+/** Returns flags for an agent on loopback with free ports. */
 export const local = (node: string): AgentFlags & { node: string } => ({
   node,
   bind: '127.0.0.1:0',
@@ -57,12 +57,12 @@ export const local = (node: string): AgentFlags & { node: string } => ({
 /** The end of the banner. */
 export const streaming = '==> Log data will now stream in as it occurs:\n\n';
 
-/** All test files of a worker share this module, and so this directory. */
+/** All test files in a worker share this module, and therefore this directory. */
 let dir: string | undefined;
 let files = 0;
 process.once('exit', () => dir && rmSync(dir, { recursive: true }));
 
-/** Flags that name a new configuration file with this content. */
+/** Writes a configuration file with this content, and returns flags that refer to it. */
 export function configured(kind: 'json' | 'yaml', text: string): AgentFlags {
   dir ??= mkdtempSync(join(tmpdir(), 'tserf-agent-'));
   const path = join(dir, `${++files}.${kind}`);
@@ -81,7 +81,7 @@ export async function eventually(
   }
 }
 
-/** Accepts connections and never answers. */
+/** Starts a listener that accepts connections but never responds. */
 export async function silentListener(): Promise<AsyncDisposable & { readonly port: number }> {
   const sockets = new Set<{ destroy(): void }>();
   const server = createServer((socket) => {

@@ -32,7 +32,7 @@ afterAll(async () => {
   rmSync(home, { recursive: true });
 });
 
-/** The order matters, because the last one stops the agent. */
+/** The order matters, because the last command stops the agent. */
 const lines = [
   'config show',
   'event -wait greet now',
@@ -58,7 +58,7 @@ const lines = [
 /** Serf defines these commands' output. */
 const asInSerf = ['info', 'query'];
 
-/** These need more than one plain agent, and are left to their own tests. */
+/** These commands need more than a single plain agent, so their own tests cover them. */
 const testedElsewhere =
   /^(aws|docker|deploy|push|history|exec|logs|notify|uptime|dashboard|init|join|keys|maintenance|retire|monitor|operators \w+|reload|secret|unit)\b/;
 

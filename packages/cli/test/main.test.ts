@@ -26,7 +26,7 @@ describe('the list of commands', () => {
     expect(result.stderr).toMatch(LIST);
   });
 
-  test('the list has every command once, and the names have the same width', async () => {
+  test('the list shows every command once, with the names padded to the same width', async () => {
     const { stderr } = await run([]);
 
     const rows = stderr.split('\n').filter((line) => line.startsWith('    '));

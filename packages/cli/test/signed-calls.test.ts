@@ -138,7 +138,7 @@ test('a command can choose the JSON of an output', () => {
   expect(json).toEqual([{ node: 'a', status: 'ok', output: { size_bytes: 1 } }]);
 });
 
-test('each line of a description starts with its node, so that none can pose as another', () => {
+test('each line of a description starts with its node, so that no node can impersonate another', () => {
   const { text } = summarizeTargets([okReply('one\nb: \x1btwo\n')], (output) => output);
 
   expect(text).toBe('a: one\na: b: \\x1btwo');

@@ -34,7 +34,7 @@ test('an agent with a token accepts only this token', async () => {
   expect((await run(['members', rpc, '-rpc-auth=bad'])).stdout).toBe(
     'Error connecting to Serf agent: Invalid authentication token\n',
   );
-  // Its first check may have added the tag `down` by now.
+  // The agent's first check may have added the `down` tag by now.
   expect((await run(['members', rpc, '-rpc-auth=s3cret'])).stdout).toContain(
     `two  ${gossipAddress(second)}  alive`,
   );

@@ -290,7 +290,7 @@ test('a token allows what it allows over RPC, also for the history from before a
   expect((await json('/api/nodes/web-1', as('reader'))).log).toEqual([]);
 });
 
-test('a stream ends with its token, and then the agent stops asking the others', async () => {
+test('a stream closes when its token is revoked, and the agent then stops polling the other nodes', async () => {
   const { agent, request } = await serve();
   const asking = vi.spyOn(agent, 'query');
   const { token, revoke } = agent.access.grant('test', ['read']);
@@ -378,7 +378,7 @@ test('history searches are bounded and run one at a time per token', async () =>
   expect((await ask(`/api/history?text=${'e+'.repeat(1_000)}`)).status).toBe(400);
 });
 
-test('a form of another website cannot send an event', async () => {
+test('a form on another website cannot send an event', async () => {
   const { request } = await serve();
   const headers = { 'content-type': 'text/plain;application/json' };
 

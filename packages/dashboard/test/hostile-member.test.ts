@@ -7,8 +7,8 @@ import { rolloutPlugins } from '../src/server/view/rollout-plugins.js';
 import type { QueryHost } from '../src/server/view/survey.js';
 
 /**
- * An agent whose members send these replies. An undefined reply is never sent, and `db` never
- * replies.
+ * Creates an agent whose members send these replies. An undefined reply is never sent, and `db`
+ * never replies.
  */
 function hostWith(
   names: readonly string[],
@@ -108,7 +108,7 @@ test('members that never send their histories do not starve the others', async (
   expect(view.entries).toHaveLength(1);
 });
 
-test('invented rollout kinds displace neither those of this node nor common ones', () => {
+test("made-up rollout kinds displace neither this node's kinds nor common ones", () => {
   const report = (...names: string[]) => ({
     plugins: names.map((name) => ({ name, traits: ['rollout'] })),
   });
@@ -169,7 +169,7 @@ test('nodes that never send their timeline entries do not starve the others', as
   expect(view.entries).toHaveLength(1);
 });
 
-test('a timeline entry can neither lie in the future nor hide its source', async () => {
+test('a timeline entry can neither be dated in the future nor hide its source', async () => {
   const forged = timelineEntry(1, { atMs: 8e15, details: { 'Reported by': 'backup on db' } });
   const view = new PluginEntries(hostWith(['evil'], () => [forged]));
 

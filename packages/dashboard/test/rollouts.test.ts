@@ -13,7 +13,7 @@ const patient = { timeout: 60_000, interval: 100 };
 const plan: Plan = { canary: 1, batch: '1', maxFailures: 0 };
 const use = fileURLToPath(new URL('fixtures/dial.ts', import.meta.url));
 
-/** An agent with the dashboard and the real rollout engine. */
+/** Starts an agent with the dashboard and the real rollout engine. */
 async function startNode(node: string, broken: readonly string[] = []) {
   const handlers = [handlerConfig({ name: 'dial', use, with: { unsigned: true, broken } })];
   const { agent, json, request } = await serve({ node, handlers });

@@ -69,7 +69,7 @@ test('a line truncated by a crash does not corrupt other lines', async () => {
   expect(await entriesOf(open(dir))).toMatchObject([{ type: 'started' }]);
 });
 
-test('zero bytes from a power failure do not hide the entry before them', async () => {
+test('NUL bytes from a power failure do not hide the preceding entry', async () => {
   const dir = temporaryDir();
   await open(dir).stop();
   appendFileSync(join(dir, 'node-timeline.jsonl'), Buffer.alloc(100));

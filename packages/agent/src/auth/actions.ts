@@ -21,7 +21,7 @@ export function queryAction(
 ): Action {
   const event = carriedEvent(name);
   const isForTserf = Object.entries(onlyTserf).every(([tag, value]) => filterTags[tag] === value);
-  // Without this filter, Serf members would run their query handlers for it.
+  // Without the tserf-only filter, Serf members would run their query handlers for this query.
   if (event !== undefined) return isForTserf ? `event:${event}` : 'all';
   if (name === eventResultsQuery) return `event:${new TextDecoder().decode(payload)}`;
   if (!name.startsWith('_serf_')) return `query:${name}`;

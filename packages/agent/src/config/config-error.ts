@@ -41,7 +41,7 @@ export type ConfigErrorCode =
   | 'BAD_VALUE'
   /** An address or a network interface cannot be used. */
   | 'BAD_ADDRESS'
-  /** A value requires another setting, which another file may provide. */
+  /** A value depends on a setting that is missing. Another file may provide it. */
   | 'MISSING_SETTING'
   /** A value names a plugin or a join provider that is not installed on this machine. */
   | 'NOT_INSTALLED'

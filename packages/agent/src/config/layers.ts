@@ -27,8 +27,8 @@ function placed({ message, path, otherPath }: ConfigError, layers: readonly Laye
 }
 
 /**
- * Checks run on the merged lists, but users count items per file: `handlers[3]` may be
- * `handlers[0]` in its file.
+ * Rewrites list indexes in a message. Checks run on the merged lists, but users count items per
+ * file, so `handlers[3]` may be `handlers[0]` in its own file.
  */
 function renumbered(message: string, merged: SettingPath, own: SettingPath): string {
   const textOf = ([key, index, ...rest]: readonly string[]) =>

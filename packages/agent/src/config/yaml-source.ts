@@ -98,7 +98,7 @@ class YamlReader {
     this.#knownKeys = knownKeys;
   }
 
-  /** `keyOffset` is the offset of the key, or of the list, that the value belongs to. */
+  /** `keyOffset` is the offset of the key or list that contains the value. */
   value(node: unknown, depth: number, keyOffset: number): SourceValue {
     const [from, to] = (node as Node | null)?.range ?? [keyOffset, keyOffset];
     const at = this.#at(from);

@@ -31,8 +31,9 @@ export class Readiness {
   }
 
   async check(): Promise<boolean> {
-    // Being contacted is not enough. During a rolling update, old members can find a new one whose
-    // own seeds are misspelled, and once they have all been replaced, no node could join anymore.
+    // Being contacted by another member is not enough. During a rolling update, old members can
+    // find a new node whose own seeds are misspelled. Once all the old members were replaced, no
+    // node would be able to join.
     this.#isReady ||= this.#agent.hasJoined && hasMetOthers(this.#agent);
     if (this.#isReady) return true;
     if (performance.now() >= this.#nextLookupMs) this.#lookup = this.#lookUpSeeds();

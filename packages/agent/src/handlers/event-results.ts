@@ -12,8 +12,8 @@ const questionLimit = 1_000;
 const errorLengthLimit = 2_000;
 
 /**
- * Reports to other members, on request, how this node's handlers fared with the next event of a
- * given name.
+ * Reports the handlers' results for the next event with a given name, when another member asks for
+ * them.
  */
 export class EventResults {
   readonly #questions = new Set<{

@@ -103,7 +103,7 @@ export class Handlers {
     this.#host = host;
     this.#scripts = new ScriptRunner(host);
     this.schedules = new Schedules(host);
-    // Every run adds a listener, and Node.js warns about a leak beyond ten.
+    // Every run adds a listener, and Node.js warns of a leak when there are more than ten.
     setMaxListeners(0, this.#ending.signal);
   }
 
@@ -366,7 +366,7 @@ export class Handlers {
     const plugin = create(name, host, changed.get(name));
     changed.delete(name);
     const run: RunHandler = (event, signal) => {
-      // If the plugin blocks the agent, this is the last line of the log.
+      // If the plugin blocks the event loop, this will be the last line in the log.
       this.#host.log('DEBUG', `agent: Invoking plugin '${name}': ${eventText(event)}`);
       return plugin.run(event, signal);
     };

@@ -27,7 +27,7 @@ interface WaitingEvent {
 /** How long an event may hold up the next one. Most scripts finish sooner. */
 const defaultPatienceMs = 5_000;
 
-/** For comparison, Serf buffers about 2,000 events. */
+/** Maximum number of waiting events. For comparison, Serf buffers about 2,000. */
 export const waitingLimit = 16_384;
 
 /**

@@ -2,7 +2,10 @@ import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
 import { agentPlugin } from '../node/declared-queries.js';
 
-/** An agent truncates its report to these sizes, and rejects a larger one from another member. */
+/**
+ * An agent truncates its own report to these limits, and rejects reports from other members that
+ * exceed them.
+ */
 export const reportLimits = {
   problems: 100,
   plugins: 50,

@@ -153,7 +153,7 @@ export const checkSchema = z
         every: check.every ?? (check.command === undefined ? 5_000 : 30_000),
       })),
   )
-  // JSON Schema cannot see that `expandText` accepts strings.
+  // The JSON Schema generator cannot tell that `expandText` accepts strings.
   .meta({ title: 'check', type: ['string', 'object'] });
 
 export type Check = Readonly<z.output<typeof checkSchema>>;

@@ -6,12 +6,12 @@ import type { FreshCheck } from './service-report.js';
 const waitMs = 1_500;
 
 /**
- * How long a result is cached. One that arrived too late for the request that triggered it is kept
- * longer, for the next request.
+ * How long a result is cached. A result that arrived too late for the request that triggered it is
+ * kept longer, so that the next request can use it.
  */
 const reuseMs = { timely: 1_000, late: 3_000 };
 
-/** Failures that are further apart don't count as consecutive. */
+/** Failures that are further apart than this don't count as consecutive. */
 const failureMemoryMs = 60_000;
 
 interface Entry {

@@ -64,7 +64,7 @@ export interface ServiceFacts {
   /** Reason for the most recent failure of a scheduled check. */
   readonly reason: string | undefined;
   /**
-   * Who put the service in the announced `down` tag, if it is there. Checks never override the
+   * Who added the service to the announced `down` tag, if it is listed. Checks never override the
    * operator.
    */
   readonly announcedDownBy: 'checks' | 'operator' | undefined;

@@ -31,8 +31,8 @@ export const newService: ServiceState = {
 };
 
 /**
- * An isolated failure adds 2, so flapping starts with the third in quick succession. It stops after
- * about 35 identical results.
+ * Thresholds for `flapScore`. An isolated failure adds 2, so a service starts flapping after three
+ * such failures in quick succession, and stops after about 35 identical results.
  */
 const flapping = { begin: 5, end: 3, max: 6 };
 

@@ -14,7 +14,7 @@ interface Entry {
 }
 
 /**
- * After the tag changes, no name is removed from it for this long. This limits the gossip that a
+ * After the tag changes, names stay in it for at least this long. This limits the gossip that a
  * flapping warning causes.
  */
 const tagPauseMs = 10_000;

@@ -44,8 +44,8 @@ const firstCheckMs = 5_000;
 const startingCheckMs = 2_000;
 
 /**
- * Checks are aligned to multiples of this, or of a fifth of a short interval. Running several per
- * wakeup halves their CPU cost.
+ * Checks are aligned to multiples of this, or to a fifth of the interval if the interval is short.
+ * Running several checks per wakeup halves their CPU cost.
  */
 const slotMs = 1_000;
 

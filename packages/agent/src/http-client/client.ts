@@ -38,8 +38,8 @@ export async function connectTcp(endpoint: Endpoint, options?: TcpOptions): Prom
 }
 
 /**
- * The options of `tls.connect` that verify the certificate of `host` the way `httpRequest` does,
- * for other protocols.
+ * Returns `tls.connect` options that verify the certificate of `host` the same way as
+ * `httpRequest`, for use with other protocols.
  *
  * @throws {HttpError} With the code `TLS` if a CA file is unusable.
  */

@@ -16,5 +16,5 @@ export interface WireResponse {
   readonly body: AsyncIterable<Uint8Array>;
 }
 
-/** Maximum size of the headers of a response, as in curl. The default of Node.js is 16 KiB. */
+/** Maximum size of the response headers, as in curl. Node.js defaults to 16 KiB. */
 export const headerLimitBytes = 300 * 1_024;

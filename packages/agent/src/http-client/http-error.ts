@@ -3,7 +3,7 @@ import { errorCode, errorText, printable, systemErrorText } from '@tserf/core/in
 export type HttpErrorCode =
   /** The URL or a header cannot be sent. */
   | 'INVALID_REQUEST'
-  /** The host is unknown, refused or unreachable, or the connection broke. */
+  /** The host is unknown or unreachable, or the connection was refused or lost. */
   | 'CONNECTION'
   /** The proxy is misconfigured or unreachable, or it refused the request. */
   | 'PROXY'

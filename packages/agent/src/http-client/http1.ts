@@ -21,7 +21,7 @@ export function sendHttp1(socket: Socket, wire: WireRequest): Promise<WireRespon
       ),
     });
     outgoing.on('error', reject);
-    // After `101 Switching Protocols`, this is the only event.
+    // After `101 Switching Protocols`, `close` is the only event that fires.
     outgoing.on('close', () => reject(new Error('connection closed without a response')));
     outgoing.on('response', (response) => {
       const { statusCode = 0, statusMessage = '', headers } = response;

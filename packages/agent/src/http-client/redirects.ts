@@ -31,7 +31,7 @@ export function siteOf({ url, headers: { host } }: Hop): URL {
   return host !== undefined && URL.canParse(text) ? new URL(text) : url;
 }
 
-/** The request that follows a response, or undefined if the response is final. */
+/** Returns the request that follows a redirect, or undefined if the response is final. */
 export function nextHop(
   hop: Hop,
   { status, headers: { location } }: Pick<HttpResponse, 'status' | 'headers'>,

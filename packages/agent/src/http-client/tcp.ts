@@ -16,7 +16,7 @@ export interface TcpOptions {
   readonly refusal?: AddressRefusal | undefined;
 }
 
-/** The head start of each address over the next (RFC 8305 §5). */
+/** Delay before trying the next address (RFC 8305 §5). */
 const attemptDelayMs = 200;
 
 /** Keeps NAT entries alive while a slow server prepares its response, and detects a dead peer. */
@@ -67,8 +67,9 @@ function alternateFamilies(addresses: readonly string[]): string[] {
 }
 
 /**
- * Happy Eyeballs: earlier attempts keep running while later ones start. The `autoSelectFamily` of
- * Node.js cancels them instead, so it fails when the only working address is more than 250 ms away.
+ * Implements Happy Eyeballs, in which earlier attempts keep running while later ones start.
+ * Node.js's `autoSelectFamily` cancels them instead, so it fails when the only working address
+ * takes more than 250 ms to connect.
  */
 function raceConnections(addresses: string[], port: number, signal?: AbortSignal): Promise<Socket> {
   return new Promise((resolve, reject) => {

@@ -19,7 +19,7 @@ export interface TrustOptions {
 }
 
 /**
- * The options of `tls.connect` that verify the certificate of `host` against the machine's trust
+ * Returns `tls.connect` options that verify the certificate of `host` against the machine's trust
  * store.
  */
 export async function tlsOptions(

@@ -23,7 +23,7 @@ export interface HttpRequestOptions extends TrustOptions {
    * error.
    */
   readonly onRedirect?: ((url: string) => void) | undefined;
-  /** Redirects whose status this returns true for are not followed. */
+  /** If this returns true for a redirect's status, the redirect is not followed. */
   readonly stopsAt?: ((status: number) => boolean) | undefined;
   /** Ignores the proxy variables. */
   readonly direct?: boolean | undefined;
@@ -36,7 +36,7 @@ export interface HttpRequestOptions extends TrustOptions {
 
 export interface HttpResponse {
   readonly status: number;
-  /** Such as `Not Found`. */
+  /** The reason phrase, such as `Not Found`. */
   readonly statusText: string;
   /** By lowercase name. Repeated headers are joined with commas. */
   readonly headers: Readonly<Record<string, string | undefined>>;

@@ -6,7 +6,7 @@ const limit = 100;
 /** Maximum number of lines that a client may send on one connection. Browsers send about 20. */
 const lineLimit = 256;
 
-/** Limits the number of open connections, and what each one sends. */
+/** Limits the number of open connections and how much each one can send. */
 export class Connections {
   /** Oldest first. The holder is empty until a request identifies the client. */
   readonly #holders = new Map<Socket, string>();

@@ -14,8 +14,8 @@ export class HttpError extends Error {
 }
 
 /**
- * The status for an error. An app may have its own copy of `HttpError`, so `instanceof` would not
- * work.
+ * Returns the HTTP status for an error. An app may have its own copy of `HttpError`, so
+ * `instanceof` would not work.
  */
 export function statusOf(error: unknown): number {
   const isHttpError = error instanceof Error && error.name === 'HttpError';
@@ -35,7 +35,7 @@ export function closed({ req: { socket } }: ServerResponse): Promise<void> {
   );
 }
 
-/** A signal that is aborted when the connection is closed. */
+/** Returns a signal that is aborted when the connection is closed. */
 export function closeSignal(response: ServerResponse): AbortSignal {
   const controller = new AbortController();
   void closed(response).then(() => controller.abort());

@@ -18,10 +18,7 @@ export const securityHeaders = {
   'cache-control': 'no-store',
 };
 
-/**
- * Rejects cross-site requests, based on headers that browsers send. Other clients send neither
- * header.
- */
+/** Rejects cross-site requests, based on headers that only browsers send. */
 export function refuseOtherSites({ origin, host, ...headers }: IncomingHttpHeaders): void {
   const site = headers['sec-fetch-site'] ?? 'none';
   const isOwn = [undefined, `http://${host}`, `https://${host}`].includes(origin);

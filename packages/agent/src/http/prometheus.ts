@@ -12,7 +12,9 @@ type Labels = Readonly<Record<string, string>>;
 interface Row {
   /** Receives the value of a gauge, the sum of a counter, or the newest value of a sample. */
   readonly name: FamilyName;
-  /** For a sample of durations: receives their sum, while `name` receives their count. */
+  /**
+   * For duration samples, the family that receives the total time, while `name` receives the count.
+   */
   readonly seconds?: FamilyName;
   readonly labels?: Labels;
   /**

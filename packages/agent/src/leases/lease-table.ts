@@ -265,7 +265,7 @@ export class LeaseTable implements LocalLeases {
   }
 }
 
-/** The claims on any of the keys, with their tokens. */
+/** Returns the claims on any of the keys, with their tokens. */
 function covering(claims: ReadonlyMap<string, Claim>, keys: readonly string[]): [string, Claim][] {
   const keySet = new Set(keys);
   return [...claims].filter(([, claim]) => claim.keys.some((key) => keySet.has(key)));

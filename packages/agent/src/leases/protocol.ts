@@ -24,7 +24,7 @@ export const leaseHolderSchema = z.object({
   coordinator: memberName,
   /** A human-readable description, such as `deploy shop 1.2 by ada`. */
   description: z.string().max(300),
-  /** Equal for holders that do the same thing. */
+  /** Holders that perform the same operation have the same fingerprint. */
   fingerprint: z.string().max(64).optional(),
   /** When the holder first asked, in milliseconds since the epoch. Waiters are ordered by it. */
   sinceMs: z.number().nonnegative(),

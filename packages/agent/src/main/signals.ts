@@ -1,7 +1,7 @@
 /** The signals that an agent acts on. */
 export type AgentSignal = 'SIGINT' | 'SIGTERM' | 'SIGHUP';
 
-/** Serf's names for them (protocol/agent §10). */
+/** Serf's names for these signals (protocol/agent §10). */
 export const signalWords: Readonly<Record<AgentSignal, string>> = {
   SIGINT: 'interrupt',
   SIGTERM: 'terminated',

@@ -36,7 +36,7 @@ function retirementRefusal(host: MaintenanceHost, { verb, node }: NodeCommand): 
   return 'without a gossip key or "operators", anyone could have sent this command: run "tserf leave" on the node instead';
 }
 
-/** Such as `Maintenance of web-2 until 2030-01-01T12:00:00Z: kernel upgrade`. */
+/** Formats a title, such as `Maintenance of web-2 until 2030-01-01T12:00:00Z: kernel upgrade`. */
 export function titleOf(command: NodeCommand): string {
   if (command.verb === 'retire') return `Retired ${command.node}`;
   if (command.verb === 'end') return `Ended maintenance of ${command.node}`;

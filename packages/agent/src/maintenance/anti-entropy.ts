@@ -31,7 +31,7 @@ export class AntiEntropy {
     this.#onChange = onChange;
   }
 
-  /** Compares with one random member. */
+  /** Compares records with one random member. */
   async round(): Promise<void> {
     const others = new Set(liveNames(this.#host).filter((name) => name !== this.#host.self));
     for (const known of [this.#hasAnswered, this.#mutedUntilMs])
@@ -69,7 +69,7 @@ export class AntiEntropy {
     return createHash('sha256').update(this.keys.join()).digest('base64url').slice(0, 22);
   }
 
-  /** The reply to `fetch`. */
+  /** Builds the reply to `fetch`. */
   recordsFor(keys: readonly string[]): { text: string; isReplaced: boolean }[] {
     return this.#host.store.table.all
       .filter((record) => keys.includes(keyOf(record)))

@@ -10,8 +10,8 @@ import { lastServingObstacle, type ServiceNodes } from './last-serving.js';
 import type { Obstacle } from './protocol.js';
 
 /**
- * Number of other nodes to lease per service. One would be enough, but a fresh check may show that
- * it has stopped serving.
+ * Number of other nodes to lease per service. One would be enough, except that a fresh check may
+ * show that the chosen node has stopped serving.
  */
 const witnessLimit = 3;
 

@@ -14,8 +14,8 @@ import { trustedUntilMs } from './verifier.js';
 const roundMs = 10_000;
 
 /**
- * Expected number of members that react immediately when one joins or leaves. The periodic rounds
- * catch up if none does.
+ * Expected number of members that react immediately when a node joins or leaves. If none does, the
+ * periodic rounds catch up.
  */
 const reactingMembers = 4;
 

@@ -37,7 +37,7 @@ export async function judge(
   return { result: isTolerated ? 'tolerated' : 'refused', reason, verdict };
 }
 
-/** The record for a command that was not refused. */
+/** Builds the record for a command that was not refused. */
 export function recordOf(command: NodeCommand, { result, verdict }: Judgment): StoredRecord {
   const { signer, signerExpiry } = result === 'accepted' ? verdict : ({} as Verdict);
   return { command, by: signer ?? command.claimedBy, trustedUntilMs: signerExpiry?.atMs };

@@ -129,7 +129,7 @@ export class Agent<Config = unknown> extends ClusterOperations {
     return this.#online;
   }
 
-  /** Brings a node that was started offline online, once the plugins' `setup` has finished. */
+  /** Brings the node online once the plugins' `setup` has finished, if it was started offline. */
   goOnlineAfterSetup(): void {
     this.#online = (async () => {
       await Promise.all(this.#services.map((service) => service.prepared?.(setupLimitMs)));

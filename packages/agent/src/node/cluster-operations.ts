@@ -177,7 +177,7 @@ const providerRefusal =
  */
 const shownBytes = 2_048;
 
-/** A payload for the log, quoted as in Go. */
+/** Formats a payload for the log, using Go's quoting. */
 function shown(payload: Uint8Array = new Uint8Array()): string {
   const quoted = goQuote(payload.subarray(0, shownBytes));
   return payload.length > shownBytes ? `${quoted}… (${payload.length} bytes total)` : quoted;

@@ -9,7 +9,7 @@ export const agentPlugin = 'tserf';
 /** The reserved plugin name for maintenance requests and queries. */
 export const maintenancePlugin = 'tserf.maintenance';
 
-/** `ask` and `tell`, on top of a function that sends Serf queries. */
+/** Implements `ask` and `tell` on top of a function that sends Serf queries. */
 export function askerOf(
   send: (name: string, payload: Uint8Array, options: QueryOptions) => Promise<Query>,
 ): Asker {

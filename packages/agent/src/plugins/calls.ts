@@ -135,8 +135,8 @@ export function protocolShape(protocol: Protocol | undefined): ProtocolShape {
 }
 
 /**
- * The roles that the signed calls of a protocol need: `ACTION.*` if they name a resource, otherwise
- * `ACTION`.
+ * Returns the roles that a protocol's signed calls require: `ACTION.*` if they name a resource,
+ * otherwise `ACTION`.
  */
 export function signedRoles(protocol: Protocol | undefined): string[] {
   const { requests = {}, queries = {} } = protocol ?? {};
@@ -154,7 +154,7 @@ export function findCall(
   return calls.find((call) => call.kind === kind && call.name === name);
 }
 
-/** Whether this query lets any member make the plugin do more than read, without a signature. */
+/** Whether this query lets any member trigger a write without a signature. */
 export function isUnsignedWrite({ kind, permission, signedAction }: CallShape): boolean {
   return kind === 'query' && permission !== 'read' && signedAction === undefined;
 }

@@ -26,7 +26,7 @@ export function platformsProblem(platforms: unknown): string | undefined {
   return "'platforms' must list values of process.platform, such as ['linux', 'darwin'] or ['!win32']";
 }
 
-/** The name of this platform, such as `Windows`, if the declaration excludes it. */
+/** Returns the name of the current platform, such as `Windows`, if the declaration excludes it. */
 export function excludedPlatform(platforms: readonly string[] = []): string | undefined {
   const { platform } = process;
   const listed = platforms.filter((each) => !each.startsWith('!'));

@@ -10,7 +10,7 @@ import { PluginResponders } from './plugin-responders.js';
  */
 export class PluginPeers {
   readonly responders = new PluginResponders();
-  /** For the plugin's context. */
+  /** The functions to expose in the plugin's context. */
   readonly functions: PeerFunctions;
   /** The request names that the node routes to this plugin. */
   readonly #claimed = new Set<string>();

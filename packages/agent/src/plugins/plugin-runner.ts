@@ -96,7 +96,7 @@ export class PluginRunner {
   #dispatch: Dispatch = dispatcher(undefined, {});
   #plugin: LoadedPlugin;
   readonly #counters = new Counters();
-  /** Already bounded by the number of services and warnings. */
+  /** Needs no limit, because the numbers of services and warnings are already bounded. */
   readonly #serviceGauges = new Gauges(Infinity);
   readonly #label: string;
   readonly #host: PluginHost;
@@ -122,7 +122,7 @@ export class PluginRunner {
     this.name = name;
     this.#label = `plugin '${name}'`;
     this.#host = host;
-    // Every event adds a listener, and Node.js warns about a leak beyond ten.
+    // Every event adds a listener, and Node.js warns of a leak when there are more than ten.
     setMaxListeners(0, this.#ending.signal);
     const write = (level: LogLevel) => (text: string) =>
       host.log(level, `agent: ${name}: ${printable(String(text))}`);

@@ -40,7 +40,8 @@ export class SignedCall {
   }
 
   /**
-   * Does nothing if the call was not accepted, because the rejection is already in the audit log.
+   * Writes the outcome to the audit log. Does nothing for a rejected call, which has already been
+   * logged.
    */
   async record(outcome: Outcome): Promise<void> {
     if (this.#accepted === undefined) return;

@@ -43,7 +43,10 @@ export interface Answer {
   readonly error?: string;
   /** Undefined for a command whose reply has no body. */
   readonly reply?: unknown;
-  /** Called once the response is in the output queue, so that anything this sends follows it. */
+  /**
+   * Called once the response is in the output queue, so that anything the callback sends comes
+   * after the response.
+   */
   readonly whenQueued?: () => void;
   /** Called once the response has been sent. */
   readonly whenSent?: () => Promise<void>;
@@ -350,8 +353,8 @@ function reportOf(error: unknown): KeyReport {
 }
 
 /**
- * Clamps a read-only client's timeout; 0 means the default. Below a second, it could make every
- * member log that its response was too late.
+ * Clamps a read-only client's timeout; 0 means the default. With a timeout under one second, the
+ * client could make every member log that its response was too late.
  */
 function queryTimeoutMs(requestedMs: number, { isReadOnly }: Permissions): number {
   return isReadOnly && requestedMs !== 0
@@ -360,9 +363,9 @@ function queryTimeoutMs(requestedMs: number, { isReadOnly }: Permissions): numbe
 }
 
 /**
- * Clients may not send internal queries. The exceptions are declared queries, the event results
- * query, and these if they have no payload: the reachability ping (protocol/rpc §8.11) and tserf's
- * own queries, such as the one that lists handlers.
+ * Whether a query name is reserved. Clients may not send internal queries, except for declared
+ * queries and the event results query. Without a payload, they may also send the reachability ping
+ * (protocol/rpc §8.11) and tserf's own queries, such as the one that lists handlers.
  */
 function isReserved(name: string, payload: Uint8Array | undefined): boolean {
   if (parseWireName(name) !== undefined) return false;

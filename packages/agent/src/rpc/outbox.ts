@@ -12,7 +12,7 @@ export class Outbox {
     this.#socket = socket;
   }
 
-  /** Resolves when the socket accepts more, or when the connection is closed. */
+  /** Resolves when the socket can accept more data, or when the connection is closed. */
   async send(message: Uint8Array): Promise<void> {
     if (this.#socket.destroyed || this.#socket.write(message)) return;
     this.#drained ??= new Promise((resolve) => {

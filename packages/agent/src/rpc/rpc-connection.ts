@@ -44,13 +44,16 @@ const guestLimitBytes = 64 * 1_024;
  */
 const valueLimit = 65_536;
 
-/** Serf has no limits. Real requests are much smaller (protocol/rpc §13). */
+/**
+ * Maximum request size. Serf has no limit, but real requests are much smaller than this
+ * (protocol/rpc §13).
+ */
 const requestLimitBytes = 1_024 * 1_024;
 
 /** A request for a plugin may have a payload of 16 MiB. */
 const pluginRequestLimitBytes = 17 * 1_024 * 1_024;
 
-/** The commands that open a connection. */
+/** The commands that a client sends first on a new connection. */
 const greetings: ReadonlySet<string> = new Set(['handshake', 'auth']);
 
 /** These commands wait for other members, so they must not hold up the token's next request. */
@@ -108,7 +111,7 @@ export class RpcConnection {
   readonly #session: Session;
   readonly #reader = new ObjectReader(unauthenticatedLimitBytes, freeBytes, valueLimit);
   #unauthenticatedBytes = 0;
-  /** A field that is missing in a header keeps the value of the header before it. */
+  /** A field that a header omits keeps its value from the previous header. */
   #header: Fields = {};
   #request: Request | undefined;
   readonly #events = new InOrder();

@@ -11,7 +11,7 @@ import {
   withRemedy,
 } from '@tserf/core/internal';
 
-/** Serf has no limit. Each client costs a file descriptor of the agent. */
+/** Each client uses one of the agent's file descriptors. Serf has no limit. */
 const defaultMaxConnections = 1_024;
 
 /**

@@ -21,7 +21,7 @@ export interface RpcServerOptions {
   readonly reload?: (() => Promise<ReloadReport>) | undefined;
   /** See `RpcConnectionOptions`. Default: 10 s. */
   readonly authTimeoutMs?: number;
-  /** See `RpcConnectionOptions`. Serf never disconnects a client, so this is long. */
+  /** See `RpcConnectionOptions`. The default is long because Serf never disconnects clients. */
   readonly stallTimeoutMs?: number;
 }
 
@@ -69,8 +69,8 @@ export async function startRpc(
 /** Serves RPC clients (protocol/rpc), such as the Serf and tserf CLIs. */
 export class RpcServer {
   /**
-   * Resolves when clients are served. Rejects when the port or the configured socket cannot be
-   * opened.
+   * Resolves when the server is accepting clients. Rejects if the port or the configured socket
+   * cannot be opened.
    */
   readonly ready: Promise<void>;
   readonly #listener: RpcListener;

@@ -9,7 +9,7 @@ import { errorCode, errorText, systemErrorText } from '@tserf/core/internal';
 /** The limit on macOS; Linux allows four more bytes. Node.js silently truncates longer paths. */
 const pathLimitBytes = 103;
 
-/** Counted separately from TCP so that TCP clients cannot exhaust it. */
+/** Socket connections are counted separately so that TCP clients cannot use up the limit. */
 const maxConnections = 1_024;
 
 type Accept = (socket: Socket) => void;

@@ -214,7 +214,7 @@ function isServiceInGrace(
   if (nodes.some(({ state }) => state === 'down')) return false;
   if (state === 'degraded')
     return nodes.every(({ state, isInGrace }) => state !== 'offline' || isInGrace);
-  // One node that returns is enough to end an outage.
+  // An outage ends as soon as any one node returns.
   return (state === 'outage' || state === 'starting') && nodes.some(({ isInGrace }) => isInGrace);
 }
 

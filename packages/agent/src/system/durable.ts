@@ -25,7 +25,7 @@ export async function syncDir(path: string): Promise<void> {
   }
 }
 
-/** Like `syncDir`, for jobs. */
+/** Synchronous version of `syncDir`, for use in jobs. */
 export function syncDirSync(path: string): void {
   let dir: number | undefined;
   try {

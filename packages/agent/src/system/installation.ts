@@ -78,7 +78,7 @@ export function trustedParentUrl(name: string, dir: string): string | undefined 
       if (own === name && exports) return pathToFileURL(manifest).href;
     }
     const modules = join(each, 'node_modules');
-    // From inside `node_modules`, no package.json above it can claim the name.
+    // Resolve from inside `node_modules`, so that no package.json above it can claim the name.
     if (existsSync(join(modules, name)) && !isPlanted(modules))
       return pathToFileURL(join(modules, 'index.js')).href;
   }
@@ -146,7 +146,7 @@ function guardImports(): void {
 
 type Resolve = (specifier: string, context: ResolveHookContext) => { readonly url: string };
 
-/** Not in the types of the oldest supported Node.js. */
+/** `registerHooks` is missing from the type definitions of the oldest supported Node.js version. */
 type WithRegisterHooks = typeof nodeModule & {
   readonly registerHooks?: (hooks: {
     resolve(specifier: string, context: ResolveHookContext, next: Resolve): unknown;

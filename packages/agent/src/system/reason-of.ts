@@ -34,7 +34,7 @@ export function placeIn({ stack }: Error, file: string): string | undefined {
   return frames.map((frame) => /^(?:\?[\d.]+)?:(\d+:\d+)/.exec(frame)?.[1]).find(Boolean);
 }
 
-/** The first lines of the stack, for the log. */
+/** Returns the first lines of the stack trace, for the log. */
 export function stackOf(thrown: unknown): string[] {
   const text = thrown instanceof Error ? String(thrown.stack) : reasonOf(thrown);
   return text.split('\n', 10).map(printable);

@@ -24,7 +24,10 @@ export class UsageSampler {
   #measuring = Promise.resolve();
   #dueMs = 0;
 
-  /** The disk is the file system of `dataDir`, or of `/` if that directory does not exist. */
+  /**
+   * Disk usage is measured on the file system of `dataDir`, or of `/` if that directory does not
+   * exist.
+   */
   constructor(dataDir: string) {
     this.#dataDir = dataDir;
   }

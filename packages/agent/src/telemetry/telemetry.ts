@@ -70,7 +70,7 @@ export class Telemetry {
       const lines = this.#lines.since(metrics);
       for (const sink of this.#sinks) sink.write(lines);
     } catch {
-      // The engine has stopped and the agent is about to. `closed` reports the reason.
+      // The engine has stopped, and the agent will stop next. `closed` reports the reason.
     }
     if (!this.#isStopped) this.#schedule();
   }

@@ -16,7 +16,7 @@ export interface MetricsWire {
 /** Maximum datagram size that avoids fragmentation. */
 const datagramBytes = 1_400;
 
-/** Connects to statsd. Rejects when the name is unknown. */
+/** Connects to statsd. Rejects if the host name cannot be resolved. */
 export async function dialUdp(host: string, port: number): Promise<MetricsWire> {
   // The address decides between IPv4 and IPv6. An empty host means this machine.
   const { address, family } = await lookup(host || '127.0.0.1', { order: 'ipv4first' });

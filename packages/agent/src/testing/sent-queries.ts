@@ -11,7 +11,7 @@ export interface SentQuery {
   /** The input after a round trip through JSON. */
   readonly input: unknown;
   readonly bytes: Uint8Array;
-  /** Undefined if it went to all members. */
+  /** The target members, or undefined if it was sent to all members. */
   readonly nodes: readonly string[] | undefined;
 }
 

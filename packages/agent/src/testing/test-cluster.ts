@@ -110,7 +110,7 @@ export class TestCluster<Input = unknown> {
     this.#allowExit = forbidExit();
     this.#settings = {
       profile: 'local',
-      // A test that starts with a failing service should not have to wait for it to be down.
+      // Tests that start with a failing service should not have to wait for it to be marked down.
       startup_grace: '0s',
       // The key and the token keep out other tests and other users of the machine.
       encrypt_key: randomBytes(32).toString('base64'),

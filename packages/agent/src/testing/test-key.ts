@@ -32,7 +32,7 @@ export class TestKey {
     ]);
   }
 
-  /** The content of a private key file without a passphrase (PROTOCOL.key of OpenSSH). */
+  /** Returns the contents of a private key file without a passphrase (PROTOCOL.key of OpenSSH). */
   privateFile(): string {
     const check = randomBytes(4);
     const secret = Buffer.concat([this.#seed, this.#point]);

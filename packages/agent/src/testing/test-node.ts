@@ -24,7 +24,7 @@ import type { TimelineEntry } from '../node/timeline.js';
 import { readAuditLog, type Signing, signedCommandOf, type TestOperator } from './test-operator.js';
 import { waitFor } from './wait-for.js';
 
-/** What a node gets from its cluster. */
+/** The parts that the cluster provides to each node. */
 export interface NodeParts {
   readonly name: string;
   readonly dir: string;

@@ -135,7 +135,7 @@ export async function signedCommandOf<Call extends DeclaredRequest | DeclaredQue
   return signedCommand ?? signer?.signCall(call, input, { bytes, handler });
 }
 
-/** Returns the path of the new operators file. */
+/** Writes an operators file and returns its path. */
 export function writeOperators(dir: string, operators: readonly TestOperator[]): string {
   const path = join(dir, 'operators');
   writeFileSync(path, operators.map(({ line }) => `${line}\n`).join(''));

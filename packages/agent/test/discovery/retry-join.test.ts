@@ -15,7 +15,7 @@ test.each([
   { interval: 3, limit: 1, pauses: [1, 2, 3] },
   { interval: 1, limit: 3, pauses: [1, 1, 1] },
 ])(
-  'retries come after $pauses seconds, with an interval of $interval s and a limit of $limit',
+  'retries happen after $pauses seconds, with an interval of $interval s and a limit of $limit',
   async ({ interval, limit, pauses }) => {
     const attempts: number[] = [];
     const agent = {

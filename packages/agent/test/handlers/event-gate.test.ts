@@ -60,8 +60,8 @@ describe('from', () => {
 });
 
 /**
- * Members with the same handler, `single: true` and `where: { role: web }`. Each has its own view
- * of the others. For this handler's name, they rank as a, b, c, d.
+ * Simulates members that share a handler with `single: true` and `where: { role: web }`. Each has
+ * its own view of the others. For this handler's name, they rank as a, b, c, d.
  */
 class World {
   readonly runs: string[] = [];
@@ -269,8 +269,8 @@ describe('in a cluster', () => {
     await cluster.stop('a');
     await cluster.untilLines(3);
 
-    // For the key 'deploy', the members rank as a, c, b. The next one repeats what the first one
-    // may not have finished.
+    // For the key 'deploy', the members rank as a, c, b. The successor repeats any work that the
+    // owner may not have finished.
     expect(cluster.lines()).toEqual(['a user', 'c user', 'c member-failed']);
   }, 120_000);
 

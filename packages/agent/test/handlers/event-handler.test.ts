@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { EventHandlerError, parseEventHandler } from '../../src/handlers/event-handler.js';
 
-/** Shows each handler as `event:name → script`. */
+/** Parses a handler string and formats each handler as `event:name → script`. */
 const read = (text: string) =>
   parseEventHandler(text).map(
     ({ pattern, script }) => `${pattern.event}:${pattern.name} → ${script}`,

@@ -22,7 +22,7 @@ afterEach(() => rmSync(dir, { recursive: true }));
 const open = (path = dir, fileLimit?: number) =>
   new EventJournal(path, (level, text) => log.push(`[${level}] ${text}`), fileLimit);
 
-/** Keys have 22 characters. */
+/** Pads a name to the key length of 22 characters. */
 const keyOf = (name: string) => name.padEnd(22, '+');
 
 function handle(journal: EventJournal, ...names: readonly string[]): boolean[] {

@@ -9,7 +9,7 @@ import type { Agent } from '../../src/main/services.js';
 import { startAgent } from '../../src/main/start-agent.js';
 import { eventually } from '../running.js';
 
-/** Agents with handlers in one cluster, and a directory for what their scripts write. */
+/** A cluster of agents with handlers, plus a directory for their scripts' output. */
 export class HandlerCluster implements AsyncDisposable {
   readonly dir = mkdtempSync(join(tmpdir(), 'tserf-cluster-'));
   readonly log: string[] = [];
@@ -37,7 +37,7 @@ export class HandlerCluster implements AsyncDisposable {
     this.#agents.set(node, agent);
     if (other !== undefined) {
       const address = `127.0.0.1:${other.bindAddress.port}`;
-      // With this profile, connections have one second, which can be too short on a busy machine.
+      // This profile has a one-second connection timeout, which can be too short on a busy machine.
       await vi.waitFor(() => agent.join([address], { replay }));
     }
     return agent;
@@ -57,7 +57,7 @@ export class HandlerCluster implements AsyncDisposable {
     this.#agents.delete(node);
   }
 
-  /** Resolves when every agent considers exactly the running ones alive. */
+  /** Resolves once every agent sees the running agents, and no others, as alive. */
   async untilAllAgree(): Promise<void> {
     const names = [...this.#agents.keys()].sort().join();
     const seenBy = (agent: Agent) =>
@@ -70,7 +70,7 @@ export class HandlerCluster implements AsyncDisposable {
     await eventually(() => [...this.#agents.values()].every((agent) => seenBy(agent) === names));
   }
 
-  /** The lines of a file that scripts write to. */
+  /** Returns the lines of a file that the scripts write to. */
   lines(file = 'written'): string[] {
     try {
       return readFileSync(join(this.dir, file), 'utf8').split('\n').slice(0, -1);

@@ -29,7 +29,7 @@ function makeQueue(run: RunHandler, options: Partial<QueueOptions> = {}) {
   return { queue: new HandlerQueue({ ...defaults, ...options }, run, host), log, ending };
 }
 
-/** Runs that stay pending until the test finishes them. */
+/** Creates handler runs that stay pending until the test finishes them. */
 function openRuns() {
   const started: string[] = [];
   const ends: (() => void)[] = [];
@@ -46,7 +46,7 @@ function openRuns() {
 
 const never: RunHandler = () => new Promise(() => {});
 
-test('declared queries count only when they fail or recover, and hide no failure', async () => {
+test('declared queries are counted only when they fail or recover, and never mask a failure', async () => {
   const { queue } = makeQueue(() => Promise.reject(new Error('broken')));
   await queue.add(userEvent('deploy'));
 

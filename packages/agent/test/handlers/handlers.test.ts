@@ -151,7 +151,7 @@ describe('Serf-style scripts', () => {
     expect(one.handlers.states()).toMatchObject([{ timedOut: 1 }]);
   });
 
-  test('follow a new list starting with the next event', async () => {
+  test('use the new handler list starting with the next event', async () => {
     const one = await start((self) => ({
       eventHandlers: [`user=sleep 0.3; ${self.say('old')}`, `user=${self.say('old')}`],
     }));
@@ -233,7 +233,7 @@ describe('an entry of `handlers:`', () => {
     await eventually(() => !isRunning(pid));
   });
 
-  test('needs no shell', async () => {
+  test('can run without a shell', async () => {
     const one = await start(() => ({
       handlers: [
         { script: ['printf', '%s %s\\n', '$SERF_EVENT', '*'], on: 'user' },

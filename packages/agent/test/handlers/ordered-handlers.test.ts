@@ -12,8 +12,8 @@ interface Limits {
 }
 
 /**
- * Scripts that run until the test finishes them. `happened` gets `a(1)` when script `a` starts for
- * event 1, and `a(1).` when it finishes.
+ * Fake scripts that run until the test finishes them. `happened` records `a(1)` when script `a`
+ * starts for event 1, and `a(1).` when it finishes.
  */
 class Scripts {
   readonly happened: string[] = [];
@@ -34,7 +34,7 @@ class Scripts {
     });
   }
 
-  /** `x1` is event 1, with the name x. */
+  /** Dispatches events. `x1` means event 1 with the name x. */
   take(...events: string[]): void {
     for (const event of events) {
       void this.ordered.take(userEvent(event.slice(0, 1), { ltime: Number(event.slice(1)) }));
@@ -165,39 +165,44 @@ test('two thousand events wait behind a script that hangs, and none is lost', as
 describe.each([
   { hungMs: Infinity, order: (runs: string) => runs },
   { hungMs: 0, order: (runs: string) => [...runs].sort().join('') },
-])('whichever scripts hang, when they are skipped after $hungMs ms', ({ hungMs, order }) => {
-  test('no script runs concurrently with itself, no event is lost, and order is preserved', async () => {
-    const handlers = ['user:x=a', 'user=b', 'user:y=c', 'user:x=d'];
-    const scriptsOf: Record<string, string> = { x: 'abd', y: 'bc', z: 'b' };
-    const steps = fc.array(fc.oneof(fc.constantFrom('x', 'y', 'z'), fc.nat(5)), { maxLength: 25 });
-    await fc.assert(
-      fc.asyncProperty(steps, async (todo) => {
-        const scripts = new Scripts(handlers, { patienceMs: 0, hungMs });
-        const taken: string[] = [];
-        for (const step of todo) {
-          if (typeof step === 'string') {
-            taken.push(`${step}${taken.length + 1}`);
-            scripts.take(`${step}${taken.length}`);
-          } else {
-            // Let all time limits expire, then finish one script.
-            await sleep(2);
-            await scripts.end(scripts.running[step % Math.max(1, scripts.running.length)] ?? '');
+])(
+  'with any combination of hung scripts, which are skipped after $hungMs ms',
+  ({ hungMs, order }) => {
+    test('no script runs concurrently with itself, no event is lost, and order is preserved', async () => {
+      const handlers = ['user:x=a', 'user=b', 'user:y=c', 'user:x=d'];
+      const scriptsOf: Record<string, string> = { x: 'abd', y: 'bc', z: 'b' };
+      const steps = fc.array(fc.oneof(fc.constantFrom('x', 'y', 'z'), fc.nat(5)), {
+        maxLength: 25,
+      });
+      await fc.assert(
+        fc.asyncProperty(steps, async (todo) => {
+          const scripts = new Scripts(handlers, { patienceMs: 0, hungMs });
+          const taken: string[] = [];
+          for (const step of todo) {
+            if (typeof step === 'string') {
+              taken.push(`${step}${taken.length + 1}`);
+              scripts.take(`${step}${taken.length}`);
+            } else {
+              // Let all time limits expire, then finish one script.
+              await sleep(2);
+              await scripts.end(scripts.running[step % Math.max(1, scripts.running.length)] ?? '');
+            }
+            const letters = scripts.running.map((run) => run[0]);
+            expect(new Set(letters).size).toBe(letters.length);
           }
-          const letters = scripts.running.map((run) => run[0]);
-          expect(new Set(letters).size).toBe(letters.length);
-        }
-        while (scripts.running.length > 0) {
-          await scripts.end(...scripts.running);
-          await sleep(2);
-        }
+          while (scripts.running.length > 0) {
+            await scripts.end(...scripts.running);
+            await sleep(2);
+          }
 
-        for (const event of taken) {
-          const runs = scripts.happened.filter((run) => run.endsWith(`(${event.slice(1)})`));
-          expect(order(runs.map((run) => run[0]).join(''))).toBe(scriptsOf[event[0] ?? '']);
-        }
-        expect(scripts.waiting).toBe(0);
-      }),
-      { numRuns: 40 },
-    );
-  }, 60_000);
-});
+          for (const event of taken) {
+            const runs = scripts.happened.filter((run) => run.endsWith(`(${event.slice(1)})`));
+            expect(order(runs.map((run) => run[0]).join(''))).toBe(scriptsOf[event[0] ?? '']);
+          }
+          expect(scripts.waiting).toBe(0);
+        }),
+        { numRuns: 40 },
+      );
+    }, 60_000);
+  },
+);

@@ -7,7 +7,7 @@ import type { PluginRunner } from '../../src/plugins/plugin-runner.js';
 const ok: Outcome = { status: 'ok', reply: new Uint8Array() };
 
 function open(options: Partial<ConstructorParameters<typeof QueryQueue>[2]> = {}) {
-  /** Finishes the calls that have started. */
+  /** One function per started call, which finishes that call. */
   const started: ((outcome: Outcome) => void)[] = [];
   const answer: PluginRunner['answer'] = (_, signal) =>
     new Promise((resolve) => {

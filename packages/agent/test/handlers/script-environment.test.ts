@@ -123,7 +123,7 @@ describe("the agent's RPC address", () => {
     expect(rpcVariables(host)).toEqual([address, undefined]);
   });
 
-  test('comes with the token', () => {
+  test('is passed together with the token', () => {
     expect(rpcVariables('127.0.0.1', 'secret')).toEqual(['127.0.0.1:7373', 'secret']);
   });
 });

@@ -11,7 +11,7 @@ describe('the members of an event', () => {
       scriptInput({ type: 'member-join', members: members.map((each) => member(...each)) }),
     ).toString();
 
-  // Recorded from the real Serf (protocol/agent §16), tags in our order.
+  // Recorded from the real Serf (protocol/agent §16), with the tags reordered to match ours.
   test('are lines of four fields', () => {
     const tags = {
       role: 'web',

@@ -66,7 +66,7 @@ export class Started {
     this.handlers.take(incomingQuery(name, { respond }));
   }
 
-  /** A command that appends a word to a file, which `said` reads. */
+  /** Returns a command that appends a word to the file that `said` reads. */
   say(word: string): string {
     return `echo ${word} >>${this.#file}`;
   }
@@ -97,7 +97,7 @@ export async function start(configure: (started: Started) => Settings): Promise<
   return one;
 }
 
-/** A command that waits for a file. */
+/** Returns a command that waits for a file to exist. */
 export const until = (file: string) => `until [ -e ${file} ]; do sleep 0.1; done`;
 
 export function config({ eventHandlers = [], eventHandlerTimeoutMs, handlers = [] }: Settings) {

@@ -14,7 +14,7 @@ const { signal } = new AbortController();
 const run = (check: unknown) => checkResultOf(runCheck(checkSchema.parse(check), { signal }));
 const passed = { responseMs: expect.any(Number) };
 
-/** The origin of a server that responds to `/STATUS?LOCATION`. */
+/** Starts a server that responds to `/STATUS?LOCATION`, and resolves to its origin. */
 async function statusServer(): Promise<string> {
   const server = createServer(({ url = '' }, response) => {
     const [status, location] = url.slice(1).split('?');
@@ -43,7 +43,7 @@ test.each([
   ['301?https://a:b@other.invalid/c', undefined, 'status 301 (a redirect to other.invalid)'],
   ['301?https://other.invalid/', '3xx', undefined],
 ])(
-  'the response %s with the option status %j has the problem %s',
+  'for the response %s and the status option %j, the reported problem is %s',
   async (path, status, problem) => {
     const result = await run({ http: `${await statusServer()}/${path}`, status });
 
@@ -72,7 +72,7 @@ test('a missing text fails the check, without revealing or reading all of the bo
   });
 });
 
-test('the response time is measured, and may have a limit', async () => {
+test('the response time is measured, and can be limited', async () => {
   const server = createServer((_, response) => setTimeout(() => response.end(), 30));
   const http = `http://127.0.0.1:${await listen(server)}`;
 
@@ -82,7 +82,7 @@ test('the response time is measured, and may have a limit', async () => {
   );
 });
 
-test('a check uses the proxy, except for this machine', async () => {
+test('a check uses the proxy unless its target is this machine', async () => {
   const proxy = createServer((_, response) => response.writeHead(418).end());
   vi.stubEnv('http_proxy', `127.0.0.1:${await listen(proxy)}`);
 

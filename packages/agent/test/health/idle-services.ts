@@ -1,6 +1,6 @@
 import { NodeServices } from '../../src/health/node-services.js';
 
-/** The services of a node whose tags don't matter to the test. */
+/** Creates the services of a node whose tags don't matter to the test. */
 export function idleServices(): NodeServices {
   return new NodeServices({ setTag: async () => {}, flushTags: async () => {}, log: () => {} });
 }

@@ -13,7 +13,7 @@ afterEach(() => void vi.useRealTimers());
 
 const advance = (ms: number) => vi.advanceTimersByTimeAsync(ms);
 
-/** The real tags and services of a node, without a cluster. */
+/** Sets up a node's real tags and services, without a cluster. */
 async function openNode(operatorTags: Tags = {}) {
   const log: string[] = [];
   const announced: Tags[] = [];
@@ -160,7 +160,7 @@ test("while a service is changing, other plugins' checks run only on demand", as
 });
 
 describe('a service', () => {
-  test('is changing before empty, empty before down, and down before drained', async () => {
+  test('is reported as changing, empty, down or drained, in that order of precedence', async () => {
     const { plugin, probe } = await openNode({ drain: 'true' });
     const deploy = plugin();
     const push = plugin();
@@ -280,7 +280,7 @@ describe('a service', () => {
     expect(check).toHaveBeenCalledTimes(1);
   });
 
-  test('whose check hangs ends up down, and stays so between results', async () => {
+  test('whose check hangs is eventually down, and stays down between results', async () => {
     const { plugin, probe } = await openNode();
     const check = vi.fn(async () => true);
     plugin().watch('shop', check, { ...hourly, timeoutMs: 5_000 });

@@ -4,7 +4,8 @@ import { afterCheck, newService } from '../../src/health/service-state.js';
 const limits = { failures: 3, recoveries: 2 };
 
 /**
- * The state after each result, `+` or `-`: up or down, as a capital letter while the service flaps.
+ * Returns the state after each `+` or `-` result: up or down, in uppercase while the service is
+ * flapping.
  */
 function states(results: string, first = newService): string {
   let state = first;

@@ -21,7 +21,7 @@ afterEach(async () => {
   rmSync(dir, { recursive: true });
 });
 
-/** Starts the checks as an agent does. `changes` has the tags after each change. */
+/** Starts the checks as an agent does. `changes` records the tags after each change. */
 async function startAgent(check: ServiceCheck, everyMs = 5_000) {
   const tags = new Map<string, string>();
   const changes: string[] = [];
@@ -50,7 +50,7 @@ async function startAgent(check: ServiceCheck, everyMs = 5_000) {
   return { tracker, node, changes };
 }
 
-test('a service that needs 8 s to start is drained meanwhile, and never down', async () => {
+test('a service that takes 8 s to start is drained in the meantime, and is never down', async () => {
   const readyMs = Date.now() + 8_000;
   const { tracker, node, changes } = await startAgent(() => Date.now() >= readyMs, 3_600_000);
   expect(changes).toEqual(['drain']);

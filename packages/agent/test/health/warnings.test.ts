@@ -34,7 +34,7 @@ test('a warning enters the tag immediately, and is removed at most every ten sec
   expect(tags).toEqual(['shop', 'disk,shop', 'disk']);
 });
 
-test('a new message keeps the age of a warning', async () => {
+test('updating the message of a warning does not reset its age', async () => {
   const { warnings } = open();
 
   warnings.set('plugin', 'disk', '91 %');

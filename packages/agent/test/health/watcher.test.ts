@@ -5,7 +5,7 @@ import { type Service, Watcher } from '../../src/health/watcher.js';
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-/** When the tag was set, in seconds, and to what. */
+/** Each tag update, as the time in seconds and the new value. */
 let tags: [number, string][];
 let log: string[];
 /** The gauge value for each service. */
@@ -118,7 +118,7 @@ test('checks of one service never overlap, and checks of many are staggered', as
   expect(inHalf).toBeLessThan(0.8);
 });
 
-test('a clock that jumps by a day changes nothing', async () => {
+test('a one-day clock jump has no effect', async () => {
   const watcher = open();
   let checks = 0;
   const check = async () => {

@@ -47,8 +47,7 @@ test.each([
 });
 
 /**
- * A site that responds with the proxy credentials that it received. Only the proxies know its
- * address.
+ * Starts a site that echoes the proxy credentials it receives. Only the proxies know its address.
  */
 function site(): Promise<number> {
   return listen(
@@ -75,7 +74,10 @@ function httpProxy(server: Server): Promise<number> {
   return listen(server);
 }
 
-/** A SOCKS 5 proxy with the password `p@ss` (RFC 1928, RFC 1929). It records the destinations. */
+/**
+ * Starts a SOCKS 5 proxy with the password `p@ss` (RFC 1928, RFC 1929), which records the requested
+ * destinations.
+ */
 function socksProxy(destinations: string[] = []): Promise<number> {
   const server = createTcpServer(async (socket) => {
     const next = async (): Promise<Buffer> => (await once(socket, 'data'))[0];

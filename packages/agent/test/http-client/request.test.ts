@@ -25,7 +25,7 @@ const echoHost = async () => `127.0.0.1:${await listen(createServer(echo))}`;
 const received = async (...args: Parameters<typeof bodyOf>) => JSON.parse(await bodyOf(...args));
 
 describe('a request', () => {
-  test('has the headers of curl, in their usual spelling', async () => {
+  test('sends the same headers as curl, with their usual capitalization', async () => {
     const host = await echoHost();
 
     const { rawHeaders } = await received(`http://${host}`);
@@ -42,7 +42,7 @@ describe('a request', () => {
     ]);
   });
 
-  test('has a body with a length, and headers in UTF-8', async () => {
+  test('sends its body with a length, and its headers as UTF-8', async () => {
     const options = { method: 'POST', body: 'größe', headers: { Title: '€' } };
 
     const { headers, body } = await received(`http://${await echoHost()}`, options);
@@ -63,7 +63,7 @@ describe('a request', () => {
     expect(headers.authorization).toBe(`Basic ${btoa(decoded)}`);
   });
 
-  test('keeps the query as it was signed', async () => {
+  test('sends a signed query string unchanged', async () => {
     const target = `/a%2Fb?name=UTF-8''a&b="c"`;
 
     expect((await received(`http://${await echoHost()}${target}#x`)).url).toBe(target);
@@ -174,7 +174,7 @@ describe('a response', () => {
     expect(await bodyOf(`http://127.0.0.1:${await listen(server)}`)).toBe(compressed.toString());
   });
 
-  test('arrives completely at a slow reader', async () => {
+  test('is delivered in full to a slow reader', async () => {
     const url = await rawServer(`${ok}Content-Length: 3000000\r\n\r\n${'x'.repeat(3_000_000)}`);
     let length = 0;
 

@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeEach, onTestFinished, vi } from 'vitest';
 import { httpRequest } from '../../src/http-client/client.js';
 import type { HttpRequestOptions } from '../../src/http-client/types.js';
 
-/** Starts each test of a file without the proxy and certificate variables of this machine. */
+/** Clears this machine's proxy and certificate variables before each test in the file. */
 export function withCleanEnvironment(): void {
   beforeEach(() => {
     for (const name of Object.keys(process.env))
@@ -31,7 +31,7 @@ export async function listen(server: Server, host = '127.0.0.1', port = 0): Prom
   return (server.address() as AddressInfo).port;
 }
 
-/** The URL of a server that responds with exactly these bytes. */
+/** Starts a server that responds with exactly these bytes, and resolves to its URL. */
 export async function rawServer(response: string): Promise<string> {
   const server = createServer((socket) => socket.once('data', () => socket.end(response)));
   return `http://127.0.0.1:${await listen(server)}/`;
@@ -45,23 +45,25 @@ export async function bodyOf(url: string, options?: HttpRequestOptions): Promise
 
 interface Certificate {
   readonly key: string;
-  /** With the intermediate certificates. */
+  /** The certificate, followed by its intermediates. */
   readonly cert: string;
-  /** Holds this certificate alone. */
+  /** A file that contains only this certificate. */
   readonly file: string;
 }
 
 interface CertificateRequest {
   readonly commonName: string;
-  /** Such as `DNS:localhost,IP:127.0.0.1`. */
+  /** Subject alternative names, such as `DNS:localhost,IP:127.0.0.1`. */
   readonly names?: string;
   readonly isCa?: boolean;
-  /** Without one, the certificate is self-signed. */
+  /** If omitted, the certificate is self-signed. */
   readonly issuer?: Certificate;
   readonly days?: number;
 }
 
-/** Returns a function that issues certificates. They are deleted after the tests of the file. */
+/**
+ * Returns a function that issues certificates. They are deleted after the file's tests have run.
+ */
 export function certificateIssuer(): (request: CertificateRequest) => Certificate {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-certificates-'));
   afterAll(() => rmSync(dir, { recursive: true }));

@@ -3,7 +3,10 @@ import { Resolver } from '@tserf/core/internal';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { connectTcp } from '../../src/http-client/tcp.js';
 
-/** The connection attempts by address, in their order. Only the test completes them. */
+/**
+ * The connection attempts by address, in the order they started. They stay pending until the test
+ * completes them.
+ */
 const attempts = vi.hoisted(() => new Map<string, Socket>());
 
 vi.mock('node:net', async (original) => ({

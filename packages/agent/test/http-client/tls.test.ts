@@ -49,7 +49,7 @@ beforeEach(() => {
   install(otherRoot.file);
 });
 
-/** A server that responds with the client's SNI name. */
+/** Starts a server that responds with the client's SNI name. */
 async function serve(certificate = leaf, host = 'localhost'): Promise<string> {
   const server = createServer(certificate, ({ socket }, response) =>
     response.end(`${(socket as TLSSocket).servername}`),

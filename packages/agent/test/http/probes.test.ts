@@ -12,13 +12,13 @@ const ok = { status: 200, text: 'ok\n' };
 const alone = { status: 503, text: "no other member joined yet: see the agent's log\n" };
 const patiently = { timeout: 30_000 };
 
-/** An agent whose seeds may contain its own address. */
+/** Starts an agent whose seeds may include its own address. */
 async function seeded(seeds: (own: string) => string[]) {
   const bind = { host: '127.0.0.1', port: await freePort() };
   return serve({ bind, retryJoin: seeds(`127.0.0.1:${bind.port}`) });
 }
 
-/** A provider address that finds these addresses. */
+/** Returns a provider address that resolves to these addresses. */
 function provider(addresses: readonly string[]): string {
   const file = join(temporaryDir(), 'provider.mjs');
   writeFileSync(file, `export default { resolve: () => ${JSON.stringify(addresses)} };`);

@@ -9,7 +9,7 @@ import type { TokenSettings } from '../../src/auth/token-schema.js';
 import { closed, type HttpApp, type StartHttpApp, sendJson } from '../../src/http.js';
 import { type AgentOptions, startAgent } from '../../src/main/start-agent.js';
 
-/** Each token is its own name. */
+/** Each token's value is the same as its name. */
 export const tokens: TokenSettings[] = [
   { name: 'reader', sha256: hash('sha256', 'reader'), permissions: ['read'] },
   { name: 'ci', sha256: hash('sha256', 'ci'), permissions: ['read', 'monitor', 'event:deploy'] },

@@ -79,7 +79,7 @@ describe.concurrent('signals', () => {
     );
   });
 
-  test('an agent that is stopped during a join announces its leave to the members that it knows', async () => {
+  test('an agent that is stopped during a join tells the members it knows that it is leaving', async () => {
     await using silent = await silentListener();
     const port = await freePort();
     const rpc = await freePort();

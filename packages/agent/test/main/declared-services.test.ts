@@ -43,7 +43,7 @@ async function startWeb(more: Partial<AgentOptions>, log: string[] = []) {
   return agent;
 }
 
-/** A peer that records the `drain` tag in every join and update of `web`. */
+/** Starts a peer that records the `drain` tag in every join and update of `web`. */
 async function startBalancer() {
   const cluster = await Cluster.start({ node: 'lb', bind: '127.0.0.1:0', thread: false });
   onTestFinished(() => cluster.shutdown());

@@ -18,8 +18,8 @@ import {
 vi.setConfig({ testTimeout: 120_000, maxConcurrency: 4 });
 
 /**
- * The `local` profile gives a join one second, which a busy machine can exceed. This one gives it
- * 30.
+ * The `local` profile allows one second for a join, which a busy machine can exceed. This profile
+ * allows 30 seconds.
  */
 const patient = { profile: 'wan' };
 

@@ -5,7 +5,7 @@ import { ada, command, hour, minute, run, second, VirtualCluster } from './virtu
 const bob = new TestOperator('bob', { roles: ['maintenance.web-2@tserf', 'retire.web-2@tserf'] });
 const carol = new TestOperator('carol', { roles: ['maintenance.*@tserf', 'deploy.*@tserf'] });
 
-/** An operators file in which Bob's key expires at this time, rounded down to a second. */
+/** Returns an operators file in which Bob's key expires at this time, rounded down to a second. */
 function withBobUntil(atMs: number): string {
   const time = new Date(atMs).toISOString().replace(/\D/g, '').slice(0, 14);
   return `${ada.line}\n${bob.line.replace('namespaces', `valid-before="${time}Z",namespaces`)}`;

@@ -38,7 +38,7 @@ export class VirtualNode {
   /** The node is listed as alive but never responds, like a Serf agent. */
   isMute = false;
   status: 'alive' | 'failed' | 'left' | 'pruned' = 'failed';
-  /** Its own operators file, instead of the cluster's. */
+  /** This node's own operators file, which overrides the cluster's. */
   operators: string | undefined;
   readonly #cluster: VirtualCluster;
   #running: Running | undefined;
@@ -57,7 +57,7 @@ export class VirtualNode {
     return this.running.store.own !== undefined;
   }
 
-  /** Such as `maintenance web-2`. */
+  /** The records, formatted like `maintenance web-2`. */
   get records(): string[] {
     return this.running.store.table.inEffect(Date.now()).map(({ type, node }) => `${type} ${node}`);
   }
@@ -154,7 +154,7 @@ export class VirtualNode {
   }
 }
 
-/** Nodes in virtual time, which all run the service `shop`. */
+/** A cluster in virtual time whose nodes all run the service `shop`. */
 export class VirtualCluster {
   readonly nodes: VirtualNode[] = [];
   /** The content of the operators file. */

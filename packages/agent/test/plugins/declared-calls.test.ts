@@ -113,8 +113,7 @@ beforeAll(async () => {
   const entries = { bare: [], main: [{}], thread: [{ thread: true }] };
   for (const [node, handlers] of Object.entries(entries))
     agents.set(node, await start(node, handlers));
-  // Member events that arrive during `setup` are counted, which would disturb the tests of the
-  // counters.
+  // Member events that arrive during `setup` are counted, which would skew the counter tests.
   for (const node of ['main', 'thread'])
     await vi.waitFor(() => expect(agentOf(node).handlers()[0]?.state).toBe('idle'), soon);
   for (const node of ['main', 'thread'])

@@ -11,7 +11,7 @@ import { testStatus } from '../../src/testing/test-status.js';
 import { idleServices } from '../health/idle-services.js';
 import { eventually } from '../running.js';
 
-/** The handlers of node `web-1`, in a cluster that exists only in the test. */
+/** The handlers of node `web-1` in a simulated cluster. */
 export class FakeCluster {
   readonly dir = mkdtempSync(join(tmpdir(), 'tserf-plugins-'));
   readonly log: string[] = [];

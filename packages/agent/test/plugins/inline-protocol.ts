@@ -6,8 +6,8 @@ import type { Handlers } from '../../src/handlers/handlers.js';
 type Calls = Readonly<Record<string, Permission | { permission: Permission; signed: string }>>;
 
 /**
- * The source of a protocol whose calls accept anything, for plugin files that import nothing.
- * `signed` is an action.
+ * Returns the source code of a protocol whose calls accept anything, for plugin files that import
+ * nothing. `signed` names an action.
  */
 export function protocolSource(
   plugin: string,
@@ -24,7 +24,7 @@ export function protocolSource(
   return `{ plugin: '${plugin}', traits: [], requests: { ${group('request', calls.requests)} }, queries: { ${group('query', calls.queries)} } }`;
 }
 
-/** The client's side of a request in `protocolSource`. */
+/** Returns the client-side declaration of a request from `protocolSource`. */
 export function anyRequest(plugin: string, name: string) {
   const requests = { any: { permission: 'plugin', input: z.any(), output: z.any() } } as const;
   return { ...defineProtocol({ plugin, requests }).requests.any, name };

@@ -245,7 +245,7 @@ describe('a plugin', () => {
     expect(handlers.states()).toMatchObject([{ problem: undefined }]);
   });
 
-  test('stops before another one with new options starts, and stays when nothing changed', async () => {
+  test('stops before an instance with new options starts, and keeps running if nothing changed', async () => {
     await configure(
       'server.mjs',
       `options: { '~standard': { version: 1, vendor: 'test', validate: (value) => ({ value }) } },

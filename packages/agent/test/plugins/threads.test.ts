@@ -17,7 +17,7 @@ beforeEach(() => {
 });
 afterEach(() => cluster.end());
 
-/** Configures plugins with a thread each, by name. */
+/** Configures the named plugins, each with its own thread. */
 function configure(plugins: Readonly<Record<string, string>>, entry: object = {}): Promise<void> {
   for (const [name, functions] of Object.entries(plugins))
     writeFileSync(

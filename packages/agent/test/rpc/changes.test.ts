@@ -126,7 +126,7 @@ test('a coordinate has all its digits, or is absent', async () => {
 describe('keys', () => {
   const key = 'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s=';
 
-  test('are changed by the text that the client sent', async () => {
+  test('are changed using the exact string that the client sent', async () => {
     await using rpc = await startServer();
     await using client = await Client.connect(rpc);
 
@@ -141,7 +141,7 @@ describe('keys', () => {
     ]);
   });
 
-  test('are listed with how many nodes hold and use them, which a change does not report', async () => {
+  test('are listed with the number of nodes that hold and use each, which a key change does not report', async () => {
     const host = new FakeHost();
     host.report = keyReport({
       numNodes: 3,

@@ -200,7 +200,7 @@ describe('leave', () => {
   });
 });
 
-test('stats are sections of text, and may take some time', async () => {
+test('stats are returned as sections of strings, even if they are slow to collect', async () => {
   const host = new FakeHost();
   const sections = { agent: { name: 'alpha' }, serf: { members: '2' }, tags: {} };
   host.stats = () => Promise.resolve(sections) as never;
@@ -314,7 +314,7 @@ describe('monitor', () => {
     const lines = await collect(stream);
 
     expect(lines).toHaveLength(513);
-    // The line about this connection is one of the 512.
+    // The log line about this connection counts toward the 512.
     expect(lines[0]).toBe('2026/11/23 12:50:07 [DEBUG] test: 90');
     expect(lines[511]).toContain('[INFO] agent.ipc: Accepted client: 127.0.0.1:');
     expect(lines[512]).toBe('2026/11/23 12:50:07 [WARN] test: live\nof two lines');

@@ -22,7 +22,7 @@ import { RpcServer, type RpcServerOptions } from '../../src/rpc/rpc-server.js';
 import { logRecord } from '../../src/system/log/log-record.js';
 import { LogRing } from '../../src/system/log/log-ring.js';
 
-/** An alive member on 127.0.0.1. */
+/** Creates an alive member on 127.0.0.1. */
 export function member(name: string, changes: Partial<SerfMember> = {}): SerfMember {
   return {
     name,
@@ -45,7 +45,7 @@ export function member(name: string, changes: Partial<SerfMember> = {}): SerfMem
 export const alpha = member('alpha', { tags: { role: 'web' } });
 export const beta = member('beta', { port: 17_947, tags: { role: 'db' } });
 
-/** A query from `beta` that expires in a minute. */
+/** Creates a query from `beta` that expires in a minute. */
 export function query(
   fields: Partial<ConstructorParameters<typeof QueryEvent>[0]> = {},
 ): QueryEvent {
@@ -64,7 +64,7 @@ export function keyReport(changes: Partial<KeyReport> = {}): KeyReport {
   };
 }
 
-/** A query whose responses a test provides. */
+/** A query whose responses are supplied by the test. */
 export class FakeQuery implements Pick<Query, 'close' | typeof Symbol.asyncIterator> {
   readonly #updates = new PassThrough({ objectMode: true, highWaterMark: 1_000 });
   readonly #onClose: () => void;
@@ -99,7 +99,7 @@ export class FakeQuery implements Pick<Query, 'close' | typeof Symbol.asyncItera
   }
 }
 
-/** An agent without a network. A test sets its state and sees the calls that it received. */
+/** An agent without a network. Tests set its state and inspect the calls that it received. */
 export class FakeHost {
   readonly config = { ...defaultConfig };
   readonly access = new Access(this.config);
@@ -259,7 +259,7 @@ export class RawClient {
     return new RawClient(socket);
   }
 
-  /** Sends a handshake with number 0, as in the recorded sessions. */
+  /** Sends a handshake with sequence number 0, as in the recorded sessions. */
   async shakeHands(): Promise<this> {
     this.send(handshake);
     await this.expect(ok(0));
@@ -289,7 +289,7 @@ export class RawClient {
     if (got !== wanted) throw new Error(`expected ${wanted}\n     got ${got}`);
   }
 
-  /** Returns everything until the server disconnects, in hex. */
+  /** Returns everything received until the server disconnects, in hex. */
   untilClosed(): Promise<string> {
     return this.read(Number.POSITIVE_INFINITY);
   }
@@ -297,7 +297,7 @@ export class RawClient {
 
 const hexOf = (text: string) => Buffer.from(text).toString('hex');
 
-/** msgpack text of up to 255 bytes, in hex. */
+/** Encodes a string of up to 255 bytes as MessagePack, in hex. */
 export function text(value: string): string {
   const bytes = hexOf(value);
   const length = bytes.length / 2;
@@ -308,12 +308,12 @@ function byte(value: number): string {
   return value.toString(16).padStart(2, '0');
 }
 
-/** A request header with a number below 128. */
+/** Encodes a request header with a sequence number below 128. */
 export function request(command: string, seq: number): string {
   return `82${text('Command')}${text(command)}${text('Seq')}${byte(seq)}`;
 }
 
-/** A response header with a number below 128. */
+/** Encodes a response header with a sequence number below 128. */
 export function answer(seq: number, error: string): string {
   return `82${text('Error')}${text(error)}${text('Seq')}${byte(seq)}`;
 }

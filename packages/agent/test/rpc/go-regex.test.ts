@@ -17,7 +17,7 @@ test.each([
   expect(regex(text)).toBe(matches);
 });
 
-test("invalid patterns are refused with Go's text", async () => {
+test("invalid patterns are refused with Go's error message", async () => {
   await expect(compileWrapped('[')).rejects.toThrow(GoRegexError);
   await expect(compileWrapped('[')).rejects.toThrow(
     'error parsing regexp: missing closing ]: `[$`',

@@ -28,7 +28,7 @@ test.each([
   'cf0020000000000000',
   'cf8000000000000005',
   'cfffffffffffffffff',
-])('Seq %s comes back as it was', async (seq) => {
+])('Seq %s is echoed unchanged', async (seq) => {
   await using rpc = await startServer();
   const client = await (await rpc.connect()).shakeHands();
 
@@ -173,7 +173,7 @@ describe('unusual input that Go accepts is accepted:', () => {
   });
 });
 
-describe('a field that is missing in a header', () => {
+describe('a field that a header omits', () => {
   test('keeps its value from the previous header, even Seq and Command', async () => {
     await using rpc = await startServer({}, emptyHost());
     const client = await (await rpc.connect()).shakeHands();
@@ -195,7 +195,7 @@ describe('a field that is missing in a header', () => {
     await client.expect(ok(5), emptyMembers, ok(0), emptyMembers);
   });
 
-  test('may be all of them: a nil header is not a command', async () => {
+  test('can be every field: a nil header is not a command', async () => {
     await using rpc = await startServer();
     const client = await (await rpc.connect()).shakeHands();
 

@@ -18,7 +18,7 @@ const record = (from: string, payload: string, type: string) =>
 const done = record('', 'c0', 'done');
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Sends a query with the number `seq`. Resolves when the host has received it. */
+/** Sends a query with sequence number `seq`. Resolves when the host has received it. */
 async function ask(client: RawClient, host: FakeHost, seq = 1, body = '80'): Promise<FakeQuery> {
   host.lastQuery = undefined;
   client.send(request('query', seq), body);
@@ -274,7 +274,7 @@ describe('a response', () => {
     ]);
   });
 
-  test("is refused with Serf's text and prefix", async () => {
+  test("is refused with Serf's message and prefix", async () => {
     const { rpc, client, host } = await listening();
     await using _ = rpc;
     host.respond = () => Promise.reject(new Error('response already sent'));
@@ -304,7 +304,7 @@ describe('a response', () => {
     expect(host.asked).toEqual([]);
   });
 
-  test('is still possible for the newest of a large number of queries', async () => {
+  test('can still be sent for the newest of many pending queries', async () => {
     const { rpc, client, host } = await listening();
     await using _ = rpc;
     // Send them in two batches, because more than 512 at once would be dropped.

@@ -18,7 +18,7 @@ test.each([
   ['127.0.0.1:99999', 'listen tcp: address 99999: invalid port'],
   ['192.0.2.77:0', 'listen tcp 192.0.2.77:0: bind: cannot assign requested address'],
   ['no.such.invalid:0', 'listen tcp: lookup no.such.invalid: no such host'],
-])("%s cannot be used; the error has Go's text", async (address, message) => {
+])("%s cannot be used, and the error has Go's wording", async (address, message) => {
   await expect(listen(address)).rejects.toThrow(message);
 });
 

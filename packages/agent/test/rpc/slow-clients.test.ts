@@ -13,8 +13,8 @@ const event = (number: number) =>
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
 /**
- * A client that has started a stream and stopped reading, and a function that floods it with
- * events.
+ * Creates a client that has started a stream and stopped reading, along with a function that floods
+ * it with events.
  */
 async function stuckClient(options: Parameters<typeof startServer>[0] = {}) {
   const rpc = await startServer(options);
@@ -25,8 +25,8 @@ async function stuckClient(options: Parameters<typeof startServer>[0] = {}) {
 
   let sent = 0;
   /**
-   * Emits events up to a number, or until a line with this text is logged. Returns the number of
-   * events.
+   * Emits events until it reaches the given number, or a line with the given text is logged.
+   * Returns the number of events.
    */
   const floodUntil = async (end: number | string) => {
     const isOver = () =>
@@ -69,7 +69,7 @@ test('a client that stops reading loses the newest events, the log counts them, 
   await client.expect(ok(2));
 });
 
-/** The bytes before the event number, which has four bytes. */
+/** The bytes that precede the four-byte event number. */
 const recordStart = `${ok(1)}85${text('Coalesce')}c2${text('Event')}${text('user')}${text('LTime')}ce`;
 const recordEnd = `${text('Name')}${text('flood')}${text('Payload')}c50fa0${'00'.repeat(4_000)}`;
 const recordBytes = (recordStart.length + 8 + recordEnd.length) / 2;
@@ -90,8 +90,7 @@ test('a client that reads nothing for too long is disconnected', async () => {
   const { rpc, client, floodUntil } = await stuckClient({ stallTimeoutMs: 200 });
   await using _ = rpc;
 
-  // The timeout starts only when the socket buffers of the kernel are full, and they grow under
-  // load.
+  // The timeout starts only once the kernel's socket buffers are full, and they grow under load.
   await floodUntil('Closing');
 
   expect(rpc.lines.filter((line) => line.includes('Closing'))).toEqual([

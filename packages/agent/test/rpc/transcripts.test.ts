@@ -31,7 +31,7 @@ interface Transcript {
 const file = new URL('../vectors/rpc-transcripts.json', import.meta.url);
 const transcripts = JSON.parse(readFileSync(file, 'utf8')) as Transcript[];
 
-/** Events from the rest of the cluster, by the comment in the transcript. */
+/** Events from the rest of the cluster, keyed by their comment in the transcript. */
 const clusterEvents: Readonly<Record<string, (host: FakeHost) => void>> = {
   'another client fires event deploy / abc / coalesce': (host) =>
     host.emit(userEvent('deploy', { ltime: 2, text: 'abc', coalesce: true })),
@@ -43,7 +43,7 @@ const clusterEvents: Readonly<Record<string, (host: FakeHost) => void>> = {
     host.emit({ type: 'member-update', members: [{ ...alpha, tags: { v: '3', role: 'web' } }] }),
 };
 
-/** Behaves as the recorded node, and refuses the same requests. */
+/** Behaves like the recorded node, and refuses the same requests. */
 class TranscriptHost extends FakeHost {
   override list = [alpha, beta];
   override coordinates = {
@@ -142,7 +142,7 @@ test.each(transcripts)('§$section $title', async ({ section, steps }) => {
       if (ours.has(step.client)) break;
       client.send(step.client);
     } else await expectObject(client, step.agent ?? '');
-    // A leave ends the agent, which ends the server.
+    // A leave stops the agent, and with it the server.
     if (section === '18.19' && step.agent !== undefined) void rpc.server.stop();
   }
 });

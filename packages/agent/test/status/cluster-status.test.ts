@@ -7,7 +7,7 @@ const minuteMs = 60_000;
 const nowMs = 100 * minuteMs;
 
 interface TestNode extends Partial<KnownNode> {
-  /** `reaped` is no longer a member. */
+  /** `reaped` means that the node is no longer a member. */
   readonly status?: 'alive' | 'left' | 'failed' | 'reaped';
   readonly tags?: Tags;
   readonly awayMinutes?: number;
@@ -16,7 +16,8 @@ interface TestNode extends Partial<KnownNode> {
 }
 
 /**
- * The status of the nodes `web-1`, `web-2`, …, which run `notes` unless they have other services.
+ * Computes the status of the nodes `web-1`, `web-2`, …, which run `notes` unless other services are
+ * given.
  */
 function statusOf(nodes: readonly TestNode[], facts: Partial<StatusFacts> = {}) {
   const named = nodes.map((node, index) => ({ name: `web-${index + 1}`, ...node }));
@@ -65,14 +66,14 @@ test.each([
     false,
   ],
   ['it is down everywhere', [down, down], 'outage', false],
-  ['it is down on the node that does not reboot', [down, rebooting], 'outage', false],
+  ['it is down on the node that is not rebooting', [down, rebooting], 'outage', false],
   ['its last node reboots', [poweredOff, rebooting], 'outage', true],
   ['its only node is powered off', [poweredOff], 'outage', false],
   ['its only node has just been drained', [drained], 'outage', true],
   ['only a node without a release is left', [empty, failed], 'outage', false],
   ['its only node is starting', [starting], 'starting', true],
   ['no node has a release', [empty, { ...empty, status: 'failed' }], 'undeployed', false],
-] as const)('a service of which %s', (_, nodes, state, isInGrace) => {
+] as const)('the state of a service when %s', (_, nodes, state, isInGrace) => {
   expect(statusOf(nodes).services).toMatchObject([{ name: 'notes', state, isInGrace }]);
 });
 
@@ -101,7 +102,7 @@ test('versions are listed by how many nodes have them', () => {
   expect(services).toMatchObject([{ versions: ['1.8', '1.7'], serving: 3, total: 4 }]);
 });
 
-test('a state keeps the time at which it was first seen, so a lasting drain leaves its grace period', () => {
+test('a state keeps the time at which it was first seen, so a long drain outlasts its grace period', () => {
   const previous = statusOf([drained]);
 
   const { services } = statusOf([drained], { previous, nowMs: nowMs + 5 * minuteMs });

@@ -20,7 +20,7 @@ interface TestAgent {
   readonly own: { services: readonly LocalService[]; arePluginsRunning: boolean };
 }
 
-/** Inventories on a network that exists only in the test, with one member list for all. */
+/** Inventories on a simulated network, which all share one member list. */
 class Network {
   readonly dir = mkdtempSync(join(tmpdir(), 'tserf-inventory-'));
   readonly agents = new Map<string, TestAgent>();
@@ -139,7 +139,7 @@ test('every agent learns of a new version, and agents that agree transfer nothin
   expect(network.transferredEntries).toBe(0);
 });
 
-test('an entry that is too large for gossip arrives as fast', async () => {
+test('an entry that is too large for gossip spreads just as fast', async () => {
   const many = Array.from({ length: 500 }, (_, index) => ({ ...notes, name: `app-${index}` }));
 
   await network.change('web-2', { services: many });
@@ -156,7 +156,7 @@ test('anti-entropy repairs lost gossip', async () => {
   expect(services()).toMatchObject([{ total: 1 }]);
 });
 
-test('a node that joins later learns why and since when a reaped node is absent', async () => {
+test('a node that joins later learns why a reaped node is absent, and for how long', async () => {
   await network.stop('web-2', 'failed');
   const [missing] = network.statusOn('monitor').nodes;
   network.statuses.delete('web-2');
@@ -168,7 +168,7 @@ test('a node that joins later learns why and since when a reaped node is absent'
   expect(network.statusOn('web-3').nodes[0]).toEqual(missing);
 });
 
-test('an agent that was itself offline learns since when a node is missing', async () => {
+test('an agent that was itself offline learns how long a node has been missing', async () => {
   await network.stop('monitor', 'left');
   await network.stop('web-2', 'left');
   await network.pass(graceMs);
@@ -214,7 +214,7 @@ test('a live node refutes its removal', async () => {
   expect(services()).toMatchObject([{ serving: 2 }]);
 });
 
-test('a node whose file is corrupt says so, and replaces the entry of its last run', async () => {
+test('a node with a corrupt file logs that, and replaces the entry from its previous run', async () => {
   await network.change('web-2', { services: [{ ...notes, version: '1.6' }] });
   await network.stop('web-2', 'failed');
   const file = join(network.dir, 'web-2');

@@ -10,7 +10,7 @@ const dir = mkdtempSync(join(tmpdir(), 'control-'));
 const socketPath = join(dir, 'sock');
 afterAll(() => rmSync(dir, { recursive: true }));
 
-/** Responds, like the root script, after the client has closed its side. */
+/** Starts a server that, like the root script, responds after the client has closed its side. */
 async function serve(respond: (request: string) => string): Promise<void> {
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     let request = '';

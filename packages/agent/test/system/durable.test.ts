@@ -22,7 +22,7 @@ afterEach(() => {
   rmSync(dir, { recursive: true });
 });
 
-/** Syncing is the only reason that anything is opened. */
+/** Returns the synced paths. Files are only ever opened in order to be synced. */
 const synced = () => vi.mocked(open).mock.calls.map(([path]) => path);
 
 test('only new directories get mode 755, whatever the umask, and their names are synced', async () => {

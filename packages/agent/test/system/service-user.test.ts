@@ -37,7 +37,7 @@ describe.skipIf(process.platform === 'win32')('a user can change', () => {
     expect(writablePart(pluginIn('sticky', 0o1777), stranger)).toBeUndefined();
   });
 
-  test('what it owns, whatever the mode, and what its groups may write', () => {
+  test('anything that it owns, whatever the mode, and anything that its groups can write', () => {
     const file = pluginIn('shared', 0o775);
     const { uid, gid } = statSync(file);
 

@@ -2,7 +2,7 @@ import { Metrics } from '@tserf/core/internal';
 import { expect, test } from 'vitest';
 import { MetricLines, metricText } from '../../src/telemetry/metric-lines.js';
 
-test('each reader gets what was added since its own last reading', () => {
+test('each reader gets the changes since its own last reading', () => {
   const metrics = new Metrics({ time: 'sample', runs: 'counter', size: 'gauge' });
   const often = new MetricLines(({ name }) => name);
   const seldom = new MetricLines(() => 'x');

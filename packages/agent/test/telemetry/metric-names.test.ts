@@ -9,8 +9,8 @@ import { serfMetrics, unknownToNode } from './serf-metrics.js';
 vi.setConfig({ testTimeout: 60_000 });
 
 /**
- * Collects the metrics of agents as `name type`, without service and host name, and without those
- * of the engine.
+ * Collects the agents' metrics as `name type`, without the service and host name prefixes. Engine
+ * metrics are excluded.
  */
 async function listen() {
   const names = new Set<string>();
@@ -44,7 +44,7 @@ test("every metric of the agent has Serf's name and type", async () => {
     await client.event('deploy');
 
     await eventually(() => {
-      // Creates garbage, so that the pauses of the garbage collector are measured too.
+      // Create garbage, so that garbage collection pauses are also measured.
       Array.from({ length: 100_000 }, () => ({}));
       return wanted.every((name) => server.names.has(name));
     });

@@ -1,6 +1,6 @@
 /**
- * The metrics of protocol/agent §13.2 that the agent measures, without the service prefix. The
- * tests of core have those of the engine. `<command>` is the command of a handler.
+ * The metrics from protocol/agent §13.2 that the agent measures, without the service prefix. Core's
+ * tests cover the engine's metrics. `<command>` stands for a handler's command.
  */
 export const serfMetrics = {
   g: [

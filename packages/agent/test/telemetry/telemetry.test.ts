@@ -87,7 +87,7 @@ describe('telemetry', () => {
     }
   });
 
-  test('a lost server is logged once and reconnected', async () => {
+  test('a lost connection to a server is logged once and reestablished', async () => {
     const said: string[] = [];
     const first = await statsite();
     const telemetry = start({ statsiteAddr: first.address }, said);

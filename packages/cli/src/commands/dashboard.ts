@@ -54,7 +54,7 @@ export const command = defineAgentCommand({
     const { address: rpcAddress, replyTimeoutMs } = rpcTarget(flags, io.env);
     const { token } = await client
       .temporaryToken({ permissions: dashboardPermissions, ttlMs: flags.ttl })
-      // A client that lacks some of them delegates the permissions it has.
+      // If the client lacks some of these permissions, delegate the ones that it has.
       .catch(() => client.temporaryToken({ ttlMs: flags.ttl }));
     const fragment = `#token=${encodeURIComponent(token)}`;
     if (isSshAddress(rpcAddress)) {

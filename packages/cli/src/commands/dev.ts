@@ -3,7 +3,7 @@ import { startInProcess } from '../dev/cluster.js';
 import { findPorts } from '../dev/ports.js';
 import { DevSession } from '../dev/session.js';
 
-/** One for each of the keys 1 to 9. */
+/** Each node is controlled by one of the keys 1 to 9. */
 const MAX_NODES = 9;
 
 export const command = defineCommand({

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { defineCommand, printLine } from '@tserf/command';
 
-/** AES-256. */
+/** The key size for AES-256. */
 const KEY_BYTES = 32;
 
 export const command = defineCommand({

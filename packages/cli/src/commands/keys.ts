@@ -118,7 +118,7 @@ async function runOperation(
   // scripts parse stdout.
   for (const [node, message] of sortedEntries(report.messages))
     printLine(io.stderr, `Note: ${showValue(node)}: ${showValue(message)}`);
-  // Interactive use only, because the query takes seconds if any member runs Serf.
+  // Warn only in interactive use, because the query takes seconds if any member runs Serf.
   if (name === 'use' && io.stderr.isTTY === true) await warnOfRisks(client, context);
   // Print the list even if it is empty.
   if (name === 'list') report = { ...report, keys: report.keys ?? {} };

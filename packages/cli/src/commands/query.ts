@@ -160,6 +160,6 @@ function printResponse({ stdout }: Io, from: string, payload: Buffer): void {
   // Latin-1 round-trips every byte.
   const body = Buffer.from(lines.toString('latin1').replace(FORGED_LINE, showValue), 'latin1');
   if (stdout.isTTY === true) printLine(stdout, prefix + showText(body.toString()));
-  // A single write, so that a reader gets the whole line.
+  // Use a single write so that a reader gets the whole line.
   else stdout.write(Buffer.concat([Buffer.from(prefix), body, Buffer.of(NEWLINE)]));
 }

@@ -5,8 +5,8 @@ import { CommandError } from '@tserf/command';
 export const HOST = '127.0.0.1';
 
 /**
- * How far to shift the range when one of its ports is in use. With ten, the last digit still
- * identifies the agent.
+ * How far to shift the range when one of its ports is in use. Shifting by ten means that the last
+ * digit still identifies the agent.
  */
 const STEP = 10;
 

@@ -90,7 +90,7 @@ function title({ nodes, upSeconds }: DevState): string {
   return ` ${running} of ${nodes.length} agents running · up ${minutes}:${seconds}`;
 }
 
-/** One row for each member and for each agent that is not a member, sorted by name. */
+/** Returns one row for each member and for each agent that is not a member, sorted by name. */
 function memberRows({ nodes, members }: Cluster, paint: Paint): Cell[][] {
   const known = members.map(({ name, status, address, port, tags }) => ({
     name: showValue(name),
@@ -127,7 +127,7 @@ function colorOf(what: string, paint: Paint): (text: string) => string {
   return what.startsWith('member-') ? paint.yellow : paint.cyan;
 }
 
-/** Suggested commands to paste into another terminal. */
+/** Returns suggested commands to paste into another terminal. */
 function commandRows(nodes: readonly DevNode[], env: Io['env'], paint: Paint): Cell[][] {
   const first = nodes[0]?.spec;
   const last = nodes.at(-1)?.spec;

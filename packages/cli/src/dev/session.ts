@@ -139,7 +139,7 @@ export class DevSession {
   }
 }
 
-/** The members of an event, or its name and the start of its payload. */
+/** Describes an event: its members, or its name and the start of its payload. */
 function detailsOf(event: ClusterEvent): string {
   if (event.type !== 'user' && event.type !== 'query')
     return sortedByName(event.members)

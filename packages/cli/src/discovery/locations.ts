@@ -9,7 +9,7 @@ export interface PackageLocation {
   readonly dir: string;
 }
 
-/** The package that an import of `name` in the CLI resolves to, if it is installed. */
+/** Finds the package that an import of `name` in the CLI resolves to, if it is installed. */
 export function findDependency(cliDir: string, name: string): PackageLocation | undefined {
   return modulesDirs(cliDir)
     .map((modulesDir) => packageIn(modulesDir, name))
@@ -35,7 +35,7 @@ export function findSiblings(cliDir: string): readonly PackageLocation[] {
     .flatMap((name) => packageIn(home, name) ?? []);
 }
 
-/** Where Node.js looks for the packages that a module in `dir` imports, nearest first. */
+/** Lists the directories where Node.js looks for packages imported from `dir`, nearest first. */
 function modulesDirs(dir: string): readonly string[] {
   const parent = dirname(dir);
   return [join(dir, 'node_modules'), ...(parent === dir ? [] : modulesDirs(parent))];

@@ -5,8 +5,8 @@ import { sortedByName } from '@tserf/command';
 import { joinHostPort } from '@tserf/core/internal';
 
 /**
- * The member list, sorted by name (protocol/command-line §4.7). An empty list is `null`, like a nil
- * slice in Go.
+ * Converts the member list to JSON, sorted by name (protocol/command-line §4.7). An empty list
+ * becomes `null`, like a nil slice in Go.
  */
 export function membersJson(members: readonly MemberRecord[]): JsonValue {
   return { members: members.length === 0 ? null : sortedByName(members).map(memberJson) };
@@ -27,7 +27,7 @@ function memberJson({ name, address, port, tags, status, versions }: MemberRecor
   };
 }
 
-/** An event as a JSON value. */
+/** Converts an event to a JSON value. */
 export function eventJson(event: EventRecord): JsonValue {
   if (event.type !== 'user' && event.type !== 'query')
     return { event: event.type, members: sortedByName(event.members).map(memberJson) };

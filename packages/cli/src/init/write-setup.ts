@@ -18,7 +18,7 @@ export const serviceState = '/var/lib/tserf';
 
 export const pushPlugin = '@tserf/handlers/config-push';
 
-/** Other files add their own `files` to this entry. */
+/** Other configuration files can add their own `files` to this entry. */
 const pushYaml = `# Written by "tserf init". With this plugin, an admin can replace operators and revoked_keys by "tserf push".
 handlers:
   - use: "${pushPlugin}"

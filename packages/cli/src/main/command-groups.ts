@@ -1,8 +1,8 @@
 import { type CommandEntry, formatCommandRows } from '@tserf/command';
 
 /**
- * The headings of `tserf --help` in their order, each with the commands of this package that belong
- * there. A command of another package names its heading in its package.json.
+ * The headings of `tserf --help` in display order, each with this package's commands that belong
+ * under it. Commands from other packages declare their heading in package.json.
  */
 const ownGroups: Readonly<Record<string, readonly string[]>> = {
   'Set up and run an agent': ['agent', 'config', 'dev', 'init', 'reload'],
@@ -37,7 +37,7 @@ export function groupCommands(commands: readonly CommandEntry[]): readonly Comma
     .filter((group) => group.commands.length > 0);
 }
 
-/** The list of commands in `tserf --help`. Every group ends with an empty line. */
+/** Formats the command list for `tserf --help`. Every group ends with an empty line. */
 export function formatCommandGroups(commands: readonly CommandEntry[]): string {
   const width = Math.max(...commands.map(({ name }) => name.length));
   return groupCommands(commands)

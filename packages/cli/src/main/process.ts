@@ -78,7 +78,7 @@ function processIo(outliveOutput: () => void): Io {
       return () => process.off(signal, listener);
     },
     outliveOutput,
-    // A getter, because access to `process.stdin` opens it, and most commands never read it.
+    // Use a getter, because accessing `process.stdin` opens it, and most commands never read it.
     get onKey() {
       return process.stdin.isTTY ? readKeys : undefined;
     },

@@ -43,7 +43,7 @@ export function withRevoked(text: string, keys: readonly SshKey[]): string {
   return withoutStamps(text) + [...new Set(lines)].join('');
 }
 
-/** The keys in an operators file that have this name or fingerprint. */
+/** Returns the keys in an operators file that have this name or fingerprint. */
 export function keysOf(text: string, who: string): SshKey[] {
   return parseTrust({ operators: text })
     .signers.filter(({ principals, key }) =>

@@ -6,11 +6,11 @@ export interface Scaffold {
   readonly isTypeScript: boolean;
   /** The version of tserf. */
   readonly version: string;
-  /** The specifier of a tserf package in `devDependencies`. */
+  /** Returns the `devDependencies` specifier for a tserf package. */
   sourceOf(packageName: string): string;
 }
 
-/** The contents of a plugin package, by file name. */
+/** Generates the files of a plugin package, keyed by file name. */
 export function pluginPackage(scaffold: Scaffold): ReadonlyMap<string, string> {
   const { name, hasCommand, isTypeScript } = scaffold;
   const extension = isTypeScript ? 'ts' : 'js';

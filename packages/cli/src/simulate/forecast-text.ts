@@ -78,7 +78,7 @@ function timesOf({ p50Ms, p99Ms, allMs }: Spread): string[] {
   return [p50Ms, p99Ms, allMs].map((ms) => (ms === undefined ? '-' : showDuration(ms)));
 }
 
-/** The percentage of nodes that were never reached. */
+/** Formats the percentage of nodes that were never reached. */
 function missedBy({ missed, expected }: Spread): string {
   return `${Number(((100 * missed) / expected).toPrecision(2))} %`;
 }

@@ -90,7 +90,7 @@ describe('on a terminal, a connection failure suggests a fix', () => {
       /^\S+ is not the RPC address /,
     ],
     ['is silent', () => {}, 'the agent is not responding (no reply for 0.1 s)', /^$/],
-  ])('the other side %s', async (_, serve, reason, remedy) => {
+  ])('the remote end %s', async (_, serve, reason, remedy) => {
     const server = createServer((socket) => serve(socket.on('error', () => {})));
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const { port } = server.address() as AddressInfo;

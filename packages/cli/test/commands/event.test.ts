@@ -39,7 +39,7 @@ test('an option in place of the payload is refused, and nothing is sent', async 
   expect(stderr).toMatch(/^-rpc-auth is an option, not a payload \(put options before the name, /);
 });
 
-describe('arguments that are not UTF-8', () => {
+describe('arguments that are not valid UTF-8', () => {
   const typed = Uint8Array.of(0x61, 0xff, 0x62);
 
   test('are sent as raw bytes if the system provides them', async () => {
@@ -242,7 +242,7 @@ describe('-wait', () => {
     expect(stdout).toMatch(/Error: no member has handled 'deploy'\n$/);
   });
 
-  test('is one JSON document', async () => {
+  test('prints a single JSON document', async () => {
     const done = [{ handler: 'x', outcome: 'succeeded' }];
 
     const { code, stdout } = await sendAndWait(

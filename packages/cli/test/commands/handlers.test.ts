@@ -133,7 +133,7 @@ function cluster() {
   return agent;
 }
 
-test('-all has a line for each handler, and names the members without a list', async () => {
+test('-all prints a line for each handler, and names the members whose handlers could not be listed', async () => {
   const { code, stdout } = await run(['handlers', '-all'], { connect: cluster().connect });
 
   expect(code).toBe(0);

@@ -9,9 +9,9 @@ import { run } from '../support/terminal.js';
 interface Member {
   readonly name: string;
   status: 'alive' | 'failed' | 'left';
-  /** The primary key first. */
+  /** The primary key comes first. */
   keys: string[];
-  /** Its reply to `keyringQuery`. Serf members don't reply. */
+  /** The member's reply to `keyringQuery`. Serf members don't reply. */
   readonly file: string | undefined;
   isSilent: boolean;
 }
@@ -168,7 +168,7 @@ test('a lost reply does not stop the rotation', async () => {
   expect(code).toBe(0);
 });
 
-test('a member that joins after the installation is not cut off, and no key is left behind', async () => {
+test('a member that joins after the key was installed is not cut off, and no key is left behind', async () => {
   const members = [member('a')];
 
   const { code } = await rotate(members, [], () => {

@@ -55,7 +55,7 @@ test('control characters in names and tags are escaped without breaking the colu
   );
 });
 
-test('JSON has its fields in order, the protocol versions, and sorted tags', async () => {
+test('JSON output has its fields in order, and includes the protocol versions and sorted tags', async () => {
   const members = [
     fakeMember({ name: 'n2', status: 'left' }),
     fakeMember({ name: 'n1', tags: { role: '<a>&"q"\\z', '10': '', '9': 'ä' } }),

@@ -129,7 +129,7 @@ test('by default, all members are queried, with acks, until the timeout', async 
   ]);
 });
 
-test('-no-ack omits the total of acks', async () => {
+test('-no-ack omits the ack total', async () => {
   expect((await ask(['-no-ack', 'x'], [])).stdout).toBe(
     "Query 'x' dispatched\nTotal Responses: 0\n",
   );
@@ -142,7 +142,7 @@ describe('JSON', () => {
     );
   });
 
-  test('has empty fields without responses', async () => {
+  test('has empty fields if there are no responses', async () => {
     expect((await ask(['-format=json', 'x'], [])).stdout).toBe(
       '{\n  "Acks": null,\n  "Responses": {}\n}\n',
     );

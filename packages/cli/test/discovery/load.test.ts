@@ -53,7 +53,7 @@ beforeAll(async () => {
     `import { runProcess } from '../../src/main/process.ts'; await runProcess();`,
     program,
   );
-  // With its own copy of @tserf/command.
+  // This package has its own copy of @tserf/command.
   disk.addPackage(`${modules}/@acme/backup`, ['backup', 'members']);
   await bundle(backup, join(disk.root, modules, '@acme/backup/commands.js'));
   disk.addPackage(`${modules}/throws`, ['throws'], `throw new Error('no license');`);

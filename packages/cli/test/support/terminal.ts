@@ -1,7 +1,7 @@
 import { type CommandOutput, recordIo, type TerminalOptions } from '@tserf/command/testing';
 import { type MainOptions, main } from '../../src/main/main.js';
 
-/** Runs one command line of tserf to completion. */
+/** Runs a tserf command line to completion. */
 export async function run(
   args: readonly string[],
   options: MainOptions & TerminalOptions = {},

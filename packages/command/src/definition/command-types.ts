@@ -30,7 +30,7 @@ export interface CommandEnvironment {
  */
 export interface Command {
   readonly flags: FlagTable;
-  /** The source of its help. A group that only has subcommands has none. */
+  /** The source of the command's help. Absent for a group that only has subcommands. */
   readonly text?: CommandText;
   /** The description of a group. */
   readonly overview?: CommandText['description'];

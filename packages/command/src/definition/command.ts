@@ -90,7 +90,7 @@ function asksForHelp<T extends FlagTable>(
   }
 }
 
-/** The position of the first help flag before any `--`, or -1. */
+/** Returns the position of the first help flag before any `--`, or -1. */
 function helpFlagIndex(args: readonly string[]): number {
   const end = args.indexOf('--');
   return (end < 0 ? args : args.slice(0, end)).findIndex(isHelpFlag);

@@ -60,7 +60,7 @@ export function formatCommandRows(
     .join('');
 }
 
-/** How the help shows a flag: its form, such as `-format=FORMAT`, and its description. */
+/** Describes a flag for the help: its form, such as `-format=FORMAT`, and its description. */
 export function describeFlag(
   name: string,
   flag: FlagTable[string],

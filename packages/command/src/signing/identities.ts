@@ -176,7 +176,7 @@ class KeySearch {
   }
 }
 
-/** The identity that can sign for this key or certificate. */
+/** Finds the identity that can sign for this key or certificate. */
 function holderOf(line: string, identities: readonly Identity[]): Identity | undefined {
   const plain = plainKeyOf(line);
   return plain === undefined

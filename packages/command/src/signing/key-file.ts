@@ -59,7 +59,7 @@ export async function readPublicKey(path: string): Promise<string | undefined> {
   return /^(?:ssh|ecdsa|sk)-\S+ AAAA.*/.exec(text.trim())?.[0];
 }
 
-/** The type and the key, without the comment. */
+/** Returns the type and the key, without the comment. */
 export function withoutComment(line: string): string {
   return line.split(/\s+/, 2).join(' ');
 }

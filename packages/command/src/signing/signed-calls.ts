@@ -40,7 +40,7 @@ export type TargetResult<Output> =
 
 /** Options for {@link askTargets}. */
 export interface AskTargetsOptions {
-  /** How long to wait for replies. Default: 30,000. */
+  /** How long to wait for replies, in milliseconds. Default: 30,000. */
   readonly timeoutMs?: number | undefined;
   /**
    * Binary data for `call.bytes`, covered by the signature. Limited to about 40 kB, including the

@@ -33,7 +33,7 @@ const overrides = [
   'ControlMaster=no',
 ].map((option) => `-o${option}`);
 
-/** `sshMissing` is our own; the others come from ssh and from the server's shell. */
+/** Exit statuses. We define `sshMissing`; the others come from ssh and from the server's shell. */
 const statuses = { sshMissing: 254, sshFailed: 255, commandNotFound: 127 } as const;
 
 /**
@@ -142,7 +142,7 @@ function killOnSignal({ child }: Ssh): () => void {
   return stopWatching;
 }
 
-/** Leaves ssh's stdout paused. */
+/** Reads the relay's greeting, and leaves ssh's stdout paused. */
 function readGreeting({ child, exited }: Ssh, timeoutMs: number) {
   let timer: Timer | undefined;
   return new Promise<{ greeting: Greeting; rest: Buffer }>((resolve, reject) => {

@@ -37,7 +37,7 @@ export function openScreen(
     const { columns = DEFAULT_SIZE.columns, rows = DEFAULT_SIZE.rows } = stdout;
     const lines = render({ columns, rows });
     if (lines === undefined) return;
-    // One write, so that the screen does not flicker.
+    // Use a single write so that the screen does not flicker.
     stdout.write(
       `${HOME}${lines.map((line) => line + CLEAR_REST_OF_LINE).join('\r\n')}${CLEAR_BELOW}`,
     );

@@ -64,7 +64,7 @@ class FakeSource<T> implements RecordSource<T> {
 /** The handle returned by {@link fakeAgent}. */
 export interface FakeAgent {
   readonly connect: Connect;
-  /** The addresses that the command connected to. `calls` has its requests. */
+  /** The addresses that the command connected to. Its requests are recorded in `calls`. */
   readonly targets: readonly RpcTarget[];
   readonly calls: readonly unknown[][];
   readonly isClosed: () => boolean;

@@ -9,7 +9,9 @@ import {
 import { type Log, type LogRecord, logRecord } from '../../system/log/log-record.js';
 import { RareLog } from '../../system/log/rare-log.js';
 
-/** Any member can trigger rejections, so they are rate-limited to keep it from filling the disk. */
+/**
+ * Any member can trigger rejections, so these records are rate-limited to avoid filling the disk.
+ */
 const refusals = { limit: 20, perMs: 60_000, characters: 500 };
 
 interface Options {
@@ -34,8 +36,8 @@ export class AuditLog {
   #skipped = 0;
   readonly #withLock = createMutex();
   /**
-   * Terminates a partial line left by a full disk or a power failure. Undefined until the first
-   * write.
+   * Written before the next record to terminate any partial line left by a full disk or a power
+   * failure. Undefined until the first write.
    */
   #separator: string | undefined;
 

@@ -11,7 +11,10 @@ interface CheckedSettings extends OperatorSettings {
   readonly handlers?: readonly { readonly signed?: boolean | undefined }[] | undefined;
 }
 
-/** With `isForOtherHost`, the files belong to another machine and are not read. */
+/**
+ * Validates the operator settings. With `isForOtherHost`, the files belong to another machine and
+ * are not read.
+ */
 export async function* operatorProblems(
   settings: CheckedSettings,
   isForOtherHost: boolean,

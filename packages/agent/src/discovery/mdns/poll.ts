@@ -15,8 +15,8 @@ export interface PollOptions {
   readonly interface: string | undefined;
   readonly serviceName: string;
   /**
-   * Whether a host is not a member yet. Finding one shortens the poll so that it can be joined
-   * sooner.
+   * Whether a host is not a member yet. Finding such a host shortens the poll so that it can be
+   * joined sooner.
    */
   readonly isNew: (host: FoundHost) => boolean;
   /** Cancels the poll. */
@@ -24,7 +24,7 @@ export interface PollOptions {
 }
 
 export interface PollResult {
-  /** Deduplicated. */
+  /** The hosts that were found, without duplicates. */
   readonly found: readonly FoundHost[];
   /** One error for each IP family that could not send a query. */
   readonly failures: readonly Error[];

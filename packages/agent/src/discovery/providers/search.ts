@@ -7,12 +7,15 @@ import { HostJoiner, joinerParts } from '../host-joiner.js';
 import type { DiscoveryConfig } from '../settings.js';
 import { findHosts, someOf } from './find-hosts.js';
 
-/** Caps `reconnect_interval` for searches. It is no shorter because cloud APIs are rate-limited. */
+/**
+ * Upper bound on the search interval, which is otherwise `reconnect_interval`. It is this long
+ * because cloud APIs are rate-limited.
+ */
 const maxIntervalMs = 30_000;
 
 /**
- * Expected number of members that search in each round. A single one might be unable to reach the
- * missing members.
+ * Expected number of members that search in each round. A single searcher might be unable to reach
+ * the missing members.
  */
 const searchersPerRound = 2;
 

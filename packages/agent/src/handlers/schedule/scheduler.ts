@@ -61,7 +61,8 @@ export interface SchedulerHost {
 }
 
 /**
- * Maximum sleep time, because timers don't react to changes in the wall clock or the membership.
+ * Maximum sleep time. Timers don't react to wall-clock or membership changes, so the scheduler has
+ * to poll.
  */
 const tickMs = 1_000;
 

@@ -23,7 +23,7 @@ export function* interfaceProblems(settings: Settings): Generator<ConfigError> {
 }
 
 /**
- * Resolves the bind and advertise addresses (protocol/agent §6.1, §6.3). `notice` is told if an
+ * Resolves the bind and advertise addresses (protocol/agent §6.1, §6.3). `notice` is called if an
  * address was picked from an interface.
  *
  * @throws {ConfigError} With Serf's wording and a suggested fix.

@@ -136,7 +136,7 @@ async function fileWarnings(file: string, layer: SettingsLayer, isForOtherHost: 
   return warnings.map((text) => `${file}: ${text}`);
 }
 
-/** Finds all problems in the configuration that these layers add up to. */
+/** Finds all problems in the configuration that results from merging these layers. */
 async function findingsOf(
   given: readonly SettingsLayer[],
   options: CheckOptions,

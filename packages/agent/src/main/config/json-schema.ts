@@ -26,7 +26,7 @@ export function configJsonSchema(plugins: PluginSchemas = {}): object {
       // zod omits the default for transformed values.
       const about = z.globalRegistry.get(zodSchema);
       if (about !== undefined && 'default' in about) jsonSchema.default = about['default'];
-      // A rule between keys, which the library cannot express.
+      // Add a cross-key constraint that the library cannot express.
       if ((zodSchema as unknown) === handlerSchema) {
         const scripts = ['on', 'every', 'cron'].map((trigger) => requiring('script', trigger));
         jsonSchema.anyOf = [...scripts, requiring('use')];

@@ -10,7 +10,7 @@ import { type AgentFlags, settingsOfFlags } from './flags.js';
 import { instanceLayer } from './instance-layer.js';
 
 export const agentFormat: ConfigFormat<Settings> = {
-  // Loaded on demand, so that a start without files is faster.
+  // Loaded on demand, which speeds up startup when there are no files.
   loadDecoder: async () => (await import('./decode-settings.js')).decodeFile,
   filesNamedBy,
 };

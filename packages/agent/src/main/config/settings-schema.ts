@@ -70,7 +70,7 @@ function schemaOf(key: string): z.ZodType {
   return schema.meta(metaOf(setting)).optional();
 }
 
-/** Information that editors show. */
+/** Returns the metadata that editors display. */
 function metaOf({ type, ...setting }: Setting) {
   const { about, choices, default: value = type === 'boolean' ? false : undefined } = setting;
   return {

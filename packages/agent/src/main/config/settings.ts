@@ -103,7 +103,7 @@ const joining = {
 const events = { ...handlersSettings, ...sizeLimitSettings };
 const logging = { ...logSettings, ...telemetrySettings, ...httpSettings };
 
-/** The settings by the headings of their tables in docs/reference/configuration.md. */
+/** The settings, grouped by their table headings in docs/reference/configuration.md. */
 export const settingGroups = {
   'The node': node,
   Addresses: addresses,

@@ -16,7 +16,7 @@ const heldLimit = 4_096;
  * records are buffered until `releaseLog` so that they don't interrupt the banner.
  */
 export class Console {
-  /** The lowest level of the records that are shown. */
+  /** The lowest log level to print. */
   minimum: LogLevel = 'INFO';
   readonly #sink: TextSink;
   #held: LogRecord[] | undefined = [];

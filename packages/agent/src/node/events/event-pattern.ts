@@ -58,7 +58,7 @@ export function matchesEvent({ event, name }: EventPattern, actual: NamedEvent):
   return event === actual.type && (name === '' || name === actual.name);
 }
 
-/** Whether a stream gets an event. */
+/** Decides whether a stream receives an event. */
 export type EventFilter = (event: ClusterEvent) => boolean;
 
 /**

@@ -91,7 +91,9 @@ function isUrgent(before: SerfMember, after: SerfMember): boolean {
   return downServices(before.tags).some((service) => !stillDown.includes(service));
 }
 
-/** Whether a list of members with tags and addresses would be out of date. */
+/**
+ * Whether the member's tags or address have changed, which would make a member list out of date.
+ */
 function hasChanged(before: SerfMember, after: SerfMember): boolean {
   return (
     !isDeepStrictEqual({ ...before.tags }, { ...after.tags }) ||

@@ -212,8 +212,8 @@ export class LocalTags {
   }
 
   /**
-   * Called before the tags are written. Serf writes first, and then cannot start with the resulting
-   * file.
+   * Checks the size before the tags are written. Serf writes first, and then fails to start with
+   * the resulting file.
    */
   #checkSize(tags: Tags, pluginTags: readonly PluginTag[]): void {
     const problem = tagsProblem(visibleTags(tags, pluginTags), this.#settings.protocol);

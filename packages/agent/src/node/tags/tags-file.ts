@@ -15,8 +15,8 @@ const sizeLimitBytes = 1024 * 1024;
 const newFileMode = 0o600;
 
 /**
- * Reads a tags file, which is a JSON object of strings. Resolves to undefined if it doesn't exist
- * yet. Rejects with a TagsFileError.
+ * Reads a tags file, which is a JSON object with string values. Resolves to undefined if it doesn't
+ * exist yet. Rejects with a TagsFileError.
  */
 export async function readTagsFile(path: string): Promise<Tags | undefined> {
   const text = await textOf(path);

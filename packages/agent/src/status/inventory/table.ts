@@ -71,7 +71,7 @@ export class InventoryTable {
     }
     const reported = absence && { cause: absence.cause, sinceMs: nowMs - absence.forMs };
     if (order > 0) return this.#hasRoomFor(entry) ? this.#put(entry, reported) : 'ignored';
-    // Prefer the earliest absence time, which comes from an agent that saw the node go.
+    // Prefer the earliest absence time, which comes from an agent that saw the node disappear.
     if (row?.absence && reported && reported.sinceMs < row.absence.sinceMs)
       this.#setAbsence(row, reported);
     return 'ignored';
@@ -90,7 +90,8 @@ export class InventoryTable {
   }
 
   /**
-   * The nodes in the buckets where a peer's digest differs, bucket by bucket from `firstBucket`.
+   * Returns the nodes in the buckets where a peer's digest differs, in bucket order starting at
+   * `firstBucket`.
    */
   differing(digest: readonly number[], firstBucket: number): string[] {
     const turnOf = ({ bucket }: Row) => (bucket + bucketCount - firstBucket) % bucketCount;
@@ -105,7 +106,7 @@ export class InventoryTable {
     return this.nodes.filter(({ absence, isRemoved }) => absence !== undefined && !isRemoved);
   }
 
-  /** Notes which nodes have gone or returned, and drops old tombstones. */
+  /** Records which nodes have disappeared or returned, and drops old tombstones. */
   observe(members: readonly StatusMember[], nowMs: number): void {
     const statuses = new Map(members.map(({ name, status }) => [name, status]));
     statuses.set(this.#self, 'alive');

@@ -10,7 +10,7 @@ export type Log = (level: LogLevel, text: string) => void;
 export interface LogRecord {
   readonly level: LogLevel;
   readonly text: string;
-  /** The record as Serf writes it: `2026/11/23 12:37:56 [INFO] agent: …` (protocol/agent §12.1). */
+  /** The record in Serf's format: `2026/11/23 12:37:56 [INFO] agent: …` (protocol/agent §12.1). */
   readonly line: string;
 }
 
@@ -34,7 +34,7 @@ function truncate(text: string): string {
 
 let latest = { second: Number.NaN, text: '' };
 
-/** Local time, to the second. */
+/** Formats the local time, to the second. */
 function timestamp(when: Date): string {
   const second = Math.floor(when.getTime() / 1_000);
   if (latest.second !== second) latest = { second, text: formatted(when) };

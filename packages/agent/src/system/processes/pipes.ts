@@ -3,7 +3,7 @@ import { closeSync, constants, fstatSync, openSync } from 'node:fs';
 import { within } from '@tserf/core/internal';
 import { otherRuntime } from '../runtime.js';
 
-/** On every system except Windows. */
+/** The shell on every platform except Windows. */
 export const shell = '/bin/sh';
 
 /** Descriptors of the four ends of two pipes. The receiver must close them. */

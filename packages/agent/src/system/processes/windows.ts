@@ -59,11 +59,13 @@ export async function killTree(child: ChildProcess): Promise<void> {
   await new Promise((resolve) =>
     execFile(systemExecutable('taskkill.exe'), args, options, resolve),
   );
-  // In case taskkill has failed.
+  // Fallback in case taskkill failed.
   child.kill();
 }
 
-/** Given only a name, Windows would look in the working directory first. */
+/**
+ * Returns the full path, because Windows would search the working directory first for a bare name.
+ */
 function systemExecutable(name: string): string {
   return win32.join(process.env['SystemRoot'] ?? 'C:\\Windows', 'System32', name);
 }

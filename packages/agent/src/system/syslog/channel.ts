@@ -26,8 +26,8 @@ export interface Channel {
 }
 
 /**
- * Connects to the syslog daemon that listens at `path`. Rejects when none does, or when `logger` is
- * not installed.
+ * Connects to the syslog daemon at `path`. Rejects if no daemon is listening or `logger` is not
+ * installed.
  */
 export async function openChannel(path: string): Promise<Channel> {
   // Since macOS 12, records reach the system log only through the C library, which `logger` calls.
@@ -85,7 +85,7 @@ function posixChannel(): Channel {
   };
 }
 
-/** For example `local0.notice`. */
+/** Formats a priority, such as `local0.notice`. */
 function priorityName(priority: number): string {
   const facility = Object.keys(facilities).find((name) => facilities[name] === priority >> 3);
   return `${facility?.toLowerCase()}.${severityNames[priority % 8]}`;

@@ -115,7 +115,7 @@ async function firstChannel(
   return undefined;
 }
 
-/** As in Serf, where INFO is logged as NOTICE (protocol/agent §12.5). */
+/** Serf's severity mapping, in which INFO is logged as NOTICE (protocol/agent §12.5). */
 const severities: { readonly [level in LogLevel]: number } = {
   TRACE: 7,
   DEBUG: 6,

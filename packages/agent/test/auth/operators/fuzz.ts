@@ -80,7 +80,7 @@ function makeOperators(dir: string) {
   const operators = new Operators({
     policy: () => ({ trustDomain: 'test', signatures: 'require', files }),
     self: () => ({ name: 'web-1', tags: {} }),
-    // Otherwise a corrupted signature that passed would still be refused as a replay.
+    // Disable replay protection, which would hide a corrupted signature that passed verification.
     used: { add: async () => undefined },
     // A late write to the directory would make its deletion fail, and that error would mask a
     // finding.

@@ -55,7 +55,7 @@ class Participant {
   }
 }
 
-/** A unique name, so that other clusters on this machine do not interfere. */
+/** Generates a unique name, so that other clusters on this machine do not interfere. */
 const newCluster = (): string => `test-${randomUUID()}`;
 
 describe('discovery on the loopback interface', () => {
@@ -91,7 +91,7 @@ describe('discovery on the loopback interface', () => {
     );
   });
 
-  test('answers queries even if both IP families are disabled for its own, and logs that once', async () => {
+  test('still responds to queries if both IP families are disabled for sending them, and logs that once', async () => {
     const cluster = newCluster();
     const mute = new Participant(cluster, 1_001);
     const asking = new Participant(cluster, 1_002);

@@ -77,7 +77,7 @@ describe('the response', () => {
     expect(readFoundHosts(answered('fd00::2'), name)).toEqual([{ host: 'fd00::2', port: 21_946 }]);
   });
 
-  test('is ignored for another cluster, or without port, address or text', () => {
+  test('is ignored if it is for another cluster or lacks a port, address or TXT record', () => {
     const records = answersTo({ name, type: 'PTR' }, offered('127.0.0.1'));
     const without = (type: string) =>
       encode({ type: 'response', answers: records.filter((record) => record.type !== type) });
@@ -91,7 +91,7 @@ describe('the response', () => {
   });
 });
 
-test('arbitrary, changed or incomplete messages never cause an error', () => {
+test('arbitrary, mutated or truncated messages never cause an error', () => {
   const readAll = (bytes: Buffer): void => {
     readQuery(bytes);
     readFoundHosts(bytes, name);

@@ -19,7 +19,10 @@ afterEach(() => {
 
 const self = { host: '127.0.0.1', port: 7946 };
 
-/** The number of polls in each of ten minutes, if every poll finds these hosts. */
+/**
+ * Returns the number of polls in each minute of a ten-minute run in which every poll finds these
+ * hosts.
+ */
 async function asked(found: readonly FoundHost[]): Promise<number[]> {
   const asking = vi.mocked(poll).mockReset().mockResolvedValue({ found, failures: [] });
   const discovery = await discover({

@@ -31,7 +31,7 @@ describe('a provider in a file', () => {
     ]);
   });
 
-  test('may find machines without an address', async () => {
+  test('may return machines that have no address', async () => {
     provider('two.mjs', '[undefined, null, "", "10.0.0.1", "undefined", "undefined:7946", 5]');
 
     expect(await findAddresses('provider=./two.mjs', { dir })).toEqual(['10.0.0.1']);

@@ -20,7 +20,7 @@ test('the next agent runs a script for the occurrence that its crashed owner mis
   const at = new Date(Math.ceil(Date.now() / 1_000 + 4) * 1_000);
   const fields = [at.getUTCSeconds(), at.getUTCMinutes(), at.getUTCHours(), '* * *'];
   const script = `echo $SERF_SELF_NAME $SERF_EVENT $TSERF_SCHEDULED_AT >>${cluster.dir}/written`;
-  // The owner's run never finishes, in case the machine is so slow that it starts.
+  // Make the owner's run hang, in case the machine is so slow that the run starts at all.
   const scriptOf = (node: string) => (node === owner ? 'sleep 600' : script);
   const entry = { name: 'report', cron: fields.join(' '), single: true };
   await Promise.all(

@@ -36,9 +36,12 @@ test('a cron expression can use day names', async () => {
 test.each([
   ['skipped', '2030-03-30T12:00Z', ['2030-03-31T01:00Z', '2030-04-01T00:30Z']],
   ['repeated', '2030-10-26T12:00Z', ['2030-10-27T00:30Z', '2030-10-28T01:30Z']],
-])('a time of day that daylight saving time has %s runs once', async (_, start, times) => {
-  expect(timesAfter(await cron('30 2 * * *', 'Europe/Berlin'), start, 2)).toEqual(times);
-});
+])(
+  'a time of day that is %s because of daylight saving time runs once',
+  async (_, start, times) => {
+    expect(timesAfter(await cron('30 2 * * *', 'Europe/Berlin'), start, 2)).toEqual(times);
+  },
+);
 
 test.each([
   ['61 * * * *', 'UTC', 'cron', 'Invalid value for minute: 61 (example: '],

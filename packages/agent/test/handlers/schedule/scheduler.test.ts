@@ -20,11 +20,14 @@ interface Run {
   finished?: number;
 }
 
-/** Members with one handler that runs every minute. They rank in the order of their names. */
+/** Simulates members that share one handler, which runs every minute. They rank in name order. */
 class World {
   readonly runs: Run[] = [];
   readonly log: string[] = [];
-  /** The members that count as alive, which a crashed one does until it is declared failed. */
+  /**
+   * The members that are considered alive, including crashed ones that have not been declared
+   * failed yet.
+   */
   readonly listed = new Set<string>();
   runSeconds = 2;
   canReach = (_from: string, _to: string) => true;
@@ -37,7 +40,7 @@ class World {
     return world;
   }
 
-  /** Such as `b for 60 at 71`. */
+  /** Describes each run, such as `b for 60 at 71`. */
   get summary(): string[] {
     return this.runs.map(
       (run) => `${run.member} for ${run.scheduled} at ${Math.floor(run.started)}`,
@@ -84,7 +87,7 @@ class World {
     this.#running.delete(member);
   }
 
-  /** What a member replies to this payload. */
+  /** Sends a payload to a member and returns its reply. */
   tell(member: string, payload: unknown): unknown {
     const request = new IncomingRequest({ name: '', payload: JSON.stringify(payload) });
     return this.#running.get(member)?.respond(request);
@@ -211,7 +214,7 @@ describe('with `single`', () => {
     expect(world.summary).toEqual(['a for 3600 at 3600', expect.stringMatching('b for 3600 at')]);
   });
 
-  test('a finished run is repeated neither by a successor nor by an owner that returns', async () => {
+  test('a finished run is not repeated by a successor or by a returning owner', async () => {
     const world = await World.of('a', 'b');
     await until(63);
     world.crash('a');
@@ -302,7 +305,7 @@ describe('with `single`', () => {
         for (const { member, after, down } of outages) {
           await until(second() + after);
           world.crash(member);
-          // A failure takes ten seconds to be noticed.
+          // Failure detection takes ten seconds.
           await until(second() + Math.min(down, 10));
           if (down > 10) world.listed.delete(member);
           await until(second() + Math.max(0, down - 10));

@@ -259,7 +259,7 @@ test('errors in a plugin entry are reported with their positions', async () => {
   ]);
 });
 
-test('a schedule that cannot run is reported with its line', async () => {
+test('a schedule that can never run is reported with its line number', async () => {
   await write('timed.mjs', "export default { name: 'timed', onSchedule() {} };");
   await write('untimed.mjs', "export default { name: 'untimed', onUser() {} };");
   const entries = [

@@ -67,7 +67,7 @@ test('a byte order mark is ignored, and UTF-16 is read', async () => {
   for (const path of [json, yaml, utf16]) expect(await read([path]), path).toEqual({ bind: 'a' });
 });
 
-test('files of a directory that a setting names are not read as configuration', async () => {
+test('files in a directory are not read as configuration if a setting refers to them', async () => {
   await write('agent.yaml', `keyring_file: ${dir}/keyring.json\ntags_file: ${dir}/tags.json`);
   await write('keyring.json', '["HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8="]');
   await write('tags.json', '{"role":"web","zone":"a"}');
@@ -112,7 +112,7 @@ test('a link to a file is read; a link to a directory is an error', async () => 
 });
 
 test.each(['/nonexistent.json', ''])(
-  'the error for a missing file has its path: %j',
+  'the error for a missing file includes its path: %j',
   async (path) => {
     expect(await failure([path])).toEqual(
       new ConfigError(
@@ -169,7 +169,7 @@ test('reading stops at the size limit', async () => {
   });
 });
 
-test('a file as large as the limit is read', async () => {
+test('a file exactly at the size limit is read', async () => {
   const path = await write('a.json', '{}'.padEnd(4_194_304));
 
   expect(await read([path])).toEqual({});

@@ -32,7 +32,7 @@ const everyKey = `{
 }`;
 
 describe('a file that Serf accepts', () => {
-  test('every key of Serf has the same meaning in JSON and YAML', () => {
+  test('every Serf key has the same meaning in JSON and YAML', () => {
     const { settings } = json(everyKey);
 
     expect(Object.keys(settings ?? {})).toHaveLength(44);

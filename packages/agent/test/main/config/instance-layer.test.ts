@@ -13,7 +13,7 @@ const values: Readonly<Record<string, string>> = {
   'tags/instance/role': 'web',
 };
 
-/** The metadata service of an instance. */
+/** A fake instance metadata service. */
 const server = createServer((request, response) => {
   const value = values[request.url?.replace('/latest/meta-data/', '') ?? ''];
   if (request.method === 'PUT') response.end('token');

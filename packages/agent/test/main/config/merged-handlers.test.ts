@@ -147,7 +147,7 @@ test('an error in merged options is reported with its original file and line', a
   ]);
 });
 
-test('a new file is checked with the options and the apps of the others', async () => {
+test('a new file is checked together with the options and apps of the other files', async () => {
   const a = await entry('a.yaml', 'with: { region: eu, apps: { shop: { dir: /shop } } }');
   const problemsWith = async (app: string) => {
     const newFile = await entry('.tmp-1.b.yaml', `with: { apps: { ${app}: { dir: /new } } }`);

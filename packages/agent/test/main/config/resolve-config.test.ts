@@ -32,14 +32,14 @@ async function resolve(
   return { config, notices };
 }
 
-test('without flags and files, all values are defaults and the node has the host name', async () => {
+test('without flags or files, all values are defaults and the node is named after the host', async () => {
   expect(await resolve({})).toEqual({
     config: { ...defaultConfig, node: hostname() },
     notices: [],
   });
 });
 
-test('a protocol below 1 leaves the protocol of an earlier source', async () => {
+test('a protocol below 1 does not override the protocol from an earlier source', async () => {
   const { config } = await resolve({ protocol: -1 }, { protocol: 4 }, { protocol: -2 });
 
   expect(config.protocol).toBe(4);
@@ -74,7 +74,7 @@ test('startup reports all invalid values, each with its position', async () => {
 });
 
 describe('precedence', () => {
-  test('flags replace values of files, and later files those of earlier ones', async () => {
+  test('flags override files, and later files override earlier ones', async () => {
     const { config } = await resolve(
       { node: 'flag', 'log-level': 'err' },
       { node_name: 'one', profile: 'wan', protocol: 3 },
@@ -162,7 +162,7 @@ describe('addresses', () => {
   });
 });
 
-/** A value for each type of setting that is not the default. */
+/** A non-default value for each setting type. */
 const samples: Readonly<Record<string, unknown>> = {
   text: 'x',
   file: 'x',
@@ -191,7 +191,7 @@ test.each(withField)(
     const { field = '', type, choices, flag } = row;
     const noKeys = join(dir, 'no-keys');
     await writeFile(noKeys, '');
-    // These settings need each other, and files that exist.
+    // These settings depend on each other and must refer to existing files.
     const orders = { operators: noKeys, revoked_keys: noKeys, trust_domain: 'x', audit_log: 'x' };
     const value = choices?.at(-1) ?? samples[key] ?? samples[type];
     const [outer = '', inner] = key.split('.');

@@ -65,7 +65,7 @@ describe('a flush returns', () => {
     expect(flush(coalescer, 'join:a')).toEqual(['join:a']);
   });
 
-  test('each update once (weakness 13)', () => {
+  test('each update once, unlike Serf', () => {
     const coalescer = new MemberCoalescer(periods);
     flush(coalescer, 'join:a', 'join:b');
 
@@ -74,7 +74,7 @@ describe('a flush returns', () => {
     expect(flush(coalescer, 'failed:b')).toEqual(['failed:b']);
   });
 
-  test('a join with the newest tags for a join and an update (weakness 14)', () => {
+  test('a join with the newest tags for a join and an update, unlike Serf', () => {
     const coalescer = new MemberCoalescer(periods);
     coalescer.add({ type: 'member-join', members: [member('a', { v: '1' })] }, 0);
     coalescer.add({ type: 'member-update', members: [member('a', { v: '2' })] }, 10);

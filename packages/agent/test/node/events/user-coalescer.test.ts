@@ -4,7 +4,10 @@ import { UserCoalescer } from '../../../src/node/events/user-coalescer.js';
 
 const periods = { quietMs: 1_000, periodMs: 3_000 };
 
-/** `deploy@3:v1` is an event with name deploy, Lamport time 3 and payload v1. */
+/**
+ * Parses shorthand such as `deploy@3:v1`: an event with the name deploy, Lamport time 3 and payload
+ * v1.
+ */
 function event(text: string): UserEvent {
   const [, name = '', ltime = '', payload = ''] = /^(.*)@(\d+):(.*)$/.exec(text) ?? [];
   return new UserEvent({ name, ltime: Number(ltime), payload, coalesce: true });

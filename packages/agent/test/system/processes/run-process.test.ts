@@ -92,7 +92,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
     expect(output.endsWith('\nend\n')).toBe(true);
   });
 
-  test('a process need not read its input, however large that is', async () => {
+  test('a process does not have to read its input, however large it is', async () => {
     const input = new Uint8Array(1_000_000);
 
     expect(await run('echo done', { input })).toMatchObject({

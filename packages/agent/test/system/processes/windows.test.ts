@@ -1,4 +1,4 @@
-// The rules of cmd.exe, on any system. test/windows runs the commands.
+// Tests cmd.exe's rules on any platform. The tests in test/windows actually run the commands.
 import { join } from 'node:path';
 import { QueryEvent, UserEvent } from '@tserf/core';
 import { describe, expect, test } from 'vitest';

@@ -25,8 +25,8 @@ afterEach(async () => {
 });
 
 /**
- * A syslog daemon with a Unix datagram socket, as most have. It runs in Perl, because Node.js lacks
- * these sockets.
+ * A syslog daemon that listens on a Unix datagram socket, as most do. It is written in Perl because
+ * Node.js doesn't support such sockets.
  */
 class DatagramDaemon {
   received = '';

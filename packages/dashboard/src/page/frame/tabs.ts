@@ -15,7 +15,7 @@ export const tabs = [
   { id: 'query', title: 'Query', View: QueryView },
 ] as const;
 
-/** Undefined on the page of a node or a service. */
+/** The selected tab. Undefined on a node or service page. */
 export const currentTab = computed(() =>
   ['node', 'service'].includes(view.value)
     ? undefined

@@ -16,7 +16,7 @@ export interface NodeInstance {
 interface Look {
   readonly mark: MarkName;
   readonly word: string;
-  /** The CSS class of its text. */
+  /** The CSS class for the state's label. */
   readonly color: 'failed' | 'problem' | 'updating' | 'quiet';
 }
 

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { parameter, setParameter } from '../browser/route.js';
 
-/** Edits the parameter `q` of the URL. */
+/** A filter input that is bound to the URL's `q` parameter. */
 export function FilterField({ label, examples }: { label: string; examples: string }) {
   return (
     <input
@@ -21,7 +21,7 @@ export function FilterField({ label, examples }: { label: string; examples: stri
 /** Disables autocorrection for fields that take names. */
 export const verbatim = { autocomplete: 'off', autocapitalize: 'off', spellcheck: false } as const;
 
-/** Edits the parameter `name` of the URL. */
+/** A selector that is bound to the URL parameter given by `name`. */
 export function Choice(props: {
   label: string;
   name: string;

@@ -78,7 +78,9 @@ export function MemberTable(props: {
   );
 }
 
-/** The parameter `sort` names a column, with a minus for descending order. */
+/**
+ * Sorts the members by the column in the `sort` parameter. A leading minus means descending order.
+ */
 function sorted(members: readonly Member[], columns: readonly Column[]): readonly Member[] {
   const sort = parameter('sort');
   const column = columns.find(({ id }) => sort === id || sort === `-${id}`);

@@ -3,7 +3,7 @@ import { Remedy } from './text.js';
 
 // Items for a `<ul class="remedies">`, shared by the node and service pages.
 
-/** For a node that has failed or shut down. */
+/** Suggested commands for a node that has failed or shut down. */
 export function MissingNodeRemedies({ node }: { node: string }) {
   return (
     <>

@@ -85,7 +85,10 @@ export function Progress({ rollout }: { rollout: Rollout }) {
   );
 }
 
-/** Only covers unknown and successful migrations. Others are visible in their node's state. */
+/**
+ * Shows a note for a migration that succeeded or whose result is unknown. Other results are visible
+ * in the node's state.
+ */
 function MigrationNote({ rollout: { migration, end } }: { rollout: Rollout }) {
   if (migration?.state === 'unknown')
     return (

@@ -40,7 +40,7 @@ function FailingChecks({ service }: { service: Service }) {
   );
 }
 
-/** The causes other than a failing check. */
+/** Renders the causes other than a failing check. */
 export function OtherCauses({ service }: { service: Service }) {
   const offline = service.nodes.filter(({ state }) => state === 'offline');
   const away = (state: 'failed' | 'stopped') =>

@@ -48,7 +48,7 @@ export function Remedies({ service }: { service: Service }) {
   );
 }
 
-/** For a failing service that tserf deploys. */
+/** Suggested commands for a failing service that tserf deploys. */
 function ReleaseRemedies(props: { service: Service; resource: Resource; node: string }) {
   const { service, resource, node } = props;
   const { name, kind, spec } = resource;
@@ -77,7 +77,7 @@ function ReleaseRemedies(props: { service: Service; resource: Resource; node: st
   );
 }
 
-/** For a failing service that tserf monitors but doesn't deploy. */
+/** Suggested commands for a failing service that tserf monitors but doesn't deploy. */
 function RepairRemedies({ service, node }: { service: Service; node: string }) {
   return (
     <>

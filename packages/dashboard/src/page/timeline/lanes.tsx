@@ -75,7 +75,7 @@ export function Lanes({ lanes, period, opened, onOpen }: Props) {
   );
 }
 
-/** The newest of the most urgent entries. The list must not be empty. */
+/** Returns the newest of the most urgent entries. The list must not be empty. */
 export const mostUrgent = (all: readonly Entry[]) =>
   all.reduce((worst, entry) => (urgency(markOf(entry)) > urgency(markOf(worst)) ? entry : worst));
 

@@ -15,8 +15,8 @@ const requiredPermissions = {
 const pluginTimeoutMs = 200;
 
 /**
- * The actions that would be denied, with the reasons. This is advisory: each action is checked when
- * it is requested.
+ * Returns the actions that would be denied, with the reasons. This is advisory: each action is
+ * checked again when it is requested.
  */
 export async function refusalsOf({ host, client }: Call): Promise<State['refusals']> {
   const refused = Object.entries(requiredPermissions).filter(

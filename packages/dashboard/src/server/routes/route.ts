@@ -27,12 +27,14 @@ export interface Route<Input = unknown, Output = unknown> {
   /** May end with `{name}`. */
   readonly path: string;
   readonly summary: string;
-  /** The permissions that a client needs, in Markdown. This only documents them. */
+  /** The permissions that a client needs, in Markdown. This field is for documentation only. */
   readonly permissions: string;
   /** The body, or the parameters of a `GET`. */
   readonly input?: z.ZodType<Input>;
   readonly output?: z.ZodType<Output>;
-  /** Instead of `output`: the server-sent events that `run` sends before it resolves. */
+  /**
+   * For routes that have no `output`, the server-sent events that `run` sends before it resolves.
+   */
   readonly events?: Readonly<Record<string, z.ZodType>>;
   run(call: Call, input: Input): Promise<NoInfer<Output>>;
 }

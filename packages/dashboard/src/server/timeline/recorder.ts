@@ -70,8 +70,8 @@ export class Recorder {
   }
 
   /**
-   * Suppresses the entry for one local delivery of a message, because its sender records it
-   * already. The returned function cancels this.
+   * Suppresses the entry for one local delivery of a message, because the sender records it
+   * on its own. The returned function cancels the suppression.
    */
   skipArrival(message: OwnMessage): () => void {
     this.#expected.add(message);

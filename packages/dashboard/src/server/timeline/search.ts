@@ -1,7 +1,7 @@
 import { byCodePoint } from '@tserf/core/internal';
 import type { Entry, History, HistoryRequest } from '../../api/schemas.js';
 
-/** Also removes duplicates. */
+/** Sorts entries newest first and removes duplicates. */
 export function newestFirst(entries: readonly Entry[]): Entry[] {
   const byId = new Map(entries.map((entry) => [entry.id, entry]));
   return [...byId.values()].sort((one, other) => byCodePoint(other.id, one.id));

@@ -97,7 +97,7 @@ export async function askNode<Query extends TwoWayQuery>(
   return undefined;
 }
 
-/** The valid replies of known members. */
+/** Yields the valid replies of known members. */
 async function* replies<Query extends TwoWayQuery>(
   host: QueryHost,
   query: Query,
