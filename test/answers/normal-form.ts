@@ -48,7 +48,7 @@ function byForm(output: string, form: Form): string {
       return output
         .replace(/: unexpected EOF$/m, ': EOF')
         .replace(
-          /: (codec\.decoder|msgpack decode error|not the RPC protocol)\b.*$/m,
+          /: (codec\.decoder|msgpack decode error|invalid RPC response)\b.*$/m,
           ': (detail)',
         );
     case 'lines':

@@ -34,6 +34,6 @@ test('tserf finds a restarted Serf agent that it has already reaped', async () =
       expect(await agent.statuses()).toEqual({ ours: 'alive', theirs: 'alive' });
     }
   }, limits);
-  expect(ours.process.stdout).toMatch(/serf: found theirs again at 127\.0\.0\.1:\d+/);
+  expect(ours.process.stdout).toMatch(/serf: rediscovered theirs at 127\.0\.0\.1:\d+/);
   await rm(dir, { recursive: true, force: true });
 });

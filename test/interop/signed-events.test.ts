@@ -94,5 +94,5 @@ test('a recorded query is rejected with a different payload, and when replayed a
   expect(await replay('hi')).toContain('ada says hi');
   await web.kill();
   web = await startWeb();
-  expect(await replay('hi')).toContain('refused: the command was used before');
+  expect(await replay('hi')).toContain('refused: the command has already been used');
 });

@@ -63,7 +63,7 @@ test('a wrong key stalls the update of the agents and of the service', async () 
       return names[0];
     }, patiently);
     // After several attempts to join, the pod has had time to become ready.
-    await until(`logs ${added}`, /((No other member|Join failed).*){3}/s);
+    await until(`logs ${added}`, /((Not connected to any other member|Join failed).*){3}/s);
     const status = '{.status.updatedReplicas} new, {.status.unavailableReplicas} unavailable';
     expect(await kubectl(`get deployment/${app} -o 'jsonpath=${status}'`)).toBe(
       '1 new, 1 unavailable',

@@ -252,7 +252,7 @@ describe.each(nodes)('with %s', (node) => {
       const { code, stdout, stderr } = await tserf(...args());
 
       expect(stdout + stderr).toMatch(
-        /it needs @tserf\/agent \^99\.0\.0, but this tserf has \d+\.\d+/,
+        /it needs @tserf\/agent \^99\.0\.0, but this tserf installation provides \d+\.\d+/,
       );
       expect(code).toBe(1);
     },

@@ -146,7 +146,7 @@ test('a threaded plugin harms neither the agent nor other plugins, and handlers 
     async () =>
       expect(await states()).toMatchObject({
         blocked: { state: 'idle', succeeded: 1 },
-        endless: { ...ended('it did not stop at the timeout'), timed_out: 1 },
+        endless: { ...ended('it kept running after its timeout'), timed_out: 1 },
         hungry: { ...ended('it needed more than 256 MiB of memory'), failed: 1 },
         leaving: { ...ended('exited with code: 3'), failed: 1 },
         silent: { timed_out: 1 },

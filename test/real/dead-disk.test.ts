@@ -55,7 +55,7 @@ test.runIf(existsSync('/dev/fuse'))(
     // More files than the Node.js thread pool has threads.
     for (const name of 'abcde') await site.push('web-1', `/shop/${name}.conf`, name);
     const complaints = (said: unknown) =>
-      JSON.stringify(said).match(/disk of \S+ is not responding/g);
+      JSON.stringify(said).match(/disk containing \S+ is not responding/g);
 
     disk.signal('SIGSTOP');
 
@@ -94,7 +94,7 @@ test.runIf(existsSync('/dev/fuse'))(
 
     watcher.close();
     await site.push('web-1', '/local.conf', 'still works');
-    expect(JSON.stringify(await deploy)).toMatch(/disk of \S+ is not responding/);
+    expect(JSON.stringify(await deploy)).toMatch(/disk containing \S+ is not responding/);
 
     disk.signal('SIGCONT');
 

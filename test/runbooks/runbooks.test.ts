@@ -82,7 +82,7 @@ async function shutOutBob(cluster: Production, runbook: string): Promise<string>
   // These are newer than anything that Ada has signed.
   await attacker.forgeTakeover(bob);
   await attacker.offerForgeries(['web-1', 'web-6']);
-  expect(await cluster.run('thief', recorded)).toMatch(/refused: .*(used before|expired)/);
+  expect(await cluster.run('thief', recorded)).toMatch(/refused: .*(already been used|expired)/);
   for (const signer of [bob, certificate])
     for (const node of ['web-1', 'web-6'] as const)
       expect(await cluster.run('thief', attacker.record(signer, node))).toMatch(
@@ -135,7 +135,7 @@ test('the disk of a compromised server is useless after its runbook', {
   await attacker.forgeFile(attacker.key);
   await attacker.forgeTakeover(attacker.key);
   await attacker.offerForgeries(['web-1', 'web-6']);
-  expect(await cluster.run('web-5', recorded)).toMatch(/refused: .*(used before|expired)/);
+  expect(await cluster.run('web-5', recorded)).toMatch(/refused: .*(already been used|expired)/);
   await until(async () =>
     expect(await cluster.run('web-5', 'tserf push status || true')).toMatch(
       /web-5.*not encrypted for/,

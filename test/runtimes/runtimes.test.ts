@@ -74,7 +74,9 @@ describe.each(runtimes)('on $name', ({ name, command, flags }) => {
 
     const starting = startAgent({ handlers: [{ use: './plugin.mjs', thread: true }] });
 
-    await expect(starting).rejects.toThrow(`threads need Node.js, but this is ${name}`);
+    await expect(starting).rejects.toThrow(
+      `threads require Node.js, but the agent is running on ${name}`,
+    );
   });
 });
 

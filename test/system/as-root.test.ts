@@ -51,7 +51,7 @@ describe.skipIf(process.getuid?.() !== 0)('root runs no code that the service ca
   ])('%s refuses %s, and explains why', (command, _, settings) => {
     const { status, output } = run(...command.split(' '), configWith(settings));
 
-    expect(output).toContain(`the user tserf can change ${join(root, 'of-service')}`);
+    expect(output).toContain(`the user tserf can modify ${join(root, 'of-service')}`);
     expect(status).toBe(1);
     expect(existsSync(trace)).toBe(false);
   });
@@ -69,7 +69,7 @@ describe.skipIf(process.getuid?.() !== 0)('root runs no code that the service ca
 
     const { status, output } = run('agent', `-config-dir=${configDir}`, '-bind=127.0.0.1:0');
 
-    expect(output).toContain(`the user tserf can change ${file}`);
+    expect(output).toContain(`the user tserf can modify ${file}`);
     expect(status).toBe(1);
     expect(existsSync(trace)).toBe(false);
   });

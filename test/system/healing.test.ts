@@ -70,7 +70,7 @@ test('two members that reaped each other during a partition form one cluster aga
   for (const { relay } of [a, b]) relay.isCut = false;
 
   await all([a.agent, b.agent], alive);
-  expect(a.agent.process.stdout + b.agent.process.stdout).toMatch(/serf: found [ab] again at /);
+  expect(a.agent.process.stdout + b.agent.process.stdout).toMatch(/serf: rediscovered [ab] at /);
 });
 
 /** An agent that others can reach only through a relay. `relay.isCut` disconnects it. */

@@ -60,7 +60,7 @@ test('a node that missed a key rotation logs the cause and the remedy, which let
   expect(refused.stdout + refused.stderr).toContain('no installed key could decrypt the message');
   await back.process.printed(/\[ERR\] serf: cannot decrypt \d+ messages from/, 60_000);
   expect(back.process.stdout).toMatch(
-    /its only key sha256:[0-9a-f]{8}\)\. This node cannot decrypt any messages .*'tserf keys -install=KEY'/,
+    /only key is sha256:[0-9a-f]{8}\)\. This node cannot decrypt any messages .*'tserf keys -install=KEY'/,
   );
   const info = await call(tserf, 'info', `-rpc-addr=${back.rpc}`);
   expect(info.stdout).toMatch(/isolated = true/);

@@ -117,7 +117,7 @@ export class Access {
     if ([...this.#temporary.values()].includes(caller))
       throw new Error('a temporary token cannot create other tokens');
     if (!(ttlMs > 0 && ttlMs <= limits.ttlMs))
-      throw new Error('the lifetime of a temporary token must be more than 0s and at most 24h');
+      throw new Error('the lifetime of a temporary token must be greater than 0s and at most 24h');
     if (requested.length > limits.permissions)
       throw new Error(`a temporary token can have at most ${limits.permissions} permissions`);
     const permissions = (requested.length > 0 ? requested : caller.list).map((permission) => {

@@ -16,11 +16,11 @@ export const tokenSchema = z.strictObject({
     .string()
     .refine(
       (text) => /^[0-9a-f]{64}$/.test(text),
-      'must be the SHA-256 of the token, as "tserf token new" prints it',
+      'must be the SHA-256 hash of the token, as printed by "tserf token new"',
     )
     .describe('SHA-256 hash of the token, as 64 lowercase hexadecimal digits.'),
   permissions: permissionsSchema
-    .min(1, 'must name a permission')
+    .min(1, 'must list at least one permission')
     .describe('Permissions that the token grants, such as read, event:NAME, plugin:deploy or all.'),
 });
 

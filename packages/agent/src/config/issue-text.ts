@@ -34,7 +34,7 @@ const kinds: ReadonlyMap<string, string> = new Map([
   ['int', 'a whole number'],
   ['boolean', 'true or false'],
   ['array', 'a list'],
-  ['record', 'an object of strings'],
+  ['record', 'an object with string values'],
   ['object', 'an object'],
 ]);
 

@@ -55,7 +55,7 @@ export function readSource(
   const declared = document.directives?.yaml;
   if (declared?.explicit === true && declared.version !== '1.2') {
     throw new SourceSyntaxError(
-      `%YAML ${declared.version} is not supported: remove the line or write %YAML 1.2, in which yes, no and 010 are not converted`,
+      `%YAML ${declared.version} is not supported: remove the line or write %YAML 1.2 (note that YAML 1.2 reads yes, no and 010 differently)`,
       // The library does not record the position of directives.
       { line: text.split('\n').findIndex((line) => line.startsWith('%YAML')) + 1, column: 1 },
     );

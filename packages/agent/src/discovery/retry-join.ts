@@ -77,7 +77,10 @@ export async function joinOtherSeeds(
       if (signal.aborted || hasEnded(error)) return;
       pauseMs = Math.min(2 * pauseMs, config.retryIntervalMs);
       const retry = `retrying in ${formatGoDuration(pauseMs)}`;
-      agent.log('WARN', `agent: No other member joined yet: ${errorText(error)}, ${retry}`);
+      agent.log(
+        'WARN',
+        `agent: Not connected to any other member yet: ${errorText(error)}, ${retry}`,
+      );
     }
   }
 }

@@ -6,7 +6,7 @@ export const discoverySettings = {
     type: 'texts',
     flag: 'join=ADDR',
     about: 'Members to join at startup. The agent exits with status 1 if none responds.',
-    more: 'If there is later no member at one of these addresses, the agent resolves the name again and tries to rejoin.',
+    more: 'If one of these addresses later has no known member, the agent resolves it again and tries to rejoin.',
   },
   retry_join: {
     field: 'retryJoin',
@@ -20,7 +20,7 @@ export const discoverySettings = {
     type: 'duration',
     flag: 'retry-interval=DURATION',
     default: '30s',
-    about: 'Maximum delay between retry_join attempts, at least 1s.',
+    about: 'Maximum delay between retry_join attempts (minimum 1s).',
     more: 'Retries back off exponentially: 1, 2, 4, 8 and 16 seconds.',
   },
   retry_max_attempts: {

@@ -103,7 +103,7 @@ function* eventHandlerProblems({ event_handlers: handlers = [] }: Settings): Pro
       yield badValue(path, `${reason} (write "${meant}", with the quotes)`);
     } catch (error) {
       if (!(error instanceof EventHandlerError)) throw error;
-      yield badValue(path, `${error.message} (an event is ${eventForms})`, error);
+      yield badValue(path, `${error.message} (expected ${eventForms})`, error);
     }
   }
 }
@@ -116,7 +116,7 @@ function* sharedNames({ handlers = [] }: Settings): Problems {
     if (!once && !single) continue;
     const first = firstByName.get(own);
     if (first !== undefined) {
-      const reason = `another handler with once or single is also named '${own}' (give each a unique name)`;
+      const reason = `another handler with 'once' or 'single' is also named '${own}' (give each a unique name)`;
       yield conflict(
         ['handlers', String(index)],
         ['handlers', String(first)],
@@ -211,7 +211,10 @@ async function* pluginProblems(
     for (const key of on === undefined ? keysWithoutEffect(handler, triggers) : []) {
       // `from` and `signed` also apply to declared queries.
       if (hasDeclared && key !== 'once') continue;
-      yield invalid([key], `applies only to user events and queries, and ${plugin} handles none`);
+      yield invalid(
+        [key],
+        `applies only to user events and queries, and ${plugin} handles neither`,
+      );
     }
   } catch (error) {
     if (!(error instanceof PluginError)) throw error;
@@ -240,7 +243,7 @@ export function* signatureProblems(
   const optOut = takesSignedCommands?.unless;
   const hasOptedOut = optOut !== undefined && Object(options)[optOut] === true;
   if (hasOptedOut && hasOperators) {
-    const remedy = "remove it ('signatures: log' tolerates unsigned commands for a while)";
+    const remedy = "remove it ('signatures: log' allows unsigned commands during a migration)";
     yield {
       key: ['with', optOut],
       reason: `with this option, ${plugin} would ignore 'operators': ${remedy}`,
@@ -260,7 +263,10 @@ export function* signatureProblems(
     };
   }
   if (otherRuntime !== undefined && threads > 0)
-    yield { key: ['thread'], reason: `threads need Node.js, but this is ${otherRuntime}` };
+    yield {
+      key: ['thread'],
+      reason: `threads require Node.js, but the agent is running on ${otherRuntime}`,
+    };
   if (verifiesItself && threads > 0)
     yield { key: ['thread'], reason: `${plugin} cannot verify signed commands in a thread` };
   const unsigned = protocol.calls.filter(isUnsignedWrite).map((call) => `'${call.name}'`);

@@ -117,7 +117,9 @@ export class EventGate {
     const sender = this.#host.members().find((member) => member.name === from);
     if (sender === undefined) return `its sender '${printable(from)}' is not a known member`;
     const mismatch = mismatchOf(sender);
-    return mismatch && `its sender '${printable(from)}' is not selected (${printable(mismatch)})`;
+    return (
+      mismatch && `its sender '${printable(from)}' does not match 'from' (${printable(mismatch)})`
+    );
   }
 
   async #handleIfFirst(event: ClusterEvent, atMs: number): Promise<boolean> {

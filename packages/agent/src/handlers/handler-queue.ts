@@ -167,7 +167,9 @@ export class HandlerQueue {
   drop(reason: 'full' | 'expired'): void {
     this.#counters.dropped += 1;
     const what =
-      reason === 'full' ? 'Queue is full, dropping events' : 'Dropping expired queries waiting';
+      reason === 'full'
+        ? 'Queue is full, dropping events'
+        : 'Dropping expired queries from the queue';
     this.#rareLog.write('WARN', `agent: ${what} for ${this.#label}`);
   }
 
@@ -187,7 +189,7 @@ export class HandlerQueue {
     }
     for (const { done } of waiting) done(false);
     if (waiting.length === 0) return;
-    const text = `agent: Removed ${this.#label}, queued events dropped: ${waiting.length}`;
+    const text = `agent: Removed ${this.#label} and dropped ${waiting.length} queued event(s)`;
     this.#host.log('WARN', text);
   }
 
@@ -299,7 +301,7 @@ export class HandlerQueue {
 
   #markHung(): void {
     this.#isHung = true;
-    const text = `agent: Other handlers no longer wait for ${this.#label}, which is still running`;
+    const text = `agent: The ${this.#label} is still running; other handlers will no longer wait for it`;
     this.#host.log('WARN', text);
     for (const { done } of this.#waiting) done(false);
   }

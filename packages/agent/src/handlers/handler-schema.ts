@@ -38,9 +38,7 @@ const entry = z.strictObject({
   script: z
     .union([script, z.array(z.string()).min(1, 'must name an executable')])
     .optional()
-    .describe(
-      'A shell command, or a list of an executable and its arguments to run without a shell.',
-    ),
+    .describe('A shell command, or a list (executable, then arguments) to run without a shell.'),
   use: z
     .string()
     .min(1, 'must name a plugin')
@@ -105,7 +103,7 @@ const entry = z.strictObject({
     ),
   timeout: delay
     .optional()
-    .describe('Time limit for each run, after which the process group of a script is killed.'),
+    .describe('Time limit for each run. If a script exceeds it, its process group is killed.'),
   concurrency: z
     .int()
     .min(1)
@@ -137,10 +135,7 @@ export const handlerSchema = entry.superRefine(({ script, use, on, ...rest }, { 
   else if (script !== undefined && use !== undefined)
     problem('use', 'a handler cannot have both a script and a plugin');
   else if (script !== undefined && on === undefined && !isScheduled)
-    problem(
-      'on',
-      `is missing: it must be an event (${eventForms}), unless 'every' or 'cron' is set`,
-    );
+    problem('on', `is missing: specify an event (${eventForms}), or set 'every' or 'cron'`);
   if (rest.every !== undefined && rest.cron !== undefined)
     problem('cron', "a handler cannot have both 'every' and 'cron'");
   if (rest.timezone !== undefined && rest.cron === undefined)
@@ -150,7 +145,7 @@ export const handlerSchema = entry.superRefine(({ script, use, on, ...rest }, { 
   // A plugin without `on` has default events, which are unknown until it is loaded.
   const events = [on ?? (isScheduled && use === undefined ? 'schedule' : [])].flat();
   for (const key of keysWithoutEffect(rest, events))
-    problem(key, "applies only to user events and queries, and 'on' names none");
+    problem(key, "applies only to user events and queries, and 'on' includes neither");
   if (use === undefined && rest.with !== undefined) problem('with', 'only plugins have options');
   if (use !== undefined && rest.permissions !== undefined)
     problem('permissions', 'applies only to scripts, because a plugin runs inside the agent');

@@ -51,7 +51,7 @@ export class RunningPlugins {
       answer: async (call, declared) =>
         gate.isFromSender(query)
           ? queries.answer(call, declared)
-          : failure('REFUSED', "the handler's 'from' does not select the sender"),
+          : failure('REFUSED', "the sender does not match the handler's 'from'"),
     };
   }
 
@@ -67,7 +67,7 @@ export class RunningPlugins {
         `the plugin '${runner.name}' is inactive on that node`,
       );
     if (!entry.gate.isFromSender(request))
-      throw new RequestRefusal('REFUSED', "the handler's 'from' does not select the sender");
+      throw new RequestRefusal('REFUSED', "the sender does not match the handler's 'from'");
     return entry.queries.respond(request);
   }
 
@@ -80,7 +80,7 @@ export class RunningPlugins {
     const running = this.#runnersOf(plugin);
     if (handler === plugin && running.length > 1) {
       const problem = `several handlers on node '${printable(from)}' use the plugin '${plugin}'`;
-      return failure('NO_PLUGIN', `${problem}: name one of ${namesOf(running)}`);
+      return failure('NO_PLUGIN', `${problem}: specify one of ${namesOf(running)}`);
     }
     const configured = namesOf(this.#runners()) || 'none';
     const what = handler === plugin ? '' : ` with the plugin '${printable(plugin)}'`;

@@ -26,7 +26,9 @@ export async function scriptProblem(
   try {
     await withDiskTimeout(file, () => access(file));
   } catch (error) {
-    const where = file.startsWith('/') ? '' : ` (the agent runs in ${process.cwd()})`;
+    const where = file.startsWith('/')
+      ? ''
+      : ` (the agent's working directory is ${process.cwd()})`;
     return `${file}: ${systemErrorText(error)}${where}`;
   }
   try {
@@ -58,8 +60,8 @@ function windowsProblem(script: string | readonly string[], checksRelative: bool
   const extensions = ['', ...(process.env['PATHEXT'] ?? '').split(';')];
   if (extensions.some((extension) => existsSync(file + extension))) return undefined;
   const hint = isAbsolute
-    ? 'put a path with spaces in quotes'
-    : `the agent runs in ${process.cwd()}`;
+    ? 'quote the path if it contains spaces'
+    : `the agent's working directory is ${process.cwd()}`;
   return `${file}: no such file or directory (${hint})`;
 }
 
@@ -71,7 +73,7 @@ async function interpreterProblem(file: string): Promise<string | undefined> {
   const [line, interpreter] = /^#!\s*(\S+).*/.exec(start) ?? [];
   if (line === undefined || interpreter === undefined) return undefined;
   if (start.charAt(line.length) === '\r') {
-    return `${file}: Windows line endings, so its interpreter is not found (perl -pi -e 's/\\r$//' ${file})`;
+    return `${file}: has Windows line endings, so its interpreter cannot be found (fix with: perl -pi -e 's/\\r$//' ${file})`;
   }
   return access(interpreter, constants.X_OK).then(
     () => undefined,

@@ -144,7 +144,7 @@ function refuseCmdSyntax(event: HandlerEvent): void {
     return;
   const characters = 'one of " & | < > ^ ( ) % or a line break';
   throw new HandlerError(
-    `not run: the name contains ${characters}, which cmd.exe would interpret`,
+    `not run: the event name contains ${characters}, which cmd.exe would interpret`,
     '',
   );
 }

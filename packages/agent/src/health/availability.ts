@@ -161,7 +161,7 @@ export class Availability {
       await replaceFile(this.#path, JSON.stringify(content), 0o600);
       this.#host.problem(undefined);
     } catch (error) {
-      this.#host.problem(`cannot save the availability of services: ${reasonOf(error)}`);
+      this.#host.problem(`cannot save the availability history of services: ${reasonOf(error)}`);
     }
   }
 

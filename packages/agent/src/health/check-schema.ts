@@ -80,7 +80,7 @@ export const checkSchema = z
           .string()
           .min(1)
           .optional()
-          .describe('A shell command. The check passes if it exits with 0.'),
+          .describe('A shell command. The check passes if it exits with status 0.'),
         ca: z
           .string()
           .min(1)
@@ -97,7 +97,7 @@ export const checkSchema = z
           .optional()
           .describe('The interval between checks. Default: `5s`, or `30s` for a command.'),
         timeout: duration('5s').describe(
-          "A check that takes longer fails. A command's process group is killed, except for daemons.",
+          "Time limit for each check. On timeout, the check fails and a command's process group is killed, except for daemons.",
         ),
         failures: z
           .int()
@@ -121,7 +121,7 @@ export const checkSchema = z
           ),
       })
       .refine(({ http, tcp, command }) => [http, tcp, command].filter(Boolean).length === 1, {
-        error: "needs one of 'http', 'tcp' and 'command'",
+        error: "needs exactly one of 'http', 'tcp' or 'command'",
       })
       .refine(({ command, from }) => command === undefined || from === undefined, {
         error: "'from' needs 'http' or 'tcp': members do not run commands for each other",

@@ -5,7 +5,7 @@
 export const healthGauges = {
   service_up: {
     labels: ['service'],
-    help: '0 while a service on this node is down. It covers `uptime` checks and deployed apps.',
+    help: 'Whether a service on this node is up (1) or down (0). Covers `uptime` checks and deployed apps.',
   },
   service_availability: {
     labels: ['service', 'period'],

@@ -34,11 +34,11 @@ export function runNetworkCheck(
   return withSignal([options.signal], timeout, async (signal) => {
     const details = await run(address, check, { ...options, signal }).catch((error) => {
       options.signal.throwIfAborted();
-      throw signal.aborted ? new Error(`no answer within ${formatGoDuration(timeout)}`) : error;
+      throw signal.aborted ? new Error(`no response within ${formatGoDuration(timeout)}`) : error;
     });
     if (details.responseMs <= limitMs) return details;
     const took = formatGoDuration(Math.ceil(details.responseMs));
-    throw new Error(`took ${took}, more than ${formatGoDuration(limitMs)}`);
+    throw new Error(`took ${took}, over the limit of ${formatGoDuration(limitMs)}`);
   });
 }
 

@@ -331,7 +331,7 @@ export class NodeServices {
   async #sendDrain(names: string): Promise<void> {
     if (await this.#setDrain(names)) return this.#logDrainProblem(undefined);
     if (this.#drained !== names) return this.#drainSent;
-    const problem = `this node's tags have no room for ${drainTag}=${names}`;
+    const problem = `${drainTag}=${names} would exceed the size limit for this node's tags`;
     if (await this.#setDrain(drainAll))
       return this.#logDrainProblem(`${problem}, so all its services are drained`);
     if (this.#drained === names) this.#drained = undefined;
@@ -345,14 +345,20 @@ export class NodeServices {
     } catch (error) {
       if (error instanceof TagsSizeError) return false;
       // The tag is set locally and will still spread by gossip.
-      this.#host.log('WARN', `agent: Cannot confirm the tag ${drainTag}: ${errorText(error)}`);
+      this.#host.log(
+        'WARN',
+        `agent: Cannot confirm that the ${drainTag} tag was broadcast: ${errorText(error)}`,
+      );
     }
     return true;
   }
 
   #logDrainProblem(problem: string | undefined): void {
     if (problem !== undefined && problem !== this.#drainProblem)
-      this.#host.log('ERR', `agent: Cannot drain by name: ${problem} (shorten its other tags)`);
+      this.#host.log(
+        'ERR',
+        `agent: Cannot drain individual services: ${problem} (shorten its other tags)`,
+      );
     this.#drainProblem = problem;
   }
 }

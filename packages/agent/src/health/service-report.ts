@@ -122,7 +122,7 @@ function pendingReason(facts: ServiceFacts): string | undefined {
   if (fresh.status === 'failed') return `its check failed once: ${fresh.problem}`;
   if (countsAsDown(facts)) return 'it is recovering';
   if (facts.sinceReturnMs < propagationMs)
-    return 'load balancers may not have noticed yet that it is back';
+    return 'load balancers may not have detected its recovery yet';
   return undefined;
 }
 

@@ -39,7 +39,7 @@ export function toHttpError(error: unknown, code: HttpErrorCode = 'CONNECTION'):
   if (original.startsWith('HPE_'))
     return new HttpError('INVALID_RESPONSE', 'the response is not valid HTTP');
   if (original === 'ERR_SSL_WRONG_VERSION_NUMBER' || original === 'ERR_SSL_PACKET_LENGTH_TOO_LONG')
-    return new HttpError('TLS', 'the server does not speak TLS on this port');
+    return new HttpError('TLS', 'the server does not support TLS on this port');
   if (original.startsWith('ERR_SSL_')) {
     const reason = original.slice('ERR_SSL_'.length).toLowerCase().replaceAll('_', ' ');
     return new HttpError('TLS', `TLS failed: ${reason}`);

@@ -36,7 +36,10 @@ function parseProxy(variable: string, value: string): ProxyServer {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (scheme === undefined || url === undefined || url.hostname === '') {
     const expected = `[SCHEME://][USER:PASSWORD@]HOST[:PORT], with one of ${schemes.join(', ')}`;
-    throw new HttpError('PROXY', `the variable ${variable} is invalid: expected ${expected}`);
+    throw new HttpError(
+      'PROXY',
+      `the environment variable ${variable} is invalid: expected ${expected}`,
+    );
   }
   const port = Number(url.port || (scheme === 'https' ? 443 : 1080));
   return { scheme, host: hostOf(url), port, login: loginOf(url) };

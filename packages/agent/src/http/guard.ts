@@ -45,7 +45,7 @@ export function permissionsOf(
   const isDirect = isLocal && (headers.forwarded ?? headers['x-forwarded-for']) === undefined;
   const permissions = token ? access.permissionsOf(token) : isDirect ? access.anonymous : undefined;
   if (permissions !== undefined && permissions.list.length > 0) return permissions;
-  const problem = token ? 'the token is invalid or has expired' : 'a token is needed';
+  const problem = token ? 'the token is invalid or has expired' : 'a token is required';
   throw new HttpError(
     401,
     `${problem}: run "tserf dashboard", or send "Authorization: Bearer TOKEN"`,

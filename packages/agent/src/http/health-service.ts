@@ -34,7 +34,7 @@ export async function startHealth(agent: Agent<HttpConfig>, probes: ProbeTarget)
   logAcceptErrors(agent, server);
   const { address: host, port } = server.address() as AddressInfo;
   const address = joinHostPort(host, port);
-  agent.log('INFO', `agent: Health checks at http://${address}`);
+  agent.log('INFO', `agent: Serving health checks at http://${address}`);
   return {
     stats: () => ({ health: { address } }),
     stop() {

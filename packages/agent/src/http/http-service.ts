@@ -87,7 +87,7 @@ export async function startHttp(
       cause,
     });
   });
-  agent.log('INFO', `agent: HTTP at http://${address}`);
+  agent.log('INFO', `agent: Serving HTTP at http://${address}`);
   return {
     stats: () => ({ http: { address } }),
     async stop() {

@@ -20,7 +20,7 @@ export async function serveProbe(
   if (method !== 'GET' && method !== 'HEAD') sendText(response, 405, 'use GET');
   else if (target.leaving.aborted) sendText(response, 503, 'leaving the cluster');
   else if (path === '/healthz' || (await target.isReady())) sendText(response, 200, 'ok');
-  else sendText(response, 503, "no other member joined yet: see the agent's log");
+  else sendText(response, 503, "not connected to any other member yet: see the agent's log");
   return true;
 }
 

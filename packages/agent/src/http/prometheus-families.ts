@@ -14,14 +14,20 @@ export const families = {
   },
   health_score: {
     labels: [],
-    help: '0 is healthy. Above 0, this node is slow or its network is losing packets.',
+    help: 'Local health score. 0 is healthy; higher values mean that this node is slow or its network is losing packets.',
   },
   cluster_service_state: {
     labels: ['service', 'state'],
     help: '1 for the current cluster-wide state of a service, such as `outage`, and 0 for the other states.',
   },
-  cluster_service_serving: { labels: ['service'], help: 'Nodes that are serving a service.' },
-  cluster_service_nodes: { labels: ['service'], help: 'Nodes that should be serving a service.' },
+  cluster_service_serving: {
+    labels: ['service'],
+    help: 'Number of nodes that currently provide the service.',
+  },
+  cluster_service_nodes: {
+    labels: ['service'],
+    help: 'Number of nodes that are expected to provide the service.',
+  },
   cluster_nodes: {
     labels: ['state'],
     help: 'Nodes by state, as in `tserf status`: `alive`, `failed`, `stopped` or `maintenance`.',
@@ -44,10 +50,13 @@ export const families = {
     help: "Events dropped because the handler's queue was full.",
   },
   handler_waiting: { labels: ['handler'], help: "Events waiting in the handler's queue." },
-  handler_problem: { labels: ['handler'], help: '1 while the handler reports a problem.' },
+  handler_problem: {
+    labels: ['handler'],
+    help: 'Whether the handler is reporting a problem (1) or not (0).',
+  },
   handler_counts_total: {
     labels: ['handler', 'what'],
-    help: 'Counters that plugins define. Rollout plugins count the rollouts of this coordinator that `succeeded` or `failed`.',
+    help: 'Counters defined by plugins. Rollout plugins count the rollouts coordinated by this node as `succeeded` or `failed`.',
   },
   queue: {
     labels: ['queue'],
@@ -55,12 +64,15 @@ export const families = {
   },
   dropped_total: {
     labels: ['what'],
-    help: 'Work dropped because a queue was full or a limit was reached. It should not increase.',
+    help: 'Work dropped because a queue was full or a limit was reached. Should stay constant in a healthy cluster.',
   },
-  failed_total: { labels: ['what'], help: 'Operations that failed. It should not increase.' },
+  failed_total: {
+    labels: ['what'],
+    help: 'Operations that failed. Should stay constant in a healthy cluster.',
+  },
   refused_total: {
     labels: ['what', 'reason'],
-    help: 'Invalid or forbidden input from other members. It should not increase.',
+    help: 'Invalid or forbidden input from other members. Should stay constant in a healthy cluster.',
   },
   probes_total: {
     labels: [],
@@ -70,10 +82,13 @@ export const families = {
   round_trips_total: { labels: [], help: 'Probes that were answered directly and in time.' },
   round_trip_seconds_total: {
     labels: [],
-    help: 'Total duration of those round trips. Divide by their count for the mean response time of other members.',
+    help: 'Total duration of probes that were answered directly and in time. Divide by their count to get the mean response time of other members.',
   },
-  state_exchanges_total: { labels: [], help: 'Push/pulls that this node started.' },
-  state_exchange_seconds_total: { labels: [], help: 'Total duration of those push/pulls.' },
+  state_exchanges_total: { labels: [], help: 'Push/pull exchanges started by this node.' },
+  state_exchange_seconds_total: {
+    labels: [],
+    help: 'Total duration of push/pull exchanges started by this node.',
+  },
   sent_bytes_total: { labels: ['protocol'], help: 'Gossip bytes sent, over `udp` or `tcp`.' },
   received_bytes_total: { labels: [], help: 'Gossip bytes received over UDP.' },
 } as const;

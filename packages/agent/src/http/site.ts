@@ -51,7 +51,10 @@ export class Site {
     const { headers, method, url = '' } = request;
     const isLocal = isOnLoopback && hasLocalHost(headers);
     if (!isLocal && agent.config.tokens.length === 0 && agent.config.rpcAuth === '')
-      throw new HttpError(403, 'this agent has no tokens: use the address 127.0.0.1 or localhost');
+      throw new HttpError(
+        403,
+        'this agent has no tokens configured, so it only accepts requests for 127.0.0.1 or localhost',
+      );
     const [path = ''] = url.split('?');
     const exchange = { path, request, response };
     const isMetrics = path === '/metrics';

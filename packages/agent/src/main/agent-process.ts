@@ -40,7 +40,7 @@ const runtimeWarning = `Warning: the agent is designed for Node.js. On ${otherRu
 
 /** Default advice for when no `start_join` address responded. */
 const joinFailedRemedy =
-  'No agent could be joined: correct the address of -join, start an agent there, or use -retry-join to keep trying';
+  'No agent could be joined: check the -join address, start an agent there, or use -retry-join to keep trying';
 
 /** The kernel reparents orphans to PID 1, but Node.js can only reap its own children. */
 const pidOneWarning =

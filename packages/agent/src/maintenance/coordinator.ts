@@ -63,7 +63,7 @@ export async function submitCommand(host: MaintenanceHost, text: string): Promis
  */
 function stalenessOf(command: NodeCommand, { result, verdict }: Judgment): string | undefined {
   if (Date.now() - command.atMs > commandLifetimeMs)
-    return 'the command is over five minutes old (is the clock of this node or of the signer wrong?)';
+    return 'the command is over five minutes old (check the clocks of this node and of the signer)';
   const expiry = result === 'accepted' ? verdict.signerExpiry : undefined;
   if (expiry !== undefined && Date.now() >= expiry.atMs) return expiry.message;
   if (command.verb !== 'start') return undefined;

@@ -40,10 +40,13 @@ export function lastServingObstacle(
   if (lost.length > 0) return { status: 'refused', reason: refusalText(node, lost) };
   const changing = exposed.find(withOther('changing'));
   if (changing !== undefined)
-    return { status: 'waiting', reason: `another node of ${changing.service} is being updated` };
+    return {
+      status: 'waiting',
+      reason: `another node that runs ${changing.service} is being updated`,
+    };
   return {
     status: 'unsettled',
-    reason: `no other node of ${exposed[0]?.service} has passed its check yet`,
+    reason: `no other node that runs ${exposed[0]?.service} has passed its check yet`,
   };
 }
 

@@ -59,14 +59,16 @@ export class MaintenanceService {
   async answerRequest(request: PluginRequest): Promise<Outcome> {
     const target = await this.target();
     const declared = findCall(target.protocol, 'request', request.name);
-    if (declared === undefined) return failure('NO_PLUGIN', 'this agent has no such request');
+    if (declared === undefined)
+      return failure('NO_PLUGIN', 'this agent does not support this request');
     return target.answer({ ...request, kind: 'request', from: this.#agent.config.node }, declared);
   }
 
   #whenLoaded(use: (maintenance: Maintenance) => void): void {
     this.#load().then(
       ({ maintenance }) => use(maintenance),
-      (error) => this.#agent.log('ERR', `agent: Cannot load maintenance: ${reasonOf(error)}`),
+      (error) =>
+        this.#agent.log('ERR', `agent: Cannot load the maintenance module: ${reasonOf(error)}`),
     );
   }
 

@@ -23,7 +23,7 @@ export async function judge(
   // A future-dated command would outrank every command signed before that date.
   if (command.atMs - Date.now() > commandLifetimeMs) {
     const reason =
-      'the command is over five minutes in the future (is the clock of this node or of the signer wrong?)';
+      'the command is dated over five minutes in the future (check the clocks of this node and of the signer)';
     return { result: 'refused', reason, verdict: {} };
   }
   if (operators === undefined) return { result: 'accepted', verdict: {} };

@@ -17,7 +17,7 @@ export const identitySettings = {
     isVerbatim: true,
     about:
       'Tags of this node, visible to every member. Limited to 512 bytes in total when encoded.',
-    more: 'The flag is split at the first `=`.',
+    more: 'In the flag, the first `=` separates the name from the value.',
   },
   role: {
     type: 'text',
@@ -41,7 +41,7 @@ export const identitySettings = {
     isOwn: true,
     isVerbatim: true,
     about: 'Name of the cluster. Members of other clusters are rejected.',
-    more: "This is memberlist's label, which Serf agents cannot set, so omit it in a cluster that includes them.",
+    more: "The name is sent as memberlist's label. Serf agents cannot set a label, so omit this setting if the cluster includes any.",
   },
   protocol: {
     field: 'protocol',
@@ -107,7 +107,7 @@ export const sizeLimitSettings = {
     field: 'userEventSizeLimit',
     type: 'integer',
     default: 512,
-    about: 'Maximum size of a user event in bytes, at most 9216.',
+    about: 'Maximum size of a user event in bytes (up to 9216).',
   },
   query_size_limit: {
     field: 'querySizeLimit',
@@ -126,8 +126,7 @@ export const sizeLimitSettings = {
     type: 'integer',
     default: 1_048_576,
     isOwn: true,
-    about:
-      'Maximum size in bytes of a query response that is sent over a stream, at most 16777216.',
+    about: 'Maximum size in bytes of a query response that is sent over a stream (up to 16777216).',
   },
 } as const satisfies SettingTable;
 
@@ -156,7 +155,7 @@ export const gossipSettings = {
     type: 'duration',
     flag: 'broadcast-timeout=DURATION',
     default: '5s',
-    about: 'Time limit for broadcasting a leave or a tag change, at least 1s.',
+    about: 'Time limit for broadcasting a leave or a tag change (minimum 1s).',
   },
   reconnect_interval: {
     field: 'reconnectIntervalMs',

@@ -28,7 +28,7 @@ export function builtInTarget(protocol: Protocol, functions: Implementation): Qu
   const dispatch = dispatcher(protocol, functions);
   const hooks = {
     signal: new AbortController().signal,
-    authorize: async () => failure('REFUSED', 'the agent has no signed queries'),
+    authorize: async () => failure('REFUSED', "the agent's built-in queries cannot be signed"),
   };
   return {
     protocol: protocolShape(protocol),

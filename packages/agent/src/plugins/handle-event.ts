@@ -18,7 +18,8 @@ export async function handleEvent(
     const answer = checkedPayload(result, 'the result of onQuery');
     if (answer !== undefined) await respond(event, answer);
   } else if (event.type === 'schedule') {
-    if (!functions.onSchedule) throw new Error('it has a schedule, but no onSchedule function');
+    if (!functions.onSchedule)
+      throw new Error('the plugin has a schedule, but no onSchedule function');
     await functions.onSchedule(event, context);
   } else await functions.onMembers?.(event, context);
 }

@@ -153,7 +153,7 @@ export async function checkOptions({ name, options }: Checked, given: unknown): 
   try {
     checked = await options['~standard'].validate(given ?? {});
   } catch (cause) {
-    const message = `the plugin '${name}' cannot check its options: ${reasonOf(cause)}`;
+    const message = `the plugin '${name}' failed to validate its options: ${reasonOf(cause)}`;
     throw new PluginError([{ message, path: [] }], { cause });
   }
   if (checked.issues) throw new PluginError(optionProblems(checked.issues, options, given));

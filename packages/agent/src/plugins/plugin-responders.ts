@@ -40,7 +40,7 @@ export class PluginResponders {
   ): Promise<Payload> {
     const responder = this.#byName.get(name);
     if (responder === undefined)
-      throw new RequestRefusal('NO_RESPONDER', 'the member has no responder for it');
+      throw new RequestRefusal('NO_RESPONDER', 'the member has no responder for this request');
     return withSignal([limit], deadline - Date.now(), async (signal) => {
       const request = new IncomingRequest({ name, from, payload, deadline, signal });
       return jsonPayload(await responder(request, limit), 'the response');

@@ -248,7 +248,7 @@ export class PluginRunner {
     await this.ready();
     signal.throwIfAborted();
     const ending = this.#ending.signal;
-    if (ending.aborted) throw new Error('it was stopped before it could handle the event');
+    if (ending.aborted) throw new Error('the plugin was stopped before it could handle the event');
     return withSignal([signal, ending], Number.POSITIVE_INFINITY, async (limited) => {
       const context = eventContext(this.#context, { eventId: eventIdOf(event), signal: limited });
       const startMs = performance.now();
@@ -308,7 +308,7 @@ export class PluginRunner {
     const ending = this.#ending.signal;
     if (!ending.aborted) await this.ready();
     if (isExpired(request))
-      throw new RequestRefusal('REFUSED', `it expired while ${this.#label} was starting`);
+      throw new RequestRefusal('REFUSED', `the request expired while ${this.#label} was starting`);
     const run = withSignal(signal ? [signal, ending] : [ending], Infinity, (limit) =>
       this.#peers.responders.respond(request, limit),
     );
@@ -324,7 +324,7 @@ export class PluginRunner {
     this.#peers.reset();
     void this.#removeTags();
     void this.services.clear();
-    this.#setupError = `its thread exited: ${reason} (the next event starts another one)`;
+    this.#setupError = `its thread exited: ${reason} (the next event will start a new one)`;
     this.#host.log('ERR', `agent: The thread of ${this.#label} exited: ${reason}`);
   }
 
@@ -366,7 +366,7 @@ export class PluginRunner {
     if (blockedMs <= blockedLimitMs) return;
     this.#context.count('blocked');
     const time = formatGoDuration(Math.round(blockedMs));
-    const remedy = 'thread: true would prevent that';
+    const remedy = "set 'thread: true' to prevent this";
     this.#host.log('WARN', `agent: The ${this.#label} blocked the agent for ${time} (${remedy})`);
   }
 

@@ -77,7 +77,7 @@ export function definitionProblem(definition: HandlerDefinition): string | undef
   if (misspelled !== undefined) return misspelled;
   const starts = ['setup', ...eventFunctions] as const;
   if (starts.every((key) => typeof definition[key] !== 'function'))
-    return `it has none of the functions ${starts.join(', ')}`;
+    return `it must define at least one of the functions ${starts.join(', ')}`;
   if (typeof name !== 'string' || name === '') return "'name' is missing";
   if (options !== undefined && typeof options?.['~standard']?.validate !== 'function')
     return "'options' must be a schema, such as z.strictObject({ … })";
@@ -101,19 +101,20 @@ export function definitionProblem(definition: HandlerDefinition): string | undef
 function protocolProblem(definition: HandlerDefinition): string | undefined {
   const { name, protocol, setup } = definition;
   if ('requests' in definition || 'queries' in definition)
-    return "'requests' and 'queries' belong in what setup returns";
+    return "'requests' and 'queries' belong in the object that setup returns";
   if (protocol === undefined) return undefined;
   if (!Array.isArray(protocol?.traits)) return "'protocol' must be the result of defineProtocol";
   if (protocol.plugin !== name)
     return `its protocol is for the plugin '${protocol.plugin}', but its name is '${name}'`;
   if (name === agentPlugin || name === maintenancePlugin)
     return `the name '${name}' is reserved for the agent`;
-  return setup ? undefined : 'it has a protocol, but no setup that returns its functions';
+  return setup ? undefined : 'it has a protocol, but no setup function to implement it';
 }
 
 /** Checks what `setup` returned, as `definitionProblem` does. */
 export function setupProblem(returned: object, shape: PluginShape): string | undefined {
-  if (typeof returned === 'function') return 'setup returned a function (return { stop() { … } })';
+  if (typeof returned === 'function')
+    return 'setup returned a function (return an object instead, such as { stop() { … } })';
   return (
     misspelledKey(returned, [...functionNames, 'requests', 'queries']) ?? unhandledProblem(shape)
   );
@@ -130,7 +131,7 @@ function misspelledKey(given: object, known: readonly string[]): string | undefi
 function unhandledProblem(shape: PluginShape): string | undefined {
   const event = shape.on?.find((each) => missingFunction(shape, each) !== undefined);
   if (event === undefined) return undefined;
-  return `'on' has '${event}', but there is no ${missingFunction(shape, event)} function`;
+  return `'on' includes '${event}', but there is no ${missingFunction(shape, event)} function`;
 }
 
 /** Returns the events that a plugin handles unless the configuration overrides them. */

@@ -104,7 +104,7 @@ export function run({ id, members, work }: Task): Promise<Result> {
     }
     if (work.type === 'request') return responders.respond(work.request, signal);
     const authorize = async (resource: string) =>
-      (await agent.authorize(id, resource)) ?? failure('REFUSED', 'the call has finished');
+      (await agent.authorize(id, resource)) ?? failure('REFUSED', 'the call has already finished');
     return dispatch(work.call, { signal, authorize });
   }).finally(() => calls.delete(id));
 }

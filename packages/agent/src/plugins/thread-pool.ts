@@ -118,7 +118,7 @@ export class PluginThreads {
     let grace: Timer | undefined;
     const abort = () => {
       for (const thread of this.#threads) void thread.abort.asEvent(id);
-      grace = after(abortLimitMs, () => this.#end('it did not stop at the timeout'));
+      grace = after(abortLimitMs, () => this.#end('it kept running after its timeout'));
     };
     signal?.addEventListener('abort', abort);
     try {

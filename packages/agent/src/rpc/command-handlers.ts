@@ -269,7 +269,9 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
 );
 
 async function refuseReload(): Promise<ReloadReport> {
-  throw new Error('this agent is embedded in an application, and has no files to reload');
+  throw new Error(
+    'this agent is embedded in an application and has no configuration files to reload',
+  );
 }
 
 function readPluginRequest(message: Fields): PluginRequest {

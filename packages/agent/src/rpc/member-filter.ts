@@ -23,10 +23,10 @@ export async function filterMembers(
 ): Promise<readonly SerfMember[]> {
   const patterns = [...Object.values(tags), status, name];
   if (patterns.reduce((sum, pattern) => sum + pattern.length, 0) > patternLimit) {
-    throw new GoRegexError(`patterns of more than ${patternLimit} characters`);
+    throw new GoRegexError(`the patterns are longer than ${patternLimit} characters in total`);
   }
   if (Object.keys(tags).length > tagLimit) {
-    throw new GoRegexError(`patterns for more than ${tagLimit} tags`);
+    throw new GoRegexError(`cannot filter on more than ${tagLimit} tags`);
   }
   const tests: ((member: SerfMember) => boolean)[] = [];
   for (const [tag, pattern] of Object.entries(tags)) {

@@ -163,7 +163,7 @@ export class RpcConnection {
     // Data in either direction restarts this timer.
     socket.setTimeout(stallTimeoutMs).on('timeout', () => {
       if (socket.writableLength > 0)
-        this.disconnect(`it read nothing for ${stallTimeoutMs / 1_000} s`);
+        this.disconnect(`the client has not read any data for ${stallTimeoutMs / 1_000} s`);
     });
     // The listener provides paused sockets.
     socket.resume();

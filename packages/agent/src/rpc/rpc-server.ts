@@ -140,7 +140,7 @@ export class RpcServer {
       this.#tokenFile = new OwnerTokenFile(this.#listener.address, access);
       this.#logOwnerAccess(`Wrote a token for this user to ${this.#tokenFile.path}`);
     } catch (error) {
-      const remedy = 'listen on 127.0.0.1, or add one from "tserf token new"';
+      const remedy = 'listen on 127.0.0.1, or create one with "tserf token new"';
       log('WARN', `agent.ipc: Cannot write a token for this user: ${errorText(error)} (${remedy})`);
     }
   }
@@ -174,7 +174,10 @@ export class RpcServer {
     const rareLog = new RareLog(this.#host.log);
     server.on('error', ({ message }) => rareLog.write('ERR', `${failed}: ${message}`));
     server.on('drop', () =>
-      rareLog.write('WARN', `${failed}: the limit of ${server.maxConnections} clients is reached`),
+      rareLog.write(
+        'WARN',
+        `${failed}: the limit of ${server.maxConnections} clients has been reached`,
+      ),
     );
   }
 

@@ -10,7 +10,7 @@ export const statusSettings = {
     isReloadable: true,
     about:
       'Mark this node as not expected to return after a shutdown, so it is not reported as missing.',
-    more: 'The container image and the instances that `tserf aws` launches set the variable.',
+    more: 'The environment variable is set in the container image and on instances launched by `tserf aws`.',
   },
   shutdown_grace: {
     field: 'shutdownGraceMs',
@@ -28,7 +28,7 @@ export const statusSettings = {
     isOwn: true,
     about:
       'How long a service may fail its checks after the agent starts before it is reported as down.',
-    more: 'The service is drained until a check passes. With `0s`, the first check decides.',
+    more: 'The service is drained until a check passes. With `0s`, the service is reported as down if its first check fails.',
   },
 } as const satisfies SettingTable;
 

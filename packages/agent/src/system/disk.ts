@@ -34,8 +34,8 @@ const slowReads = new Map<string, Promise<true>>();
  * from a child process. Dead disks therefore tie up only one thread, no matter how many paths are
  * on them.
  *
- * @throws {Error} `the disk of PATH is not responding` after about two seconds, or whatever `read`
- *   throws.
+ * @throws {Error} `the disk containing PATH is not responding` after about two seconds, or whatever
+ *   `read` throws.
  */
 export async function withDiskTimeout<T = void>(path: string, read?: () => Promise<T>): Promise<T> {
   // `statfs` is never served from the kernel's cache.
@@ -73,8 +73,8 @@ async function awaitSlowRead(path: string): Promise<void> {
  * Recursively deletes a directory, if it exists. It uses a child process because Node.js's `rm`
  * would occupy the whole thread pool.
  *
- * @throws {Error} If the directory cannot be deleted. After `the disk of PATH is not responding`,
- *   the deletion continues once the disk is back.
+ * @throws {Error} If the directory cannot be deleted. After `the disk containing PATH is not
+ *   responding`, the deletion continues once the disk is back.
  */
 export async function removeDir(path: string): Promise<void> {
   const removal = new Promise<boolean>((resolve) => {
@@ -98,7 +98,7 @@ async function refuseDead(path: string): Promise<void> {
 
 class DeadDiskError extends Error {
   constructor(path: string) {
-    super(`the disk of ${path} is not responding`);
+    super(`the disk containing ${path} is not responding`);
   }
 }
 
@@ -117,8 +117,8 @@ const readingLimit = 100;
 /**
  * Measures the usage of the file system that contains `path`. A dead disk doesn't tie up a thread.
  *
- * @throws {Error} `the disk of PATH is not responding` after at most `limitMs`, or the reason that
- *   the path cannot be read.
+ * @throws {Error} `the disk containing PATH is not responding` after at most `limitMs`, or the
+ *   reason that the path cannot be read.
  */
 export async function diskUsage(path: string, limitMs = deadMs): Promise<Usage> {
   let reading = readings.get(path);
@@ -144,7 +144,7 @@ function runDf(path: string): Promise<Usage> {
         resolve({ used: (Number(total) - Number(free)) * 1_024, total: Number(total) * 1_024 });
       // Some container images don't have `df`.
       else if (errorCode(error) === 'ENOENT') resolve(statUsage(path));
-      else reject(new Error(problem.trim() || `df cannot read the disk of ${path}`));
+      else reject(new Error(problem.trim() || `df cannot read the disk containing ${path}`));
     });
     detach(child);
   });

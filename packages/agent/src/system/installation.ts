@@ -118,7 +118,7 @@ async function checkVersions(dir: string, packages: readonly Installed[]): Promi
     if (validRange(given) === null || satisfies(version, given, { includePrerelease: true }))
       continue;
     throw new IncompatibleVersionError(
-      `it needs ${name} ${given}, but this tserf has ${version} (see ${join(packageDir, 'package.json')}; install matching versions)`,
+      `it needs ${name} ${given}, but this tserf installation provides ${version} (see ${join(packageDir, 'package.json')}; install matching versions)`,
     );
   }
 }

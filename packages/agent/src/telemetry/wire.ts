@@ -31,7 +31,7 @@ export async function dialUdp(host: string, port: number): Promise<MetricsWire> 
       resolve(message);
       close();
     });
-    socket.once('close', () => resolve('it was closed'));
+    socket.once('close', () => resolve('the socket was closed'));
   });
   socket.connect(port, address);
   await once(socket, 'connect');
@@ -49,7 +49,7 @@ export async function dialUdp(host: string, port: number): Promise<MetricsWire> 
 export async function dialTcp(host: string, port: number): Promise<MetricsWire> {
   const socket = createConnection({ host, port, noDelay: true }).unref();
   await once(socket, 'connect');
-  let reason = 'it was closed by the other side';
+  let reason = 'the connection was closed by the server';
   const broken = new Promise<string>((resolve) => {
     socket.on('error', ({ message }) => {
       reason = message;

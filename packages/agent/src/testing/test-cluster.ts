@@ -85,7 +85,9 @@ export class TestCluster<Input = unknown> {
   ): Promise<TestCluster<StandardSchemaV1.InferInput<Schema>>> {
     refuseUnknownKeys(options, ['nodes', 'options', 'optionsFor', 'operators', 'entry', 'config']);
     if (options.entry?.['thread'] && typeof plugin !== 'string' && !(plugin instanceof URL))
-      throw new TypeError('a thread loads the plugin itself: pass the path or URL of its module');
+      throw new TypeError(
+        "with 'thread: true', pass the path or URL of the plugin's module, because the thread has to import it",
+      );
     const cluster = new TestCluster(plugin as HandlerDefinition | string | URL, options);
     try {
       for (const node of options.nodes ?? ['node-1', 'node-2', 'node-3']) await cluster.add(node);
@@ -140,7 +142,7 @@ export class TestCluster<Input = unknown> {
     const own: TestNodeOptions<Input> = typeof given === 'string' ? { name: given } : given;
     refuseUnknownKeys(own, ['name', 'tags', 'options', 'hasPlugin']);
     const { name, tags = {}, hasPlugin = true } = own;
-    if (this.#stopping !== undefined) throw new Error('the test cluster is stopped');
+    if (this.#stopping !== undefined) throw new Error('the test cluster has been stopped');
     if (this.#nodes.has(name)) throw new Error(`the test cluster already has a node '${name}'`);
     const dir = mkdtempSync(join(this.#dir, `${encodeURIComponent(name)}-`));
     const { entry, options, optionsFor } = this.#options;

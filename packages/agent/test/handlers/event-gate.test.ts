@@ -34,7 +34,7 @@ describe('from', () => {
     [
       'a query of another member',
       incomingQuery('load', { from: 'db-1' }),
-      "query: load for 'x': its sender 'db-1' is not selected (role=db does not match web)",
+      "query: load for 'x': its sender 'db-1' does not match 'from' (role=db does not match web)",
     ],
     [
       'a query of an unknown sender',

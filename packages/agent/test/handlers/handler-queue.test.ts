@@ -255,5 +255,5 @@ test('a removed handler finishes its run and drops queued events', async () => {
 
   expect(started).toEqual(['a']);
   expect(queue.state).toMatchObject({ running: 0, waiting: 0, succeeded: 1 });
-  expect(log).toEqual(["[WARN] agent: Removed script 'n', queued events dropped: 2"]);
+  expect(log).toEqual(["[WARN] agent: Removed script 'n' and dropped 2 queued event(s)"]);
 });

@@ -43,7 +43,7 @@ test('a plugin queries its instance on another member, and no log or other handl
   expect(await ask('c')).toBe('REFUSED');
   expect(await ask('d')).toBe('NO_PLUGIN');
 
-  await cluster.untilLogged("probe/who for 'probe': its sender 'a' is not selected");
+  await cluster.untilLogged("probe/who for 'probe': its sender 'a' does not match 'from'");
   expect(log.filter((line) => line.includes('Received event: query'))).toEqual([]);
   expect(cluster.lines()).toEqual([]);
 }, 60_000);

@@ -275,7 +275,7 @@ describe('an entry of `handlers:`', () => {
     writeFileSync(go, '');
 
     await one.logging("[DEBUG] agent: Event 'user' script output: ");
-    expect(one.log[0]).toBe("[WARN] agent: Removed script 'n', queued events dropped: 2");
+    expect(one.log[0]).toBe("[WARN] agent: Removed script 'n' and dropped 2 queued event(s)");
   });
 
   test('keeps its queued events and counters when its settings change', async () => {

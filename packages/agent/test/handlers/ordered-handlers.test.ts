@@ -144,7 +144,7 @@ describe('a script that hangs', () => {
     expect(scripts.happened.slice(5).join(' ')).toBe('a(1). a(2) b(1) a(2). a(3) a(3). b(1).');
     expect(scripts.waiting).toBe(0);
     expect(scripts.log[0]).toBe(
-      "[WARN] agent: Other handlers no longer wait for script 'a', which is still running",
+      "[WARN] agent: The script 'a' is still running; other handlers will no longer wait for it",
     );
   });
 });

@@ -19,7 +19,7 @@ function write(name: string, text: string, mode = 0o755): string {
 
 test('a missing file is reported, with the current directory for a relative path', async () => {
   expect(await scriptProblem('./gone.sh --now')).toBe(
-    `./gone.sh: no such file or directory (the agent runs in ${process.cwd()})`,
+    `./gone.sh: no such file or directory (the agent's working directory is ${process.cwd()})`,
   );
   expect(await scriptProblem(['/gone.sh'])).toBe('/gone.sh: no such file or directory');
 });

@@ -78,7 +78,7 @@ test('the response time is measured, and can be limited', async () => {
 
   expect((await run({ http, max_response_time: '5s' })).responseMs).toBeGreaterThan(25);
   expect((await run({ http, max_response_time: '10ms' })).problem).toMatch(
-    /^took \S+s, more than 10ms$/,
+    /^took \S+s, over the limit of 10ms$/,
   );
 });
 
@@ -133,7 +133,7 @@ test('a server that accepts connections but never responds fails the check', asy
   const port = await listen(createTcpServer());
 
   expect(await run({ http: `http://127.0.0.1:${port}`, timeout: '50ms' })).toEqual({
-    problem: 'no answer within 50ms',
+    problem: 'no response within 50ms',
   });
 });
 
@@ -187,8 +187,8 @@ test.each([
   ['ftp://127.0.0.1/', 'must be http'],
   ['tcp://127.0.0.1', 'must be http'],
   ['http://', 'must be http'],
-  [{ every: '5s' }, "needs one of 'http', 'tcp' and 'command'"],
-  [{ http: 'http://a/', tcp: 'tcp://a:1' }, "needs one of 'http', 'tcp' and 'command'"],
+  [{ every: '5s' }, "needs exactly one of 'http', 'tcp' or 'command'"],
+  [{ http: 'http://a/', tcp: 'tcp://a:1' }, "needs exactly one of 'http', 'tcp' or 'command'"],
   [{ http: 'http://a/', status: '399-200' }, 'must be a status'],
   [{ http: 'http://a/', status: [] }, 'must be a status'],
   [{ tcp: 'tcp://a:1', contains: 'ok' }, "applies only to 'http' checks"],

@@ -129,7 +129,7 @@ test.each([
   ['http', () => httpProxy(createServer()), /^proxy 127\.0\.0\.1:\d+: status 407/],
   ['socks5h', () => socksProxy(), /^proxy 127\.0\.0\.1:\d+: .*Authentication failed/],
   ['https', async () => 1, /^proxy 127\.0\.0\.1:1: connection refused/],
-  ['ftp', async () => 1, /^the variable all_proxy is invalid/],
+  ['ftp', async () => 1, /^the environment variable all_proxy is invalid/],
 ])('a proxy error for %s names the proxy, without its password', async (scheme, start, message) => {
   vi.stubEnv('all_proxy', `${scheme}://ada:S3CRET@127.0.0.1:${await start()}`);
 

@@ -126,10 +126,10 @@ test('accepts an IP address as the common name of a certificate without other na
   expect(await bodyOf(await serve(old, '127.0.0.1'), trusted)).toBe('false');
 });
 
-test('reports a port that does not speak TLS', async () => {
+test('reports a port that does not support TLS', async () => {
   const url = `https://127.0.0.1:${await listen(createPlainServer())}`;
 
-  await expect(httpRequest(url)).rejects.toThrow('the server does not speak TLS on this port');
+  await expect(httpRequest(url)).rejects.toThrow('the server does not support TLS on this port');
 });
 
 test('reaches a server that speaks only HTTP/2', async () => {

@@ -9,7 +9,7 @@ import { serve, temporaryDir, tokens } from './served-agent.js';
 vi.setConfig({ testTimeout: 60_000 });
 
 const ok = { status: 200, text: 'ok\n' };
-const alone = { status: 503, text: "no other member joined yet: see the agent's log\n" };
+const alone = { status: 503, text: "not connected to any other member yet: see the agent's log\n" };
 const patiently = { timeout: 30_000 };
 
 /** Starts an agent whose seeds may include its own address. */

@@ -227,7 +227,7 @@ describe.concurrent('a failed startup prints one line with the reason and a reme
     ],
     [
       { iface: 'nope0' },
-      /^Invalid network interface: route ip\+net: no such network interface \(this host has .*lo/,
+      /^Invalid network interface: route ip\+net: no such network interface \(available interfaces: .*lo/,
     ],
     [
       { 'log-level': 'warning' },
@@ -246,7 +246,7 @@ describe.concurrent('a failed startup prints one line with the reason and a reme
     ],
     [
       { encrypt: 'abc' },
-      /^Invalid encryption key: illegal base64 data at input byte 0 \(a key is 16, 24 or 32 bytes in base64/,
+      /^Invalid encryption key: illegal base64 data at input byte 0 \(a key must be 16, 24 or 32 bytes in base64/,
     ],
     [{ profile: 'LAN' }, /^Unknown profile: LAN \(choose lan, wan or local\)$/],
   ];
@@ -339,7 +339,7 @@ describe.concurrent('a failed startup prints one line with the reason and a reme
       '==> Joining cluster...(replay: false)\n' +
         '==> 1 error occurred:\n' +
         `\t* failed to join 127.0.0.1:${dead}: dial tcp 127.0.0.1:${dead}: connect: connection refused\n\n\n` +
-        '==> No agent could be joined: correct the address of -join, start an agent there, or use -retry-join to keep trying\n',
+        '==> No agent could be joined: check the -join address, start an agent there, or use -retry-join to keep trying\n',
     );
   });
 

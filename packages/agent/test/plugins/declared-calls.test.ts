@@ -380,7 +380,7 @@ test('a request that matches several handlers must name one', async () => {
   await expect(own.call(requests.echo, 'hi')).rejects.toMatchObject({
     code: 'NO_PLUGIN',
     message:
-      "several handlers on node 'twice' use the plugin 'store': name one of 'live', 'staging'",
+      "several handlers on node 'twice' use the plugin 'store': specify one of 'live', 'staging'",
   });
   expect(await own.call(requests.echo, 'hi', { handler: 'staging' })).toBe('hi');
 });

@@ -78,10 +78,13 @@ describe('a plugin', () => {
   test.each([
     [
       "on: ['query:load'], setup: () => ({ onUser() {} })",
-      "'on' has 'query:load', but there is no onQuery function",
+      "'on' includes 'query:load', but there is no onQuery function",
     ],
     ['setup: () => ({ onMember() {} })', "unknown key 'onMember', did you mean 'onMembers'?"],
-    ['setup: () => () => {}', 'setup returned a function (return { stop() { … } })'],
+    [
+      'setup: () => () => {}',
+      'setup returned a function (return an object instead, such as { stop() { … } })',
+    ],
   ])('whose setup returns an invalid result is not used: %s', async (members, problem) => {
     await configure('mistake.mjs', members);
 

@@ -61,14 +61,17 @@ describe('a plugin that cannot be used is refused, and the old configuration sta
       'export default { name: "x", onUser() {}, onMember() {} };',
       /unknown key 'onMember', did you mean 'onMembers'\?$/,
     ],
-    ['export default { name: "x" };', /it has none of the functions setup, onMembers, /],
+    [
+      'export default { name: "x" };',
+      /it must define at least one of the functions setup, onMembers, /,
+    ],
     [
       'export default { name: "x", onUser() {}, on: ["query:a"] };',
-      /'on' has 'query:a', but there is no onQuery function$/,
+      /'on' includes 'query:a', but there is no onQuery function$/,
     ],
     [
       'export default { name: "x", onUser() {}, options: { "~standard": { validate() { throw 1; } } } };',
-      /^the plugin 'x' cannot check its options: 1$/,
+      /^the plugin 'x' failed to validate its options: 1$/,
     ],
     ['export default { name: "x", onUser() {} };', /^the plugin 'x' has no options$/],
   ])('%s', async (source, message) => {

@@ -87,7 +87,7 @@ describe('a plugin', { timeout: 120_000 }, () => {
     };
 
     for (const [entry, code, reason] of [
-      [{ from: { role: 'ci' } }, 'REFUSED', "'from' does not select"],
+      [{ from: { role: 'ci' } }, 'REFUSED', "does not match the handler's 'from'"],
       [{ signed: true }, 'REFUSED', 'cannot be signed'],
       [{ where: { role: 'db' } }, 'NO_RESPONDER', 'is inactive'],
     ] as const) {

@@ -167,7 +167,7 @@ describe('members-filtered', () => {
     await using client = await Client.connect(rpc);
 
     await expect(client.membersFiltered({ name: 'x'.repeat(5_000) })).rejects.toThrow(
-      'patterns of more than 4096 characters',
+      'the patterns are longer than 4096 characters in total',
     );
   });
 });

@@ -82,7 +82,7 @@ test('clients above the limit are refused, with one log line', async () => {
     await expect(Client.connect(rpc)).rejects.toThrow('client closed');
   }
   expect(rpc.lines.filter((line) => line.includes('Failed to accept'))).toEqual([
-    '[WARN] agent.ipc: Failed to accept client: the limit of 2 clients is reached',
+    '[WARN] agent.ipc: Failed to accept client: the limit of 2 clients has been reached',
   ]);
 
   await second.close();

@@ -94,7 +94,7 @@ test('a client that reads nothing for too long is disconnected', async () => {
   await floodUntil('Closing');
 
   expect(rpc.lines.filter((line) => line.includes('Closing'))).toEqual([
-    `[WARN] agent.ipc: Closing ipc.client: 127.0.0.1:${client.socket.localPort}: it read nothing for 0.2 s`,
+    `[WARN] agent.ipc: Closing ipc.client: 127.0.0.1:${client.socket.localPort}: the client has not read any data for 0.2 s`,
   ]);
   await expect.poll(() => rpc.host.subscribers).toBe(0);
 });

@@ -59,6 +59,6 @@ test.each([[['-nodes=1000000']], [['-nodes=20000', '-join=10000']]])(
     const { code, stderr } = await run(['simulate', ...args]);
 
     expect(code).toBe(1);
-    expect(stderr).toMatch(/more memory than this machine has free \(\d+ may fit\)\n$/);
+    expect(stderr).toMatch(/more memory than this machine has free \(enough for about \d+\)\n$/);
   },
 );

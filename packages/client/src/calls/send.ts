@@ -117,7 +117,7 @@ export function askerOver(send: SendQuery): Asker {
   return {
     async *ask(query, input, options = {}) {
       if (query.output === undefined)
-        throw new TypeError(`the query '${query.name}' has no output: send it with tell`);
+        throw new TypeError(`the query '${query.name}' has no output: send it with tell()`);
       if (options.nodes?.length === 0) return;
       const asked = options.nodes && new Set(options.nodes);
       const sent = await start(query, input, options);
@@ -132,7 +132,7 @@ export function askerOver(send: SendQuery): Asker {
     },
     async tell(query, input, options = {}) {
       if (query.output !== undefined)
-        throw new TypeError(`the query '${query.name}' has an output: send it with ask`);
+        throw new TypeError(`the query '${query.name}' has an output: send it with ask()`);
       if (options.nodes?.length === 0) return;
       const sent = await start(query, input, { ...options, timeoutMs: oneWayTimeoutMs });
       await sent.close();

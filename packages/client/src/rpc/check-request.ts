@@ -13,7 +13,7 @@ const strings: Kind = {
 };
 
 const stringsByName: Kind = {
-  expected: 'an object of strings',
+  expected: 'an object with string values',
   isValid: (value) =>
     typeof value === 'object' &&
     value !== null &&

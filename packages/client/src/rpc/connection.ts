@@ -389,7 +389,7 @@ function isResponseHeader(object: unknown): object is Fields {
 }
 
 export function protocolError(cause: unknown): RpcError {
-  return new RpcError('PROTOCOL', `not the RPC protocol: ${(cause as Error).message}`, { cause });
+  return new RpcError('PROTOCOL', `invalid RPC response: ${(cause as Error).message}`, { cause });
 }
 
 function throwIfRefused({ error }: Answer): void {

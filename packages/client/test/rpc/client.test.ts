@@ -139,8 +139,8 @@ test('an invalid argument throws a TypeError, and nothing is sent', async () => 
   expect(refused.map((result) => result.status === 'rejected' && String(result.reason))).toEqual([
     'TypeError: addresses must be an array of strings',
     'TypeError: addresses must be an array of strings',
-    'TypeError: tags must be an object of strings',
-    'TypeError: tags must be an object of strings',
+    'TypeError: tags must be an object with string values',
+    'TypeError: tags must be an object with string values',
     'TypeError: name must be a string',
     'TypeError: name must be a string',
     'TypeError: relayFactor must be an integer from 0 to 255',
@@ -280,11 +280,11 @@ test.each([
   ['a header', 'HTTP/1.1 400 Bad Request\r\n', 'client closed'],
   ['bytes that begin nothing', '\xc1', 'client closed'],
   ['a header with other types', '\x82\xa5Error\x07\xa3Seq\x02', 'client closed'],
-  ['a body', '\x82\xa5Error\xa0\xa3Seq\x02\x07', /^not the RPC protocol: expected a map/],
+  ['a body', '\x82\xa5Error\xa0\xa3Seq\x02\x07', /^invalid RPC response: expected a map/],
   [
     'bytes for a body',
     '\x82\xa5Error\xa0\xa3Seq\x02\xc1',
-    /^not the RPC protocol: Unrecognized type byte: 0xc1/,
+    /^invalid RPC response: Unrecognized type byte: 0xc1/,
   ],
 ])('%s from another protocol closes the connection', async (_what, bytes, message) => {
   await using agent = await startFakeAgent(({ socket }) => socket.write(bytes, 'latin1'));

@@ -104,7 +104,7 @@ export class Requests {
     refuseUnknown(options, { timeoutMs: true, signal: true }, 'options');
     const { timeoutMs = defaultTimeoutMs, signal } = options;
     if (!(typeof timeoutMs === 'number' && timeoutMs > 0))
-      throw badArgument(`timeoutMs must be a number above 0, got ${String(timeoutMs)}`);
+      throw badArgument(`timeoutMs must be a positive number, got ${String(timeoutMs)}`);
     const subject = `request '${textOf(name, 'name')}' to '${textOf(member, 'member')}'`;
     const failed: Failed = (code, reason) =>
       new RequestError(code, member, printable(`${subject} failed: ${reason}`));
@@ -191,9 +191,9 @@ export class Requests {
   async #replyTo(request: IncomingRequest): Promise<Uint8Array> {
     const responder = this.#responders.get(request.name);
     if (responder === undefined)
-      return encodeReason('NO_RESPONDER', 'the member has no responder for it');
+      return encodeReason('NO_RESPONDER', 'the member has no responder for this request');
     if (responder.running >= runningLimit)
-      return encodeReason('REFUSED', `${runningLimit} calls of its responder are still running`);
+      return encodeReason('REFUSED', `its responder is already handling ${runningLimit} requests`);
     responder.running += 1;
     try {
       const result = await abortable(this.#stopping.signal, async () => responder.respond(request));

@@ -64,7 +64,7 @@ export class Responders {
     }
     this.#running.set(name, this.#runningOf(name) + 1);
     if (this.#runningOf(name) === runningLimit) {
-      const text = `cluster: ${runningLimit} calls of the responder for '${printable(name)}' are running; ignoring further queries until one returns`;
+      const text = `cluster: the responder for '${printable(name)}' is already handling ${runningLimit} queries; ignoring new ones until one finishes`;
       this.#log('WARN', text);
     }
     try {

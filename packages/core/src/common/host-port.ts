@@ -101,7 +101,7 @@ export function parsePort(text: string): number {
   const problem = Number.isNaN(port)
     ? `lookup tcp/${text}: unknown port`
     : `address ${text}: invalid port`;
-  throw withRemedy(new AddressError(problem), 'a port is a number from 0 to 65535');
+  throw withRemedy(new AddressError(problem), 'the port must be a number from 0 to 65535');
 }
 
 /** Whether an IP address or host name is only reachable from this machine. */

@@ -61,7 +61,7 @@ export function coordinateProblem(coordinate: Coordinate, count: number): string
   if (!allFinite(coordinate)) return 'coordinate is invalid';
   if (error < 0 || height < 0) return 'coordinate is invalid: a negative error or height';
   if ([...vec, adjustment, height].some((length) => Math.abs(length) > maxPlausibleSeconds)) {
-    return `coordinate is invalid: farther than ${maxPlausibleSeconds} s`;
+    return `coordinate is invalid: a component exceeds ${maxPlausibleSeconds} s`;
   }
   return undefined;
 }

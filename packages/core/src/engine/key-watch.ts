@@ -89,7 +89,9 @@ export class KeyWatch {
     const senders = `${this.#sender(from)}${more}`;
     const [primary, ...rest] = this.#parts.keyring.keys.map(fingerprint);
     const keys =
-      rest.length === 0 ? `its only key ${primary}` : `primary ${primary}, also ${rest.join(', ')}`;
+      rest.length === 0
+        ? `this node's only key is ${primary}`
+        : `this node's keys are ${primary} (primary), ${rest.join(', ')}`;
     const count =
       this.#failuresSinceLine === 1 ? 'a message' : `${this.#failuresSinceLine} messages`;
     const advice = isIsolated

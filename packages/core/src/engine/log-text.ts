@@ -111,7 +111,7 @@ const lines: {
   },
   rivalSilent: ({ rival }) => [
     'WARN',
-    `serf: other members expect this node's name at ${rival}, but no node answers there; this node ` +
+    `serf: other members expect this node's name at ${rival}, but no node responded there; this node ` +
       'keeps its name, and they will accept its address once the old one is marked as failed',
   ],
   relayTooLarge: ({ limit }) => ['WARN', `serf: relayed response exceeds limit of ${limit} bytes`],
@@ -134,7 +134,7 @@ const lines: {
     'DEBUG',
     `serf: no known member at ${address} (seed ${printable(seed)}), contacting it`,
   ],
-  peerFound: ({ node, address }) => ['INFO', `serf: found ${printable(node)} again at ${address}`],
+  peerFound: ({ node, address }) => ['INFO', `serf: rediscovered ${printable(node)} at ${address}`],
   reconnecting: ({ node, address }) => [
     'INFO',
     `serf: attempting reconnect to ${printable(node)} ${address}`,

@@ -112,7 +112,7 @@ export function interfaceBindAddress(
 }
 
 function interfaceError(message: string): AddressError {
-  const remedy = `this host has ${Object.keys(networkInterfaces()).join(', ')}`;
+  const remedy = `available interfaces: ${Object.keys(networkInterfaces()).join(', ')}`;
   return withRemedy(new AddressError(message), remedy);
 }
 

@@ -160,5 +160,5 @@ function bindError(
 const bindRemedies: ReadonlyMap<string, string> = new Map([
   ['EADDRINUSE', 'another process is using this port: stop it, or choose another port'],
   ['EADDRNOTAVAIL', 'this host has no such address: check the bind address'],
-  ['EACCES', 'ports below 1024 need privileges: choose a higher one'],
+  ['EACCES', 'ports below 1024 require elevated privileges: choose a higher port'],
 ]);

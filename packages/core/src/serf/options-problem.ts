@@ -41,7 +41,7 @@ const nonNegativeInteger = integerFrom(0);
 const count = integerFrom(1);
 /** A sub-millisecond interval would turn a timer into a busy loop. */
 const duration = numberWhere('0, or at least 1 millisecond', (ms) => ms === 0 || ms >= 1);
-const timeout = numberWhere('a number of milliseconds, 1 or more', (ms) => ms >= 1);
+const timeout = numberWhere('at least 1 millisecond', (ms) => ms >= 1);
 const flag: Rule = { expected: 'true or false', accepts: (value) => typeof value === 'boolean' };
 
 /** An interval of 0 disables the corresponding loop. */
@@ -83,7 +83,7 @@ const serfRules: Rules<Omit<SerfOptions, 'swim' | 'tags' | 'protocol' | 'seeds'>
   querySizeLimit: nonNegativeInteger,
   queryResponseSizeLimit: nonNegativeInteger,
   queryResponseStreamLimit: integerFrom(0, streamLimitBytes),
-  queryTimeoutMult: numberWhere('a number above 0', (value) => value > 0),
+  queryTimeoutMult: numberWhere('a positive number', (value) => value > 0),
   disableNameResolution: flag,
   disableBursts: flag,
 };

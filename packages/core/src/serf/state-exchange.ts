@@ -86,7 +86,7 @@ export class StateExchange {
   *#read(bytes: Uint8Array): Steps<SerfState | undefined> {
     try {
       if (bytes[0] === serfMessageType.state) return yield* decodeSerfState(bytes);
-      this.#context.refuse(`a push/pull carries a message of type ${bytes[0]} instead of a state`);
+      this.#context.refuse(`expected Serf state in a push/pull, got a message of type ${bytes[0]}`);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       this.#context.refuse(error.message);

@@ -91,7 +91,9 @@ function declareDead(state: SwimState, node: string, suspicion: Suspicion): void
   const { confirmations } = suspicion;
   const member = state.members.get(node);
   if (member?.state !== 'suspect')
-    throw new Error(`"${node}" has a running suspicion, but is ${member?.state ?? 'unknown'}`);
+    throw new Error(
+      `"${node}" has an active suspicion timer, but its state is ${member?.state ?? 'unknown'}`,
+    );
   if (!suspicion.isConfirmed) state.metrics.add('memberlist.degraded.timeout');
   state.emit({ type: 'report', code: 'markedDead', node, confirmations });
   const { incarnation } = member;

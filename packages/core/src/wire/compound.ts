@@ -12,7 +12,7 @@ const maxCompoundPartBytes = 0xffff;
 export function encodeCompound(parts: readonly Uint8Array[]): Uint8Array {
   const count = parts.length;
   if (count < 1 || count > maxCompoundParts)
-    throw new RangeError(`a compound cannot have ${count} parts`);
+    throw new RangeError(`a compound message cannot have ${count} parts`);
   let size = 2 + 2 * count;
   for (const part of parts) {
     if (part.length < 1 || part.length > maxCompoundPartBytes) {

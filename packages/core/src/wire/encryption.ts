@@ -80,9 +80,9 @@ function openCipher(
   nonce: Uint8Array,
   authenticated: Uint8Array,
 ): CipherGCM {
-  if (key === undefined) throw new Error('encryption needs a key');
+  if (key === undefined) throw new Error('encryption requires a key');
   if (plainBytes === 0)
-    throw new RangeError('an empty message cannot be encrypted: it crashes Serf');
+    throw new RangeError('cannot encrypt an empty message, because it would crash Serf agents');
   const cipher = createCipheriv(algorithm(key), key, nonce);
   if (authenticated.length > 0) cipher.setAAD(authenticated);
   return cipher;

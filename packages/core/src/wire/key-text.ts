@@ -4,7 +4,8 @@ export class KeyTextError extends Error {
 }
 
 /** The hint shown for an invalid key. */
-export const keyRemedy = 'a key is 16, 24 or 32 bytes in base64; "tserf keygen" creates a key';
+export const keyRemedy =
+  'a key must be 16, 24 or 32 bytes in base64; generate one with "tserf keygen"';
 
 /**
  * Decodes an encryption key from standard padded base64, ignoring line breaks. It validates the

@@ -95,7 +95,7 @@ export class MsgpackReader {
   fieldIndex<Name extends string>(fields: FieldNames<Name>): number {
     const head = this.#u8();
     const length = this.#stringLength(head);
-    if (length < 0) throw this.#typeMismatch('text as a key', head);
+    if (length < 0) throw this.#typeMismatch('a string key', head);
     const start = this.#take(length);
     const guess = this.#nextField;
     const count = fields.names.length;
@@ -111,7 +111,7 @@ export class MsgpackReader {
 
   /** Reads a map key as a string. Unlike `text` and `lossyText`, this rejects nil. */
   key(mode: 'strict' | 'lossy' = 'strict'): string {
-    if (this.#peek() === 0xc0) throw this.#typeMismatch('text as a key', 0xc0);
+    if (this.#peek() === 0xc0) throw this.#typeMismatch('a string key', 0xc0);
     return this.#text(mode === 'lossy');
   }
 

@@ -60,7 +60,7 @@ export function sealPacket(
   seal: PacketSeal,
 ): Uint8Array {
   const [only] = parts;
-  if (only?.length === 0) throw new RangeError('a packet needs a message');
+  if (only?.length === 0) throw new RangeError('a packet must contain a message');
   const message = parts.length === 1 && only !== undefined ? only : encodeCompound(parts);
   const content = (seal.compression && compressedIfShorter(message)) || message;
   const header = labelHeader(seal.label);

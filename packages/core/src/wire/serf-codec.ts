@@ -121,7 +121,7 @@ function readRelay(reader: MsgpackReader): SerfMessage {
   const { to, node } = relayHeader.read(reader);
   const { length } = to.address;
   if (length !== 4 && length !== 16) {
-    throw new DecodeError('BAD_ADDRESS', `relay with an address of ${length} bytes`);
+    throw new DecodeError('BAD_ADDRESS', `invalid relay address length: ${length} bytes`);
   }
   if (reader.remaining === 0) throw new DecodeError('EMPTY', 'relay without a message');
   return { type: 'relay', ...to, node, inner: reader.rest() };

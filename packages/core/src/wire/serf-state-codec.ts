@@ -146,6 +146,7 @@ function readEvents(reader: MsgpackReader): (EventGroup | undefined)[] {
 }
 
 function checked(count: number, max: number): number {
-  if (count > max) throw new DecodeError('TOO_LARGE', `${count} entries, more than ${max}`);
+  if (count > max)
+    throw new DecodeError('TOO_LARGE', `${count} entries exceed the limit of ${max}`);
   return count;
 }

@@ -95,7 +95,7 @@ function pushPullBody(): ReadBody {
       if (nodeStatesBytes > maxNodeStatesBytes) {
         throw new DecodeError(
           'TOO_LARGE',
-          `push/pull with more than ${maxNodeStatesBytes} bytes of members`,
+          `push/pull member list exceeds ${maxNodeStatesBytes} bytes`,
         );
       }
       nodes.push(decodePushPullNode(new MsgpackReader(object)));

@@ -248,7 +248,9 @@ test('calls to a hanging responder are limited, skipped queries are counted, and
 
   expect(await stats).toMatchObject({ unanswered_queries: '76' });
   expect(lines).toEqual([
-    expect.stringMatching(/^warn cluster: 1024 calls of the responder for 'hang' are running/),
+    expect.stringMatching(
+      /^warn cluster: the responder for 'hang' is already handling 1024 queries/,
+    ),
   ]);
 
   host.notify(eventNotice(asked('load', 2_000)));

@@ -42,8 +42,8 @@ describe('a request', { timeout: 30_000 }, () => {
 
   test.each([
     ['UNKNOWN_MEMBER', 'nobody', 'any', 'there is no such member'],
-    ['NO_RESPONDER', 'b', 'missing', 'the member has no responder for it'],
-    ['NO_RESPONDER', 'b', 'removed', 'the member has no responder for it'],
+    ['NO_RESPONDER', 'b', 'missing', 'the member has no responder for this request'],
+    ['NO_RESPONDER', 'b', 'removed', 'the member has no responder for this request'],
     ['REMOTE_ERROR', 'b', 'throw', 'disk\\nfull'],
     ['REMOTE_ERROR', 'b', 'forward', "request 'missing' to 'c' failed"],
     ['REMOTE_ERROR', 'b', 'huge', 'its response was not sent: response exceeds limit'],

@@ -124,9 +124,14 @@ test.each([
   ['a height of NaN', { ...origin, height: Number.NaN }, ms, 'coordinate is invalid'],
   ['weakness 2: a negative error', { ...origin, error: -1.5 }, ms, 'coordinate is invalid'],
   ['weakness 2: a negative height', { ...origin, height: -1e-9 }, ms, 'coordinate is invalid'],
-  ['weakness 1: a far place', { ...origin, vec: [0, 0, 61, 0, 0, 0, 0, 0] }, ms, 'farther than'],
-  ['weakness 1: a far adjustment', { ...origin, adjustment: -61 }, ms, 'farther than'],
-  ['weakness 1: a tall height', { ...origin, height: 61 }, ms, 'farther than'],
+  [
+    'weakness 1: a far place',
+    { ...origin, vec: [0, 0, 61, 0, 0, 0, 0, 0] },
+    ms,
+    'a component exceeds',
+  ],
+  ['weakness 1: a far adjustment', { ...origin, adjustment: -61 }, ms, 'a component exceeds'],
+  ['weakness 1: a tall height', { ...origin, height: 61 }, ms, 'a component exceeds'],
 ])('%s is refused, and changes nothing', (_, coordinate, rtt, reason) => {
   const client = new Vivaldi(half);
   const untouched = new Vivaldi(half);

@@ -29,7 +29,7 @@ test('an isolated node logs once a minute which keys fail and how to fix it', ()
   // printf AQEBAQEBAQEBAQEBAQEBAQ== | base64 -d | sha256sum
   expect(lines[0]).toBe(
     'ERR serf: cannot decrypt 21 messages from web-2 (10.0.0.5:7946) and 1 more: no matching key ' +
-      '(primary sha256:cc8cd41c, also sha256:292afde3). This node cannot decrypt any messages and seems to have missed ' +
+      "(this node's keys are sha256:cc8cd41c (primary), sha256:292afde3). This node cannot decrypt any messages and seems to have missed " +
       'a key rotation. On this node, install and use the primary key of the other members ' +
       "('tserf keys -install=KEY', then 'tserf keys -use=KEY'), and join again",
   );
@@ -47,7 +47,7 @@ test('when only one member cannot be decrypted, the log blames that member', () 
     watch.failed(peer, nowMs + 1);
   }
 
-  expect(lines).toEqual([expect.stringContaining('(its only key sha256:')]);
+  expect(lines).toEqual([expect.stringContaining("(this node's only key is sha256:")]);
   expect(lines[0]).toContain('If the sender belongs to this cluster, it seems to have missed');
   expect(watch.isIsolated(45_000)).toBe(false);
 });

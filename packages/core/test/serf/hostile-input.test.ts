@@ -205,7 +205,7 @@ test('the number of running outgoing queries is limited', () => {
   under.outputs.length = 0;
   under.ask('who');
 
-  expect(under.result(1)).toBe('too many running queries: 1024');
+  expect(under.result(1)).toBe('too many running queries (limit: 1024)');
 });
 
 test('queries that the application closed do not count as running', () => {

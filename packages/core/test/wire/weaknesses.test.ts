@@ -77,7 +77,7 @@ test('W11: an endless push/pull without encryption is refused at 40 MiB', () => 
     for (; sent < 64 * 1024 * 1024; sent += chunk.length) decoder.push(chunk.slice());
   };
 
-  expect(flood).toThrow(/bytes of members/);
+  expect(flood).toThrow(/member list exceeds/);
   expect(sent).toBeLessThanOrEqual(41 * 1024 * 1024);
 });
 

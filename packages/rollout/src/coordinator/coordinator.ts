@@ -123,7 +123,8 @@ export class Coordinator {
       if (spec.content === undefined) throw new Error('the spec has no content');
       if (new RolloutKey(privateKey).publicKey !== spec.rolloutKey)
         throw new Error('the key does not match the spec');
-      if (this.progress(spec.id) !== undefined) throw new Error('the command was used before');
+      if (this.progress(spec.id) !== undefined)
+        throw new Error('the command has already been used');
       const census = await this.census.take(spec);
       const rollout = new Rollout(host, store, spec, {
         envelope,

@@ -62,7 +62,9 @@ function readSigner(text: string, line: number): AllowedSigner {
   if (key.certificate !== undefined)
     throw new SshFormatError('expected the public key of a person or of a certificate authority');
   if (/[\s,#](cert-authority|namespaces?\s*=|valid-\w+\s*=|[\w-]+=")/i.test(keyLine))
-    throw new SshFormatError('options must come before the key; after it, they are a comment');
+    throw new SshFormatError(
+      'options must come before the key; anything after it is treated as a comment',
+    );
   return {
     line,
     principals: readPrincipals(principals.replace(/^"(.*)"$/, '$1'), isAuthority),

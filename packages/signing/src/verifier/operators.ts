@@ -83,7 +83,7 @@ export class Operators {
     if (command === undefined || refusal !== undefined) return verdict;
     const aheadMs = command.atMs - this.#clockMs();
     if (aheadMs > commandLifetimeMs) {
-      const refusal = `the command is ${timeText(aheadMs)} in the future${clockHint}`;
+      const refusal = `the command is dated ${timeText(aheadMs)} in the future${clockHint}`;
       return { ...verdict, refusal, isTooEarly: true };
     }
     return { ...verdict, refusal: await this.#mismatch(command, expected).catch(errorText) };

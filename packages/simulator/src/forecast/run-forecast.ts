@@ -41,7 +41,7 @@ export function runForecast(plan: Plan, onPhase: (phase: Phase) => void): Promis
   const memoryMb = Math.floor((memoryShare * availableBytes()) / 1024 ** 2);
   const limit = maxNodes(memoryMb, plan.join);
   const tooLarge = (options?: ErrorOptions) => {
-    const text = `${plan.nodes} nodes need more memory than this machine has free (${limit} may fit)`;
+    const text = `${plan.nodes} nodes need more memory than this machine has free (enough for about ${limit})`;
     return new ForecastMemoryError(text, options);
   };
   if (plan.nodes > limit) return Promise.reject(tooLarge());

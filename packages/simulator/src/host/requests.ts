@@ -77,7 +77,10 @@ export class Requests {
   #answered(request: RequestId, kind: 'acks' | 'responses', from: string): Breach | undefined {
     return this.#with(request, (query) => {
       if (query.endedMs !== undefined) {
-        return { rule: 'query-end', detail: `${kind} of ${query.name} from ${from} after its end` };
+        return {
+          rule: 'query-end',
+          detail: `${kind} of ${query.name} from ${from} after the query finished`,
+        };
       }
       if (query[kind].includes(from)) {
         return { rule: 'answer-twice', detail: `${kind} of ${query.name} from ${from}` };
@@ -90,7 +93,7 @@ export class Requests {
   #ended(request: RequestId, early: boolean, nowMs: number): Breach | undefined {
     return this.#with(request, (query) => {
       if (query.endedMs !== undefined) {
-        return { rule: 'query-end', detail: `${query.name} ended twice` };
+        return { rule: 'query-end', detail: `${query.name} finished twice` };
       }
       query.endedMs = nowMs;
       query.early = early;

@@ -17,13 +17,13 @@ export function firstDisagreement(hosts: Iterable<Host>): string | undefined {
   for (const viewer of running) {
     for (const subject of running) {
       const problem = problemWith(viewer, subject);
-      if (problem !== undefined) return `${viewer.name} about ${subject.name}: ${problem}`;
+      if (problem !== undefined) return `${viewer.name}'s view of ${subject.name}: ${problem}`;
     }
     for (const member of viewer.node.members()) {
       if (isRunning.has(member.name)) continue;
       const problem = problemWithGone(viewer, member, statusOfGone);
       if (problem !== undefined)
-        return `${viewer.name} about ${member.name}, which is gone: ${problem}`;
+        return `${viewer.name}'s view of ${member.name}, which is gone: ${problem}`;
     }
   }
   return undefined;

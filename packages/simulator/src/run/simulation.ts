@@ -105,7 +105,7 @@ export class Simulation implements World {
     this.plan(steps);
     this.runUntil(runMs);
     this.#faults.endAll();
-    this.#log(`--- ${this.time.nowMs} ms: end of the faults`);
+    this.#log(`--- ${this.time.nowMs} ms: all faults cleared`);
     let agreedAfterMs: number | undefined;
     if (settleMs > 0 && !this.#isBroken) agreedAfterMs = this.#settle(settleMs, holdMs);
     return this.#result(agreedAfterMs);
@@ -202,7 +202,7 @@ export class Simulation implements World {
 
   stopped(host: Host): void {
     this.#gather(host);
-    this.#logFor(host, host.processState === 'left' ? 'has left and stops' : 'crashes');
+    this.#logFor(host, host.processState === 'left' ? 'stops after leaving' : 'crashes');
   }
 
   observe(host: Host, notice: SerfNotice | SerfReport): void {
@@ -263,7 +263,7 @@ export class Simulation implements World {
         this.checks.report(
           'time-stands-still',
           undefined,
-          `${maxStepsPerInstant} steps at one time`,
+          `${maxStepsPerInstant} steps without time advancing`,
         );
       }
     }
@@ -358,7 +358,7 @@ export class Simulation implements World {
 
   #checkOverdue(host: Host): void {
     const name = host.isPaused ? undefined : host.application.requests.overdue(this.time.nowMs);
-    if (name !== undefined) this.checks.report('query-end', host, `${name} did not end`);
+    if (name !== undefined) this.checks.report('query-end', host, `${name} did not finish`);
   }
 
   #result(agreedAfterMs: number | undefined): Result {

@@ -54,13 +54,13 @@ export class ReplayLog {
     const line = start + end;
     const [oldest = ''] = this.#lines.toSorted();
     if (line < oldest || this.#lines.some((each) => each.startsWith(start)))
-      return 'the command was used before';
+      return 'the command has already been used';
     // Without a per-signer quota, a stolen key could fill the file, and the command that revokes it
     // would be treated as already used.
     const expired = timeOf(Date.now() - commandLifetimeMs);
     const own = this.#lines.filter((each) => each > expired && each.endsWith(end));
     if (own.length >= this.#lines.length / 2)
-      return `${signer} has sent ${own.length} signed commands in five minutes: try again later`;
+      return `${signer} has sent ${own.length} signed commands in the last five minutes: try again later`;
     const index = this.#lines.indexOf(oldest);
     this.#lines[index] = line;
     const file = await open(this.#path, 'r+');

@@ -41,7 +41,7 @@ export function serviceName(cluster: string): string {
   const labels = name.split('.');
   if (labels.includes('') || labels.some((label) => Buffer.byteLength(label) > maxLabelBytes)) {
     throw new DiscoveryError(
-      `the cluster name '${cluster}' does not fit in a DNS name: use at most ${maxLabelBytes - '_serf_'.length} bytes, without dots`,
+      `the cluster name '${cluster}' cannot be used in a DNS name: use at most ${maxLabelBytes - '_serf_'.length} bytes, without dots`,
     );
   }
   return name;

@@ -51,7 +51,9 @@ export async function findAddresses(text: string, options: FindOptions = {}): Pr
     throw new ProviderError(`provider=${address.provider}: ${reason}`, { code });
   }
   if (!Array.isArray(found)) {
-    throw new ProviderError(`provider=${address.provider}: found ${typeof found}, not a list`);
+    throw new ProviderError(
+      `provider=${address.provider}: expected a list of addresses, got ${typeof found}`,
+    );
   }
   return [...new Set(found.filter(isAddress))].sort();
 }

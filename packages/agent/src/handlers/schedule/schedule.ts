@@ -54,7 +54,7 @@ async function cronSchedule(expression: string, timezone: string): Promise<Sched
   // The library also accepts a date instead of an expression.
   if (cron.getOnce() !== null)
     throw new ScheduleError('cron', `is not a cron expression (${example})`);
-  if (cron.nextRun() === null) throw new ScheduleError('cron', 'matches no date in the future');
+  if (cron.nextRun() === null) throw new ScheduleError('cron', 'does not match any future date');
   return {
     next: (afterMs) => cron.nextRun(new Date(afterMs))?.getTime() ?? Infinity,
     latest(untilMs) {

@@ -195,8 +195,10 @@ export class Scheduler {
         this.#warn(`is waiting for '${member}', which is not responding (it is down or runs Serf)`);
       if (reply !== 'absent') return false;
     }
-    const remedy = "all members that 'where' selects need the same entry";
-    this.#warn(`is running late because its owner '${ahead[0]}' doesn't have it (${remedy})`);
+    const remedy = "configure it on every member that matches 'where'";
+    this.#warn(
+      `is running late because its owner '${ahead[0]}' does not have this handler (${remedy})`,
+    );
     return true;
   }
 

@@ -17,7 +17,7 @@ export function* interfaceProblems(settings: Settings): Generator<ConfigError> {
     const name = settings[key];
     if (!name || interfaceExists(name)) continue;
     const missing = `Invalid ${what}: route ip+net: no such network interface`;
-    const message = `${missing} (this host has ${Object.keys(networkInterfaces()).join(', ')})`;
+    const message = `${missing} (available interfaces: ${Object.keys(networkInterfaces()).join(', ')})`;
     yield new ConfigError('BAD_ADDRESS', message, { path: [key] });
   }
 }

@@ -104,7 +104,7 @@ function* valueProblems(settings: Settings): Problems {
 function* keyProblems({ encrypt_key: text, keyring_file }: Settings): Problems {
   if (!text) return;
   if (keyring_file) {
-    const remedy = 'the keyring file contains the keys: remove encrypt_key';
+    const remedy = 'the keyring file already contains the keys, so remove encrypt_key';
     const reason = `Encryption key not allowed while using a keyring (${remedy})`;
     yield badStart(['keyring_file'], reason);
   }
@@ -133,7 +133,10 @@ function* limitProblems(settings: Settings): Problems {
   if (name !== undefined) yield badStart(['node_name'], `'node_name' is not a valid name: ${name}`);
   const label = Buffer.byteLength(cluster);
   if (label > byteLimits.cluster) {
-    yield badStart(['cluster'], `label: ${label} bytes, at most ${byteLimits.cluster} fit`);
+    yield badStart(
+      ['cluster'],
+      `'cluster' must be at most ${byteLimits.cluster} bytes, got ${label}`,
+    );
   }
   for (const key of ['user_event_size_limit', 'query_response_stream_limit'] as const) {
     if ((settings[key] ?? 0) <= byteLimits[key]) continue;

@@ -14,7 +14,9 @@ export async function exposedSecrets(file: string, settings: Settings): Promise<
   const warnings: string[] = [];
   for (const [path, secrets] of files)
     if (secrets !== '' && (await isPublic(path).catch(() => false)))
-      warnings.push(`Warning: every user of this machine can read ${secrets} (chmod o= ${path})`);
+      warnings.push(
+        `Warning: every user on this machine can read ${secrets} (run: chmod o= ${path})`,
+      );
   return warnings;
 }
 

@@ -32,7 +32,9 @@ export async function showConfig(flags: AgentFlags, options: ShowOptions): Promi
   const layers = await readLayers(flags);
   const config = await resolveLayers(layers, options.notice);
   for await (const problem of settingsProblems(layers)) {
-    options.notice(`An agent would not start: ${located(problem, layers).message}`);
+    options.notice(
+      `An agent would not start with this configuration: ${located(problem, layers).message}`,
+    );
   }
   const settings = new Map(effectiveSettings(config));
   for (const [key, { isSecret }] of settingRows) {
@@ -122,7 +124,7 @@ function jsonText(settings: Effective, origins: Origins): string {
 
 function yamlText(settings: Effective, origins: Origins): string {
   const document = new Document(fileOf(settings), { version: '1.2' });
-  if (!isMap(document.contents)) throw new Error('settings are a map');
+  if (!isMap(document.contents)) throw new Error('expected the settings to be a map');
   for (const pair of document.contents.items as Pair<Scalar<string>, Node>[]) {
     comment(pair.key.value, pair.value, origins);
   }

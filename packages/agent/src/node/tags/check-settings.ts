@@ -11,7 +11,7 @@ export function configuredTags({ tags, role }: NodeSettings): Tags {
 export function* tagProblems(settings: NodeSettings, protocol: number): Problems {
   const tags = configuredTags(settings);
   if (settings.tags_file && Object.keys(tags).length > 0) {
-    const remedy = 'the tags file contains the tags: remove tags and role';
+    const remedy = "the tags file already contains the tags, so remove 'tags' and 'role'";
     yield badStart(['tags_file'], `Tags config not allowed while using tag files (${remedy})`);
   }
   const tooLong = tagsProblem(tags, protocol);

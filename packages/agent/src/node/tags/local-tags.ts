@@ -254,6 +254,6 @@ function refuseTagsTwice({ tags, tagsFile }: TagSettings): void {
   if (tagsFile === undefined || Object.keys(tags).length === 0) return;
   throw withRemedy(
     new TagsFileError('Tags config not allowed while using tag files'),
-    'the tags file contains the tags: remove -tag, -role, tags and role',
+    "the tags file already contains the tags, so remove -tag, -role, 'tags' and 'role'",
   );
 }

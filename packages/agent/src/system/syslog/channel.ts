@@ -130,6 +130,6 @@ async function isLoggerOfUtilLinux(): Promise<boolean> {
   } catch (cause) {
     // Other implementations reject the option.
     if (errorCode(cause) !== 'ENOENT') return false;
-    throw new Error('the logger command is required to reach the daemon', { cause });
+    throw new Error('the logger command is required to reach the syslog daemon', { cause });
   }
 }

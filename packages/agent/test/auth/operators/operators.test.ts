@@ -68,7 +68,7 @@ test('a command that is backdated to when its certificate was valid is refused',
 test('no command is accepted twice, whether concurrently or after a restart', async () => {
   const node = await startNode();
   const commands = [1, 2, 3, 4, 5].map((ms) => ada.sign({ atMs: Date.now() + ms }));
-  const used = 'the command was used before';
+  const used = 'the command has already been used';
 
   for (const command of commands)
     expect(await Promise.all([node.refusal(command), node.refusal(command)])).toEqual([
@@ -86,7 +86,7 @@ test('an evicted command counts as used, but no signer can crowd out the command
   const add = (ms: number, signer: string) => used.add(nowMs + ms, '{}', signer);
 
   for (const ms of [1, 2, 3, 4, 5]) expect(await add(ms - hour, 'ada')).toBeUndefined();
-  for (const ms of [1, 5]) expect(await add(ms - hour, 'renamed')).toContain('used before');
+  for (const ms of [1, 5]) expect(await add(ms - hour, 'renamed')).toContain('already been used');
   for (const ms of [1, 2, 3, 4]) await add(ms, 'thief');
 
   expect(await add(5, 'thief')).toContain('thief has sent 2 signed commands');

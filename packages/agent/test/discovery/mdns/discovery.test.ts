@@ -135,9 +135,9 @@ describe('discovery on the loopback interface', () => {
     asker.close();
   });
 
-  test("does not start if the cluster's name does not fit in a DNS name", async () => {
+  test("does not start if the cluster's name cannot be used in a DNS name", async () => {
     await expect(new Participant('c'.repeat(100), 1_001).start()).rejects.toThrow(
-      /does not fit in a DNS name/,
+      /cannot be used in a DNS name/,
     );
   });
 

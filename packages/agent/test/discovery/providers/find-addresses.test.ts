@@ -38,7 +38,7 @@ describe('a provider in a file', () => {
   });
 
   test.each([
-    ['nothing.mjs', 'undefined', 'found undefined, not a list'],
+    ['nothing.mjs', 'undefined', 'expected a list of addresses, got undefined'],
     // This error echoes a secret.
     [
       'refused.mjs',

@@ -46,7 +46,7 @@ test.each([
 test.each([
   ['61 * * * *', 'UTC', 'cron', 'Invalid value for minute: 61 (example: '],
   ['5m', 'UTC', 'cron', 'five'],
-  ['0 0 30 2 *', 'UTC', 'cron', 'matches no date'],
+  ['0 0 30 2 *', 'UTC', 'cron', 'does not match any future date'],
   ['2099-01-01T00:00:00', 'UTC', 'cron', 'is not a cron expression'],
   ['@daily', 'Berlin', 'timezone', "unknown time zone 'Berlin'"],
 ])('%s in %s is refused', async (expression, timezone, key, reason) => {

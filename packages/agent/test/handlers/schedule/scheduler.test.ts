@@ -261,7 +261,9 @@ describe('with `single`', () => {
     await until(110);
 
     expect(world.summary).toEqual(['b for 60 at 65']);
-    expect(world.log).toEqual([expect.stringContaining("its owner 'a' doesn't have it")]);
+    expect(world.log).toEqual([
+      expect.stringContaining("its owner 'a' does not have this handler"),
+    ]);
   });
 
   test('each side of a partition runs it, and only one member once it heals', async () => {

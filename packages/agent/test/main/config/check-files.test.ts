@@ -251,7 +251,7 @@ test('errors in a plugin entry are reported with their positions', async () => {
   expect(reports.flatMap(({ problems }) => problems)).toEqual([
     `${event}:3:3: 'handlers[0].on': plugin 'pager' has no onUser function, so it never runs for user:deploy`,
     `${key}:4:5: 'handlers[0].with.grcae': unknown key, did you mean 'grace'?`,
-    `${members}:3:3: 'handlers[0].once' applies only to user events and queries, and plugin 'pager' handles none`,
+    `${members}:3:3: 'handlers[0].once' applies only to user events and queries, and plugin 'pager' handles neither`,
     `${several}:4:5: 'handlers[0].with.grace' must be a number, got a string`,
     `${several}:5:5: 'handlers[0].with.ulr': unknown key, did you mean 'url'?`,
     `${several}:6:5: 'handlers[0].with.more': unknown key`,
@@ -294,8 +294,8 @@ test('world-readable secrets cause a warning that does not reveal them', async (
   };
 
   expect(await warnings(0o755, 0o644)).toEqual([
-    `${file}: Warning: every user of this machine can read 'rpc_auth' (chmod o= ${file})`,
-    `${file}: Warning: every user of this machine can read the keys (chmod o= ${keys})`,
+    `${file}: Warning: every user on this machine can read 'rpc_auth' (run: chmod o= ${file})`,
+    `${file}: Warning: every user on this machine can read the keys (run: chmod o= ${keys})`,
   ]);
   expect(await warnings(0o750, 0o644)).toEqual([]);
   expect(await warnings(0o755, 0o640)).toEqual([]);

@@ -47,10 +47,7 @@ test('an invalid log level is reported and does not prevent other changes', asyn
 
 test.each<[Settings, string]>([
   [{ profile: 'x' }, 'Unknown profile: x (choose lan, wan or local) in a.yaml:1:2'],
-  [
-    { event_handlers: ['foo=x'] },
-    "Invalid event script: Event 'foo' invoking 'x' (an event is *, ",
-  ],
+  [{ event_handlers: ['foo=x'] }, "Invalid event script: Event 'foo' invoking 'x' (expected *, "],
   [{ interface: 'nope0' }, 'Invalid network interface: route ip+net: no such network interface'],
   [{ tags: { a: 'b' }, tags_file: 'x' }, 'Tags config not allowed while using tag files'],
   [

@@ -158,7 +158,9 @@ test('a configuration that fails only at startup is shown with a notice', async 
   await show({ tag: ['a=b'], 'tags-file': 'x' });
 
   expect(notices).toEqual([
-    expect.stringMatching(/^An agent would not start: Tags config not allowed while using tag/),
+    expect.stringMatching(
+      /^An agent would not start with this configuration: Tags config not allowed while using tag/,
+    ),
   ]);
 });
 

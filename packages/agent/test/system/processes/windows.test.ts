@@ -64,7 +64,7 @@ test.each(['a&calc', 'a|calc', 'a>file', 'a"b', 'a) else (calc', 'a\ncalc'])(
 test.each([
   ['./a.cmd x', 'cmd.exe needs backslashes (write: .\\a.cmd)'],
   ['./a.sh', 'write: bash ./a.sh'],
-  ['C:\\my app\\a.cmd', 'C:\\my: no such file or directory (put a path with spaces in quotes)'],
+  ['C:\\my app\\a.cmd', 'C:\\my: no such file or directory (quote the path if it contains spaces)'],
   ['"C:\\my app\\a.cmd" x', 'C:\\my app\\a.cmd: no such file or directory'],
 ])('the script %s is explained', async (script, problem) => {
   expect(await scriptProblem(script)).toContain(problem);

@@ -34,12 +34,14 @@ export async function readKeyringFile(path: string): Promise<KeyringFile> {
   }
 }
 
-const format = 'a JSON list of base64 keys, the primary key first; "tserf keygen" creates a key';
+const format = 'a JSON list of base64 keys, primary key first; generate a key with "tserf keygen"';
 
 async function readText(path: string): Promise<string> {
   const { size } = await stat(path).catch((cause: unknown) => {
     const error = new KeyringFileError(`stat ${path}: ${systemErrorText(cause)}`, { cause });
-    throw errorCode(cause) === 'ENOENT' ? withRemedy(error, `create the file: ${format}`) : error;
+    throw errorCode(cause) === 'ENOENT'
+      ? withRemedy(error, `create the file with ${format}`)
+      : error;
   });
   if (size > fileLimitBytes) {
     throw new KeyringFileError(

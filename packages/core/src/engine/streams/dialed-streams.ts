@@ -110,7 +110,9 @@ export class DialedStreams {
       case 'error':
         throw new ExchangeError(`remote error: ${printable(answer.error)}`);
       default:
-        throw new ExchangeError(`expected a state, got a message of type ${answer.type}`);
+        throw new ExchangeError(
+          `expected a push/pull response, got a message of type ${answer.type}`,
+        );
     }
   }
 

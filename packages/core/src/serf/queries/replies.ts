@@ -113,7 +113,7 @@ export class Replies {
   relay(relay: Relay): void {
     const context = this.#context;
     if (relay.inner[0] !== serfMessageType.queryResponse) {
-      context.refuse(`a message of type ${relay.inner[0]} for ${relay.node} is not relayed`);
+      context.refuse(`cannot relay a message of type ${relay.inner[0]} to ${relay.node}`);
       return;
     }
     const member = this.#destination(relay);

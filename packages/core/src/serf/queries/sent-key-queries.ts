@@ -30,7 +30,7 @@ export class SentKeyQueries {
 
   request(request: KeyRequest): void {
     if (this.#waiting.length >= waitingLimit) {
-      const error = `too many waiting key operations: ${waitingLimit}`;
+      const error = `too many pending key operations (limit: ${waitingLimit})`;
       this.#context.emit({ type: 'done', request: request.request, error });
       return;
     }

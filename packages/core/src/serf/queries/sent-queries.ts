@@ -133,7 +133,7 @@ export class SentQueries {
       return `the relay factor must be between 0 and 255; got ${relayFactor}`;
     }
     if (this.#byNumber.size >= runningLimit && !this.#dropFinished()) {
-      return `too many running queries: ${runningLimit}`;
+      return `too many running queries (limit: ${runningLimit})`;
     }
     const timeoutMs = this.#timeoutMs(request.timeoutMs);
     if (request.isDirect && request.filterNodes.length === 0) {

@@ -83,7 +83,7 @@ test.each([
   [
     'another message',
     new FakeConnection(answerOf(encodeMessage({ type: 'ack', sequence: 1, payload: undefined }))),
-    'expected a state, got a message of type ack',
+    'expected a push/pull response, got a message of type ack',
   ],
   ['garbage', new FakeConnection(Uint8Array.of(6, 0xff, 0xff)), /./],
   [

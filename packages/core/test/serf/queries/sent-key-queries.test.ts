@@ -171,7 +171,7 @@ describe('the node that requests a key operation', () => {
     const { alpha } = clusterWith([key(1)]);
     const requests = Array.from({ length: 66 }, () => ask(alpha, 'install', key(2)));
 
-    expect(alpha.result(requests.at(-1) ?? -1)).toBe('too many waiting key operations: 64');
+    expect(alpha.result(requests.at(-1) ?? -1)).toBe('too many pending key operations (limit: 64)');
     expect(alpha.result(requests[1] ?? -1)).toBeUndefined();
   });
 });

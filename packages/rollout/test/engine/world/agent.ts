@@ -198,7 +198,7 @@ export class Agent {
       trust: async () => machine.world.trust,
       used: {
         async add(_atMs, json) {
-          if (usedCommands.has(json)) return 'the command was used before';
+          if (usedCommands.has(json)) return 'the command has already been used';
           usedCommands.add(json);
           return undefined;
         },
