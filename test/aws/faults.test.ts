@@ -53,7 +53,7 @@ const faults: readonly [string, Fault, number, RegExp][] = [
     'no capacity',
     refused('RunInstances', 500, 'InsufficientInstanceCapacity'),
     1,
-    /InsufficientInstanceCapacity.*\n.*another zone: us-east-1a, /,
+    /InsufficientInstanceCapacity.*\n.*another instance type or zone: us-east-1a, /,
   ],
   ['a quota', refused('RunInstances', 400, 'VcpuLimitExceeded'), 1, /\n.*tserf aws limits/],
   [
@@ -144,7 +144,7 @@ test('new instances may be temporarily unknown, pending, or without an address',
 
 test.each([
   [['-ami=ami-00000000'], 4, /"?ami-00000000"?/],
-  [['-ami=ami-0a000000000000003'], 2, /is for arm64, but t3.micro runs .*x86_64/],
+  [['-ami=ami-0a000000000000003'], 2, /is for arm64, but t3.micro requires .*x86_64/],
   [['-type=t99.huge'], 2, /t99.huge/],
   [['-key-name=nobody'], 4, /nobody/],
   [['-sg=nosuch'], 4, /no security group "nosuch"/],

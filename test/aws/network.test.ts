@@ -152,7 +152,7 @@ test('an audit of hundreds of instances combines their groups, and closes open p
     /^high +.*: members cannot reach each other, .*\(no rule allows udp 7946 from the group itself, /m,
   );
   expect(found.stdout).toMatch(/^info +unused-100 /m);
-  expect(found.stdout.split('To fix it:\n')[1]?.trim().split('\n').sort()).toEqual([
+  expect(found.stdout.split('Suggested changes:\n')[1]?.trim().split('\n').sort()).toEqual([
     expect.stringMatching(/^sg-\w+: (allow udp 7946 from|remove rule sgr-)/),
     expect.stringMatching(/^sg-\w+: (allow udp 7946 from|remove rule sgr-)/),
   ]);
@@ -190,12 +190,12 @@ test('an audit of network ACLs reports the deciding rule, and inserts another be
   const found = await cli(...audit, '-fix');
 
   expect(found.stdout).toBe(
-    `high  ${acl}: gossip over UDP is blocked from 172.31.0.0/19 (rule 90, deny udp 7000-8000 from 0.0.0.0/0)\n\nTo fix it:\n${acl}: add rule 89 (allow udp 7946 from 172.31.0.0/19)\n`,
+    `high  ${acl}: gossip over UDP is blocked from 172.31.0.0/19 (rule 90, deny udp 7000-8000 from 0.0.0.0/0)\n\nSuggested changes:\n${acl}: add rule 89 (allow udp 7946 from 172.31.0.0/19)\n`,
   );
   expect(found.code).toBe(7);
   expect((await cli(...audit, '-apply')).code).toBe(0);
   expect((await cli('acl', 'show', acl)).stdout).toMatch(
-    /^in +89 +allow udp 7946 from \S+\nin +90 +deny .*\nin +100 +allow all .*\nin +\* +deny the rest$/m,
+    /^in +89 +allow udp 7946 from \S+\nin +90 +deny .*\nin +100 +allow all .*\nin +\* +deny everything else$/m,
   );
 });
 

@@ -43,7 +43,7 @@ const scenes: readonly Scene[] = [
       await click(page, 'load');
       await click(page, 'Send query');
     },
-    shows: '22 of 23 nodes answered',
+    shows: '22 of 23 nodes responded',
   },
   {
     name: 'dialog',
@@ -51,7 +51,7 @@ const scenes: readonly Scene[] = [
     act: (page) => click(page, 'Cancel the rollout…'),
     shows: 'Cancel and roll back',
   },
-  { name: 'lost', act: (_, agent) => agent.stop(), shows: 'has not answered' },
+  { name: 'lost', act: (_, agent) => agent.stop(), shows: 'has not responded' },
 ];
 
 describe.each([

@@ -73,7 +73,7 @@ test('the page keeps its data when the agent is unreachable, and recovers automa
 
   agent.freeze();
   await expectText(page.locator('h1')).toMatch(
-    /^The agent on one has not answered for \d+ seconds/,
+    /^The agent on one has not responded for \d+ seconds/,
   );
   await expectText(page.locator('.stale [data-row]')).toBe('one');
 
@@ -112,7 +112,7 @@ test('the link from "tserf dashboard" grants send access, and its token is remov
   await page.getByLabel('Name').fill('unknown');
   await click(page, 'Send query');
 
-  await expectText(page.getByLabel('Answers')).toContain('no handler answered');
+  await expectText(page.getByLabel('Responses')).toContain('no handler responded');
 });
 
 test.skipIf(process.platform === 'darwin')(

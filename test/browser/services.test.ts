@@ -134,7 +134,7 @@ test('the title of a hidden tab tracks the headline, and shows when the agent is
 
   agent.stop();
   await hide();
-  await expectTab(page).toEqual(['No answer · Map · tserf', 'icon-warning.svg']);
+  await expectTab(page).toEqual(['Disconnected · Map · tserf', 'icon-warning.svg']);
 });
 
 function changeTo({ state: { headline, services, nodes } }: Sample) {

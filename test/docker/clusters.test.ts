@@ -119,7 +119,7 @@ describe('up', () => {
     // Room for one container.
     docker('network', 'create', '--subnet=172.31.251.0/30', ownNetwork);
     const full = await cli(...up);
-    expect(full.stderr).toMatch(/^Error: the subnet has no free address left$/m);
+    expect(full.stderr).toMatch(/^Error: the subnet has no free addresses left$/m);
     expect(full.code).toBe(5);
     expect(docker('ps', '-aq', `--filter=label=tserf.cluster=${name}`)).toBe('');
 

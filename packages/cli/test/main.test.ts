@@ -5,7 +5,7 @@ import { run } from './support/terminal.js';
 const commands = listCommands();
 
 const LIST =
-  /^Usage: tserf \[--version\] \[--help\] <command> \[<args>\]\n\n([A-Z].*:\n( {4}\S.*\n)+\n)+"tserf <command> -h" explains .*\n$/;
+  /^Usage: tserf \[--version\] \[--help\] <command> \[<args>\]\n\n([A-Z].*:\n( {4}\S.*\n)+\n)+Run "tserf <command> -h" for help .*\n$/;
 describe('the list of commands', () => {
   test.each([
     [[], 127],

@@ -22,7 +22,7 @@ const definition = {
 const runGroup = (...args: string[]) => invokeCommand(defineCommandGroup(definition), args);
 
 const HELP =
-  'Usage: tserf config <command> [<args>]\n\n  Looks at configuration files.\n\nCommands:\n\n    check    Checks files\n\n"tserf config <command> -h" explains a command.\n';
+  'Usage: tserf config <command> [<args>]\n\n  Looks at configuration files.\n\nCommands:\n\n    check    Checks files\n\nRun "tserf config <command> -h" for help on a command.\n';
 
 test('a subcommand receives the arguments after its name', async () => {
   expect(await runGroup('check', 'a', '-as=x', '--', '-b')).toEqual({

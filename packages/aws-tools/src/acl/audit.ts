@@ -32,7 +32,7 @@ export async function auditAcls(
   const unknown = chosen.find((id) => !subnets.some((subnet) => subnet.id === id));
   if (unknown !== undefined) {
     const remedy = '"tserf aws subnet ls" lists the subnets in the region';
-    throw new OperationError('NOT_FOUND', `there is no subnet "${unknown}" to check`, { remedy });
+    throw new OperationError('NOT_FOUND', `there is no subnet "${unknown}"`, { remedy });
   }
   const isSelected = (acl: NetworkAcl) =>
     chosen.length === 0 || acl.subnets.some((id) => chosen.includes(id));

@@ -8,7 +8,7 @@ import { defineList } from './common/list.js';
 const aclAudit = defineAwsCommand({
   usage: 'aws acl audit [options]',
   description: [
-    'Finds rules that block traffic between members in different subnets. Evaluates the rules in order, for both requests and return traffic.',
+    'Finds rules that block traffic between members in different subnets. The rules are evaluated in order, for both requests and return traffic.',
     'Also finds deny rules that have no effect because an earlier rule matches first.',
   ],
   flags: {
@@ -55,7 +55,7 @@ const aclShow = defineAwsCommand({
       ...found.rules
         .filter((rule) => rule.direction === direction)
         .map((rule) => [direction, rule.number, tools.aclRuleText(rule)]),
-      [direction, '*', 'deny the rest'],
+      [direction, '*', 'deny everything else'],
     ]);
     return { text: formatTable(['DIRECTION', 'NUMBER', 'RULE'], rows), json: toJson(found) };
   },

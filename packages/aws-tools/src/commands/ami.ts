@@ -14,7 +14,7 @@ const amiLs = defineList({
   description: 'Lists machine images, newest first.',
   flags: {
     owner: text('ACCOUNT', 'An account ID, self or amazon.', 'self'),
-    name: text('PATTERN', 'Only images whose name matches this pattern (* is a wildcard).'),
+    name: text('PATTERN', 'Only list images whose name matches this pattern (* is a wildcard).'),
     arch: text('NAME', 'x86_64 or arm64.', undefined, ['x86_64', 'arm64']),
   },
   examples: [

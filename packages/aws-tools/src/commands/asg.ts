@@ -5,7 +5,7 @@ import { defineList } from './common/list.js';
 const lcLs = defineList({
   usage: 'aws lc ls [options]',
   description:
-    'Lists launch configurations, which older Auto Scaling groups use to create instances. AWS no longer develops them, so use launch templates for new groups.',
+    'Lists launch configurations, which older Auto Scaling groups use to create instances. AWS has deprecated them, so use launch templates for new groups.',
   read: ({ tools, aws, signal }) => tools.listLaunchConfigurations(aws, signal),
   titles: ['NAME', 'IMAGE', 'TYPE', 'KEY'],
   row: ({ name, image, instanceType, key }) => [name, image, instanceType, key],
@@ -41,9 +41,9 @@ const asgShow = defineAwsCommand({
 
 export const asg = defineCommandGroup({
   name: 'aws asg',
-  description: 'Shows Auto Scaling groups, which keep a number of instances running.',
+  description: 'Shows Auto Scaling groups, which keep a set number of instances running.',
   commands: commandTable({
     ls: ['Lists Auto Scaling groups', async () => asgLs],
-    show: ['Shows the instances of a group', async () => asgShow],
+    show: ['Shows the instances in a group', async () => asgShow],
   }),
 });

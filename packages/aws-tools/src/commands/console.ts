@@ -5,10 +5,10 @@ import { checkSelection, clusterFlag, selectionOf } from './common/instances.js'
 export const command = defineAwsCommand({
   usage: 'aws console [options] [instance ...]',
   description:
-    'Shows the console output of instances, including the output of their user data. It becomes available a few minutes after boot.',
+    'Shows the console output of instances, including the output of their user data. The output becomes available a few minutes after boot.',
   flags: { ...clusterFlag },
   examples: [
-    ['tserf aws console -cluster=lab', 'Find out why the agents of a cluster have not joined.'],
+    ['tserf aws console -cluster=lab', 'Find out why agents have not joined their cluster.'],
   ],
   check: checkSelection,
   async run(context, { tools, aws, signal }) {

@@ -15,7 +15,7 @@ import { defineAwsCommand } from './common/client.js';
 export const command = defineAwsCommand({
   usage: 'aws down [options]',
   description:
-    'Removes a cluster: its Auto Scaling groups, instances, Elastic IP addresses, key pairs and security groups. Only resources with its tserf:cluster tag are affected.',
+    'Removes a cluster: its Auto Scaling groups, instances, Elastic IP addresses, key pairs and security groups. Only resources whose tserf:cluster tag names this cluster are affected.',
   flags: {
     cluster: text('NAME', 'The cluster to remove.'),
     ...yesFlag,

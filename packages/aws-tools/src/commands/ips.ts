@@ -13,19 +13,19 @@ const addresses = {
 export const command = defineAwsCommand({
   usage: 'aws ips [options]',
   description:
-    'Prints the addresses of instances, one per line. Instances without an address of that type are skipped.',
+    'Prints the addresses of instances, one per line. Instances without an address of the selected type are skipped.',
   flags: {
-    public: bool('Public IPv4 addresses. This is the default.', false),
+    public: bool('Print public IPv4 addresses. This is the default.', false),
     private: bool('Private IPv4 addresses.', false),
     v6: bool('IPv6 addresses.', false),
     ...filterFlags,
-    state: text('STATE', 'Only instances in this state.', 'running'),
+    state: text('STATE', 'Only list instances in this state.', 'running'),
     'all-regions': bool('Search all regions.', false),
   },
   examples: [
     [
       'for host in $(tserf aws ips -cluster=lab); do ssh ubuntu@$host uptime; done',
-      'Run a command on all instances of a cluster.',
+      'Run a command on all instances in a cluster.',
     ],
   ],
   check: ({ flags }) =>

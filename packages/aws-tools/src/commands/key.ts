@@ -9,7 +9,7 @@ const keyCreate = defineAwsCommand({
   description:
     'Creates a key pair in AWS and writes the private key to a new file that only you can read. The key is never printed, and AWS does not store it.',
   flags: {
-    out: text('FILE', 'The new file for the private key.'),
+    out: text('FILE', 'The file to write the private key to. It must not exist yet.'),
     ...newClusterFlag,
     ...dryRunFlag,
   },

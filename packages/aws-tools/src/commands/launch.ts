@@ -22,14 +22,17 @@ const goals = ['none', 'running', 'reachable', 'ssh'] as const;
 export const command = defineAwsCommand({
   usage: 'aws launch [options]',
   description: [
-    'Launches instances, names them after their cluster, and waits until both EC2 status checks have passed. On failure, it terminates the instances it launched. If it is killed, run the same command again to resume.',
+    'Launches instances, names them after their cluster, and waits until both EC2 status checks have passed. If the launch fails, the new instances are terminated. If the command is killed, run it again to resume.',
     'Instances cost money until you remove them with "tserf aws down".',
   ],
   flags: {
     cluster: text('NAME', 'The cluster that the instances belong to.', 'tserf'),
     n: integer('N', 'Number of instances.', 1),
     type: text('TYPE', 'Instance type.', 't3.micro'),
-    ami: text('AMI', 'ID of the image. Default: the newest Ubuntu 24.04 for the type.'),
+    ami: text(
+      'AMI',
+      'ID of the image. Default: the newest Ubuntu 24.04 image for the instance type.',
+    ),
     'ami-owner': text('ACCOUNT', 'Use the newest image from this owner that matches -ami-name.'),
     'ami-name': text('PATTERN', 'Image name pattern (* is a wildcard).'),
     sg: list('GROUP', 'A security group, by ID or name.'),
@@ -43,12 +46,12 @@ export const command = defineAwsCommand({
     ...userDataFlags,
     tag: pairs('KEY=VALUE', 'An additional tag.'),
     wait: choice('STATE', 'The state to wait for.', goals, 'reachable'),
-    timeout: duration('DURATION', 'Timeout for each waiting stage. Default: 10m.', 600_000),
+    timeout: duration('DURATION', 'Timeout for each stage of the wait. Default: 10m.', 600_000),
     ssh: bool('Open a shell on the first instance after the launch.', false),
     ...sshFlags,
     'client-token': text(
       'TOKEN',
-      'Idempotency token. A second run with the same token reuses the instances of the first. To resume a run that was killed on another machine, pass the tserf:run tag of its instances.',
+      'Idempotency token. A second run with the same token reuses the instances from the first run. To resume a run that was killed on another machine, pass the tserf:run tag of its instances.',
     ),
     keep: bool('Keep the instances after a failure, for debugging.', false),
     'dry-run': bool('Validate and print the request without launching anything.', false),
@@ -57,7 +60,7 @@ export const command = defineAwsCommand({
   examples: [
     [
       'tserf aws launch -cluster=lab -n=3 -sg=lab -key-name=me',
-      'Launch three instances of a cluster.',
+      'Launch three instances in a cluster.',
     ],
     [
       'tserf aws launch -cluster=lab -n=3 -sg=lab -instance-profile=tserf -agent=agent.yaml $packages',

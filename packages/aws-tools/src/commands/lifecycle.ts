@@ -53,7 +53,7 @@ function defineChange(change: InstanceChange, help: Omit<CommandText, 'usage'>):
 export const start = defineChange('start', {
   description:
     'Starts stopped instances, by ID or name. They get new public addresses. Use "tserf aws wait" to wait until they are up.',
-  examples: [['tserf aws start -cluster=lab', 'Start all instances of a cluster.']],
+  examples: [['tserf aws start -cluster=lab', 'Start all instances in a cluster.']],
 });
 
 export const stop = defineChange('stop', {

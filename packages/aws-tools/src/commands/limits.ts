@@ -12,7 +12,7 @@ export const command = defineAwsCommand({
   flags: {
     service: list(
       'NAME',
-      'Only ec2, vpc, ebs or autoscaling. Separate multiple services with commas.',
+      'Only show quotas for this service: ec2, vpc, ebs or autoscaling. Separate multiple services with commas.',
     ),
     'warn-at': integer(
       'PERCENT',

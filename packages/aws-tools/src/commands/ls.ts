@@ -8,9 +8,9 @@ export const command = defineAwsCommand({
     'Lists the instances in a region, including those not launched by tserf. Terminated instances are hidden unless you select them with -state.',
   flags: {
     ...filterFlags,
-    state: list('STATE', 'Only instances in this state, such as running.'),
+    state: list('STATE', 'Only list instances in this state, such as running.'),
   },
-  examples: [['tserf aws ls -cluster=lab', 'List the instances of a cluster.']],
+  examples: [['tserf aws ls -cluster=lab', 'List the instances in a cluster.']],
   async run({ flags }, { tools, aws, signal }) {
     const { cluster, state } = flags;
     const tags = new Map(flags.tag);

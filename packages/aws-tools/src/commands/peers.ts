@@ -9,7 +9,7 @@ export const command = defineCommand({
   examples: [
     [
       "tserf aws peers 'provider=aws tag_key=tserf:cluster tag_value=lab'",
-      'Find the running instances of the cluster lab.',
+      'Find the running instances in the cluster "lab".',
     ],
   ],
   async run(context) {

@@ -55,10 +55,15 @@ const sgAudit = defineAwsCommand({
   usage: 'aws sg audit [options]',
   description: [
     'Finds ports that are open to the world and groups that block gossip, and reports the rules responsible.',
-    'Evaluates all groups of an instance together and adds up their address ranges, so two rules that each cover half of the internet count as fully open.',
+    'All groups attached to an instance are evaluated together and their address ranges are combined, so two rules that each cover half of the internet count as fully open.',
   ],
   flags: auditFlags,
-  examples: [['tserf aws sg audit -fix -fail-on=critical', 'See how to close the worst gaps.']],
+  examples: [
+    [
+      'tserf aws sg audit -fix -fail-on=critical',
+      'See how to close the most serious security holes.',
+    ],
+  ],
   async run({ flags }, { tools, aws, signal }) {
     const options = { vpc: flags.vpc, gossipPort: flags['gossip-port'], signal };
     return finishAudit(await tools.auditGroups(aws, options), flags);
@@ -68,7 +73,7 @@ const sgAudit = defineAwsCommand({
 const sgCreateGossip = defineAwsCommand({
   usage: 'aws sg create-gossip [options] name',
   description:
-    'Creates a minimal security group for a cluster, in which only members can reach each other on the gossip port. Running it again restores these rules and removes any others.',
+    'Creates a minimal security group for a cluster, which opens the gossip port to members of the group only. Running it again restores these rules and removes any others.',
   flags: {
     ...newClusterFlag,
     vpc: text('ID', 'The VPC. Default: the default VPC of the region.'),
@@ -150,7 +155,7 @@ const sgRevoke = defineAwsCommand({
 const sgRm = defineAwsCommand({
   usage: 'aws sg rm [options] group',
   description:
-    'Removes a security group that tserf created. AWS refuses while an instance or a rule uses it.',
+    'Removes a security group that tserf created. This fails while an instance or a rule still uses the group.',
   flags: { ...yesFlag, ...dryRunFlag, ...vpcFlag },
   async run({ args: [name = ''], flags, io }, { tools, aws, signal }) {
     const group = await tools.findGroup(aws, name, flags.vpc, signal);
@@ -179,7 +184,7 @@ const sgShow = defineAwsCommand({
 export const command = defineCommandGroup({
   name: 'aws sg',
   description:
-    'Manages security groups, which control access to instances. Traffic is denied unless a rule allows it, and return traffic is always allowed. The rules of all groups of an instance are combined.',
+    'Manages security groups, which control access to instances. Traffic is denied unless a rule allows it, and return traffic is always allowed. The rules of all groups attached to an instance are combined.',
   commands: commandTable({
     allow: ['Adds a rule to a group', async () => sgAllow],
     audit: ['Finds exposed ports and blocked gossip', async () => sgAudit],

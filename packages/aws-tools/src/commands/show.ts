@@ -7,7 +7,7 @@ export const command = defineAwsCommand({
   usage: 'aws show [options] [instance ...]',
   description: 'Shows instance details, including addresses, network, key pair and tags.',
   flags: { ...clusterFlag },
-  examples: [['tserf aws show lab-001', 'Choose an instance by its name.']],
+  examples: [['tserf aws show lab-001', 'Look up an instance by name.']],
   check: checkSelection,
   async run(context, { tools, aws, signal }) {
     const instances = await tools.findInstances(aws, selectionOf(context), signal);

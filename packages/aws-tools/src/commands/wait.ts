@@ -22,7 +22,9 @@ export const command = defineAwsCommand({
     ...clusterFlag,
     ...progressFlag,
   },
-  examples: [['tserf aws wait -cluster=lab -for=ssh', 'Wait until you can log in everywhere.']],
+  examples: [
+    ['tserf aws wait -cluster=lab -for=ssh', 'Wait until you can log in to every instance.'],
+  ],
   check: checkSelection,
   async run(context, { tools, aws, signal }) {
     const { args, flags, io } = context;

@@ -137,7 +137,7 @@ async function requestInstances(
   } catch (error) {
     const { serviceCode, code, message } = toOperationError(error);
     if (serviceCode !== 'InsufficientInstanceCapacity') throw error;
-    const remedy = `try later, another type, or another zone: ${zones.join(', ')}`;
+    const remedy = `try again later, or choose another instance type or zone: ${zones.join(', ')}`;
     throw new OperationError(code, message, { cause: error, serviceCode, remedy });
   }
 }

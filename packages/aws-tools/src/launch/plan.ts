@@ -154,7 +154,7 @@ function checkSettings({ cluster, count, tags, userData = '' }: LaunchSettings):
   const bytes = Buffer.byteLength(userData);
   if (bytes > userDataLimitBytes) {
     throw new OperationError('INVALID', `the user data is too large (${bytes} bytes)`, {
-      remedy: `EC2 allows ${userDataLimitBytes} bytes; have the script download the rest`,
+      remedy: `EC2 allows ${userDataLimitBytes} bytes; use a short script that downloads the rest`,
     });
   }
 }
@@ -182,7 +182,7 @@ async function chooseImage(
   throw new OperationError(
     'INVALID',
     unusable === undefined
-      ? `${first?.id} is for ${first?.architecture}, but ${type} runs ${architectures.join(' or ')}`
+      ? `${first?.id} is for ${first?.architecture}, but ${type} requires ${architectures.join(' or ')}`
       : `the image ${unusable.id} is ${unusable.state}`,
     { remedy: 'choose another image or type' },
   );

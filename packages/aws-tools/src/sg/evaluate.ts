@@ -113,7 +113,7 @@ function evaluateGroup(group: SecurityGroup, view: GroupView): RuleFinding<Group
   const { ruleLimit } = view;
   const count = countRules(group.rules);
   if (ruleLimit !== undefined && count >= 0.9 * ruleLimit) {
-    add('medium', `${count} of at most ${ruleLimit} rules are in use in one direction`);
+    add('medium', `${count} of the ${ruleLimit} allowed rules are in use in one direction`);
   }
   return findings;
 }

@@ -19,13 +19,13 @@ const schemaUrl = new URL('../../tserf.schema.json', import.meta.url);
 const configCheck = defineCommand({
   usage: 'config check [options] file ...',
   description: [
-    'Checks configuration files, or directories of them, without starting an agent. It prints one line per error, with file, line and column. Multiple files are also checked in combination. The plugins and providers named in the files are loaded and their code runs, even with -elsewhere. As root, the command refuses to load code that the tserf user can modify.',
+    'Checks configuration files, or directories of them, without starting an agent. Prints one line per error, with the file, line and column. Multiple files are also checked in combination. The plugins and providers named in the files are loaded and their code runs, even with -elsewhere. As root, the command refuses to load code that the tserf user can modify.',
     'Exits with 0 if the configuration is valid, and with 1 if it is not. With -elsewhere, 2 means that no error was found, but a plugin or provider is not installed here, so its options were not checked.',
   ],
   argument: 'file',
   flags: {
     elsewhere: bool(
-      'The files are for another machine: do not check interfaces, addresses, host names and other files.',
+      'Check files meant for another machine, without verifying interfaces, addresses, host names or referenced files.',
       false,
     ),
     with: text('FILE', 'Check as if this file were added, replacing any file with the same name.'),

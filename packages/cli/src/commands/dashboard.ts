@@ -40,7 +40,12 @@ export const command = defineAgentCommand({
     open: bool('Open a browser when run in a desktop terminal.', true),
     ttl: duration('DURATION', 'How long the URL is valid, at most 24h.', 12 * 3_600_000),
   },
-  examples: [['tserf dashboard -open=false -ttl=1h', 'Only print a URL, valid for one hour.']],
+  examples: [
+    [
+      'tserf dashboard -open=false -ttl=1h',
+      'Print a URL that is valid for one hour, without opening a browser.',
+    ],
+  ],
   failure: 'Error opening the dashboard',
   async run(context, client) {
     const { flags, io } = context;
@@ -72,7 +77,7 @@ export const command = defineAgentCommand({
     } else if (isLoopback(shown)) {
       printLine(
         io.stderr,
-        'To reach it, run on your own machine: tserf dashboard -rpc-addr=ssh://…',
+        'To open it, run this on your own machine: tserf dashboard -rpc-addr=ssh://…',
       );
     }
     return 0;

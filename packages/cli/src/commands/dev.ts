@@ -10,13 +10,13 @@ export const command = defineCommand({
   usage: 'dev [options]',
   description: [
     'Runs a small cluster in this terminal and shows its members and events live, here and in the dashboard. The agents are real and listen on 127.0.0.1, so other terminals and your application can use them.',
-    'The keys 1 to 9 crash or restart an agent. Ctrl-C stops all agents.',
+    'Press 1 to 9 to crash or restart an agent. Ctrl-C stops all agents.',
   ],
   flags: {
     nodes: integer('N', `Number of agents, 1 to ${MAX_NODES}.`, 3),
     'gossip-port': integer(
       'PORT',
-      'Gossip port of the first agent. The other agents use the next ports.',
+      'Gossip port of the first agent. The other agents use consecutive ports.',
       7946,
     ),
     'rpc-port': integer(
@@ -27,14 +27,17 @@ export const command = defineCommand({
     'http-port': integer('PORT', 'Port of the dashboard, which the first agent serves.', 7380),
     profile: choice(
       'PROFILE',
-      'Timing: "lan", "wan" or "local". With "lan" it takes longer to detect a crash.',
+      'Timing profile: "lan", "wan" or "local". Crashes take longer to detect with "lan" than with "local".',
       ['local', 'lan', 'wan'],
     ),
-    use: text('PLUGIN', 'A handler plugin for all agents. A file is reloaded when it changes.'),
+    use: text(
+      'PLUGIN',
+      'A handler plugin to run on all agents. A local file is reloaded when it changes.',
+    ),
     plain: bool('Print plain lines instead of the full-screen view.', false),
   },
   examples: [
-    ['tserf dev', 'Run three agents. The screen shows what to try.'],
+    ['tserf dev', 'Run three agents. The screen suggests commands to try.'],
     ['tserf dev -use=./greeter/index.js', 'Try a handler plugin while you write it.'],
     ['tserf dev -nodes=5 -profile=lan', 'Run five agents with the timing of a real network.'],
   ],

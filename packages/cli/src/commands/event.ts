@@ -51,8 +51,11 @@ export const command = defineCommand({
   hasPayload: true,
   examples: [
     ['tserf event deploy v1.42', 'Start a deployment on all members.'],
-    ['tserf event -wait deploy v1.42', 'Show which members have run it, and with what result.'],
-    ['tserf event -to role=web deploy v1.42', 'Start it on the web servers only.'],
+    [
+      'tserf event -wait deploy v1.42',
+      'Wait for the handlers and show the result from each member.',
+    ],
+    ['tserf event -to role=web deploy v1.42', 'Deploy to the web servers only.'],
     ['date | tserf event -payload-file=- started', 'Read the payload from a pipe.'],
   ],
   async run(context) {
@@ -188,7 +191,7 @@ async function sendAndWait(
   }));
   printResult(context, undefined, { name, results: json, missing: [...missing, ...busy] });
   if (all.every(({ outcome }) => outcome === 'unhandled'))
-    return printFailure(context.io, 'Error', `no member has handled '${name}'`);
+    return printFailure(context.io, 'Error', `no member handled '${name}'`);
   return busy.size === 0 && all.every(({ outcome }) => outcome !== 'failed') ? 0 : 1;
 }
 

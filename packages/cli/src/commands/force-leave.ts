@@ -3,7 +3,7 @@ import { bool, defineAgentCommand, showValue } from '@tserf/command';
 export const command = defineAgentCommand({
   usage: 'force-leave [options] name',
   description: [
-    'Marks a failed member as left, so that the cluster stops trying to reach it. The member, whether failed or shut down, is no longer reported as missing. A live member rejoins immediately, so use "tserf leave" on its own agent instead.',
+    'Marks a failed member as left, so that the cluster stops trying to reach it. A member that has failed or shut down is then no longer reported as missing. A live member would rejoin immediately, so run "tserf leave" on that member instead.',
     'Prints nothing on success, even when there is no such member.',
   ],
   argument: 'node',
@@ -21,7 +21,7 @@ export const command = defineAgentCommand({
     await client.forceLeave(node, { prune });
     let note: string | undefined;
     if (member?.status === 'alive')
-      note = `Note: ${showValue(node)} is alive and will rejoin unless it stops. To stop it, use "tserf leave" on its own agent.`;
+      note = `Note: ${showValue(node)} is alive and will rejoin unless it stops. To stop it, run "tserf leave" on that node.`;
     else if (member === undefined && io.stderr.isTTY === true)
       note = `Note: the cluster has no member "${showValue(node)}".`;
     return { json: { node, prune }, note };

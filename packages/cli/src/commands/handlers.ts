@@ -16,7 +16,7 @@ import { streamUpdates } from './query-updates.js';
 export const command = defineAgentCommand({
   usage: 'handlers [options]',
   description:
-    "Shows the agent's event handlers: whether each is idle, running, hung or failed to set up, how many events are queued, the last result and the last error.",
+    "Shows the agent's event handlers: their state (idle, running, hung or failed during setup), queue length, last result and last error.",
   flags: { all: bool('Show the handlers of all members, one line each.', false) },
   examples: [
     ['tserf handlers -all', 'List the handlers of the whole cluster.'],
@@ -76,7 +76,7 @@ async function showAll(client: RpcClient, io: Io): Promise<Outcome> {
 async function askAll(client: RpcClient, io: Io): Promise<Map<string, MemberHandlers> | undefined> {
   const live = (await client.members()).filter(({ status }) => status === 'alive');
   const byMember = new Map<string, MemberHandlers>(
-    live.map(({ name }) => [name, 'does not respond']),
+    live.map(({ name }) => [name, 'did not respond']),
   );
   const ask = () => client.query(handlersQuery, undefined, { requestAck: true, early: true });
   const end = await streamUpdates(ask, client, io, {

@@ -40,9 +40,9 @@ const initFlags = {
   ),
   operator: list(
     'FILE',
-    'Public SSH keys that get all roles. Default: your keys in ssh-agent and ~/.ssh.',
+    'Public SSH keys to grant all roles to. Default: your keys in ssh-agent and ~/.ssh.',
   ),
-  join: bool('Join a cluster: read its invitation from standard input.', false),
+  join: bool('Join an existing cluster, reading its invitation from standard input.', false),
   'dry-run': bool('With -join: only show what the invitation grants.', false),
   'replace-key': bool(
     'With -join, on a member that has missed a key rotation: adopt the key from the invitation.',
@@ -64,8 +64,8 @@ type Context = CommandContext<typeof initFlags>;
 export const command = defineCommand({
   usage: 'init [options]',
   description: [
-    'Sets up the first machine of a cluster: writes agent.yaml, a keyring with a new encryption key, the file "operators" with your SSH keys, and config-push.yaml, which lets you push changes to that file. Then it prints the command to run on each additional machine.',
-    "It never overwrites a file that has been edited. On a machine that is already set up, it prints that command again, with the current key and operators. When setting up the system service, every run also signs the node's secrets key with the SSH host key.",
+    'Sets up the first machine of a cluster: writes agent.yaml, a keyring with a new encryption key, the file "operators" with your SSH keys, and config-push.yaml, which lets you push changes to that file. It then prints the command to run on each additional machine.',
+    "Edited files are never overwritten. On a machine that is already set up, the join command is printed again, with the current key and operators. When setting up the system service, every run also signs the node's secrets key with the SSH host key.",
   ],
   flags: initFlags,
   // Don't echo the argument: it may contain the key.

@@ -5,7 +5,7 @@ import { joinHostPort } from '@tserf/core/internal';
 export const command = defineAgentCommand({
   usage: 'join [options] address ...',
   description:
-    'Makes the agent join the cluster that the members at these addresses belong to. One reachable member is enough; give several in case one is down.',
+    'Makes the agent join the cluster that the members at these addresses belong to. One reachable member is enough; specify several in case one is down.',
   flags: { replay: bool('Also deliver user events from before the join.', false) },
   examples: [
     ['tserf join 10.0.0.5 10.0.0.6:7946', 'Contact two members. The default port is 7946.'],

@@ -7,7 +7,7 @@ const KEY_BYTES = 32;
 export const command = defineCommand({
   usage: 'keygen',
   description:
-    'Prints a new encryption key for gossip: 32 random bytes in base64. All agents of a cluster need the same key.',
+    'Prints a new encryption key for gossip: 32 random bytes in base64. All agents in a cluster need the same key.',
   flags: {},
   examples: [
     ['tserf agent -encrypt="$(tserf keygen)"', 'Start the first node of an encrypted cluster.'],

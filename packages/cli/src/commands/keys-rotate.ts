@@ -14,8 +14,8 @@ import { rotateKey } from '../keys/rotation.js';
 export const command = defineAgentCommand({
   usage: 'keys rotate [options]',
   description: [
-    'Replaces the gossip key: installs a new one on all members, switches to it, and removes all others. It stops if a member does not confirm a step, and names the members that would miss the change or lose it at a restart. It is safe to interrupt and to rerun.',
-    'The new key is sent encrypted with the old one. If the old key was stolen, cut off the attacker from the network first.',
+    'Replaces the gossip key: installs a new one on all members, switches to it, and removes all others. Stops if a member does not confirm a step, and lists the members that would miss the new key or lose it on restart. The command is safe to interrupt and to rerun.',
+    "The new key is sent encrypted with the old one. If the old key was stolen, block the attacker's network access first.",
   ],
   flags: {
     force: bool('Rotate even if members have failed or have no keyring file.', false),

@@ -22,10 +22,14 @@ import { askKeyStorage } from '../keys/key-storage.js';
 import { findRisks, riskText } from '../keys/risks.js';
 
 const flags = {
-  install: text('KEY', 'Add a key on all members. They encrypt with it only after -use.', ''),
+  install: text(
+    'KEY',
+    'Install a key on all members. It is not used for encryption until you select it with -use.',
+    '',
+  ),
   use: text('KEY', 'Make an installed key the primary key, which encrypts messages.', ''),
   remove: text('KEY', 'Remove a key from all members. The primary key cannot be removed.', ''),
-  list: bool('List all keys, with the number of members that have each.', false),
+  list: bool('List all keys, with the number of members that have each one.', false),
   ...agentFlags,
 } satisfies FlagTable;
 
@@ -88,7 +92,7 @@ const singleStep = defineCommand({
 
 export const command = defineCommandGroup({
   name: 'keys',
-  description: 'To change the key, prefer the command below: it checks each step.',
+  description: 'To change the key, prefer the command below, which verifies each step.',
   otherwise: singleStep,
   commands: commandTable({
     rotate: ['Replaces the key on all members', () => import('./keys-rotate.js')],

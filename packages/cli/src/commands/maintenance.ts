@@ -29,7 +29,11 @@ const start = defineAgentCommand({
   ],
   argument: 'node',
   flags: {
-    for: duration('DURATION', 'How long the maintenance lasts from now, up to 720h.', 3_600_000),
+    for: duration(
+      'DURATION',
+      'How long the maintenance lasts, starting now, up to 720h.',
+      3_600_000,
+    ),
     reason: text('TEXT', 'The reason, shown to other operators.'),
     ...allowDowntimeFlag,
     ...signerFlags,
@@ -94,7 +98,7 @@ const end = defineAgentCommand({
     const isBack = delivery.isDrained === false && (await waitForDrain(client, node, false));
     const liveState = isBack
       ? 'It is no longer drained'
-      : 'It is still drained: if that was done by hand, run "tserf tags -delete=drain" there';
+      : 'It is still drained: if it was drained manually, run "tserf tags -delete=drain" on that node';
     return resultOf(delivery, {
       isComplete: isOffline || isBack,
       lines: [
@@ -139,7 +143,7 @@ const list = defineAgentCommand({
       rows.map(({ cells }) => cells),
     );
     return {
-      text: rows.length === 0 ? 'No node is in maintenance or retired.' : table,
+      text: rows.length === 0 ? 'No nodes are in maintenance or retired.' : table,
       json: rows.map(({ json }) => json),
     };
   },

@@ -9,20 +9,23 @@ const servicesDown = /(?<![\w-])down=[\w.-]+(,[\w.-]+)*(?![\w.=-])/g;
 export const command = defineAgentCommand({
   usage: 'members [options]',
   description: [
-    'Lists the members that the agent knows, sorted by name, with address, status and tags.',
+    'Lists the members known to the agent, sorted by name, with their address, status and tags.',
     'The filters are regular expressions that must match the whole value. Put alternatives in parentheses, such as "(web|db)", because the agent only adds "^" and "$" around the pattern.',
   ],
   flags: {
     detailed: bool('Also show the protocol versions. JSON output always includes them.', false),
-    name: text('REGEX', 'Only members whose name matches.', ''),
-    role: text('REGEX', 'Deprecated: -tag role=REGEX does the same.', ''),
+    name: text('REGEX', 'Only list members whose name matches.', ''),
+    role: text('REGEX', 'Deprecated. Use -tag role=REGEX instead.', ''),
     status: text(
       'REGEX',
-      'Only members whose status matches: alive, leaving, left or failed.',
+      'Only list members whose status matches: alive, leaving, left or failed.',
       '',
       ['alive', 'leaving', 'left', 'failed'],
     ),
-    tag: pairs('KEY=REGEX', 'Only members whose tag matches; all must match.'),
+    tag: pairs(
+      'KEY=REGEX',
+      'Only list members whose tag matches. With several -tag flags, all must match.',
+    ),
   },
   examples: [
     ['tserf members -status=alive -tag role=web', 'List the web servers that are up.'],

@@ -27,7 +27,7 @@ export const command = defineAgentCommand({
     ]),
   },
   examples: [
-    ['tserf monitor -log-level=debug', 'Show every detail.'],
+    ['tserf monitor -log-level=debug', 'Include debug messages.'],
     [
       'tserf monitor -format=json | jq -c \'select(.event == "user")\'',
       'Read the events in a script.',

@@ -37,10 +37,10 @@ export function operatorsCommand(catalog: Catalog): Command {
 const listCommand = defineAgentCommand({
   usage: 'operators [options]',
   description: [
-    'Shows who may sign which commands for which nodes, and where the nodes differ. Comments and line order in their files are ignored.',
+    'Shows who may sign which commands for which nodes, and any differences between nodes. Comments and line order in the operators files are ignored.',
     'Exits with 1 if a node does not respond or cannot read its files.',
   ],
-  examples: [['tserf operators', 'See whether a key is gone from all nodes.']],
+  examples: [['tserf operators', 'Check that a key has been removed from all nodes.']],
   failure: 'Error retrieving operators',
   explainExtra: (_, word) =>
     `unknown command "operators ${word}" (use add, remove, revoke or sign, or no subcommand to list the operators)`,
@@ -129,7 +129,7 @@ function textOf(summary: ReturnType<typeof summarize>): string {
     ...trustDomains.map(({ name, nodes }) => `Trust domain: ${name} on ${on(nodes)}`),
     ...signatures.map(({ mode, nodes }) => `Signatures: ${mode} on ${on(nodes)}`),
     differing && `The nodes differ in: ${differing}`,
-    without.length > 0 ? `No setting 'operators' on ${on(without)}` : '',
+    without.length > 0 ? `No 'operators' setting on ${on(without)}` : '',
     ...summary.warnings.map(({ warning, nodes }) => `Warning on ${on(nodes)}: ${warning}`),
     ...problems.map(({ problem, nodes }) => `Problem on ${on(nodes)}: ${problem}`),
   ];

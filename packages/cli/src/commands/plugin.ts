@@ -30,7 +30,7 @@ const newCommand = (catalog: Catalog) =>
     description:
       'Creates a directory with a working plugin package and its tests, and prints the next steps. The name may be a path. Existing files are never replaced.',
     flags: {
-      command: bool('Add a command to the package: "tserf NAME".', false),
+      command: bool('Also generate a "tserf NAME" command.', false),
       typescript: bool('Write TypeScript instead of JavaScript.', false),
     },
     examples: [

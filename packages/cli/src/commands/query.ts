@@ -37,7 +37,7 @@ const flags = {
   node: list('NODE', 'Query only this member, as in Serf.'),
   tag: pairs(
     'KEY=REGEX',
-    'Query only members with a matching tag. As in Serf, the pattern may match part of the value. All must match.',
+    'Query only members with a matching tag. As in Serf, the pattern may match part of the value. With several -tag flags, all must match.',
   ),
   timeout: duration(
     'DURATION',

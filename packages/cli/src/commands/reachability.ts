@@ -14,7 +14,7 @@ import { streamUpdates } from './query-updates.js';
 export const command = defineAgentCommand({
   usage: 'reachability [options]',
   description:
-    'Sends a query to the cluster and compares the acknowledgements with the list of live members. This finds members that are listed as alive but cannot be reached, and names that two nodes share. The exit code is 0 when exactly the live members respond.',
+    'Sends a query to the cluster and compares the acknowledgements with the list of live members. This finds members that are listed as alive but cannot be reached, and duplicate node names. Exits with 0 if all live members, and no others, respond.',
   flags: {
     verbose: bool('Show each acknowledgement and timing details.', false),
     early: bool(

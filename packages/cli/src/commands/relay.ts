@@ -23,13 +23,13 @@ export const command = defineCommand({
   usage: 'relay [options]',
   description: [
     "Connects standard input and output to the local agent, with this user's permissions.",
-    'Commands with -rpc-addr=ssh://USER@HOST run it on that host. You need it only to restrict a key in authorized_keys.',
+    'Commands with -rpc-addr=ssh://USER@HOST run this command on the remote host. You only need to use it directly to restrict a key in authorized_keys.',
   ],
   flags,
   examples: [
     [
       'tserf relay',
-      'Put this after restrict,command= in authorized_keys, for a key without shell access.',
+      'Put this after restrict,command= in authorized_keys, to give a key access to the agent but not to a shell.',
     ],
   ],
   async run(context) {

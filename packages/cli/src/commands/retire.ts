@@ -4,8 +4,8 @@ import { allowDowntimeFlag, resultOf, waitForMember } from '../maintenance/outco
 import { submitIntent } from '../maintenance/submit.js';
 
 const reminder = [
-  'Power the machine off or wipe it: its apps may still run, and it still has the gossip key and its secrets.',
-  'If it leaves your control, run "tserf keys rotate", change those secrets, and remove it from your recipients. The steps:',
+  'Power the machine off or wipe it: its apps may still be running, and it still has the gossip key and its secrets.',
+  'If it leaves your control, run "tserf keys rotate", change those secrets, and remove it from your recipients. For details, see:',
   'docs/guides/security.md#a-compromised-server',
 ];
 

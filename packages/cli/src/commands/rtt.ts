@@ -14,7 +14,7 @@ export const command = defineAgentCommand({
   description:
     "Estimates the round-trip time between two members from their network coordinates, without sending a packet. The second member defaults to the agent's own node.",
   argument: 'node',
-  examples: [['tserf rtt web-1 db-1', 'Estimate the round trip between these two.']],
+  examples: [['tserf rtt web-1 db-1', 'Estimate the round-trip time between two members.']],
   failure: 'Error getting coordinates',
   async run({ args, io }, client) {
     let [first = '', other] = args;

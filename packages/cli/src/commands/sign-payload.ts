@@ -11,7 +11,7 @@ import type { Unsigned } from '@tserf/command/signing';
 /** Flags for commands where signing is optional. */
 export const signFlags = {
   sign: bool(
-    'Sign it with your SSH key, for handlers with "signed: true". Members that run Serf only pass it on.',
+    'Sign the payload with your SSH key, for handlers with "signed: true". Members that run Serf only forward it.',
     false,
   ),
   ...signerFlags,

@@ -18,7 +18,7 @@ export const command = defineCommand({
   flags: {
     nodes: integer(
       'N',
-      'Number of nodes. 1,000 take half a minute and 0.5 GB of memory; 10,000 take a quarter of an hour and 3.5 GB.',
+      'Number of nodes. Simulating 1,000 nodes takes 30 seconds and 0.5 GB of memory; 10,000 take 15 minutes and 3.5 GB.',
       100,
     ),
     loss: text('PERCENT', 'Percentage of packets lost.', '0%'),
@@ -26,11 +26,7 @@ export const command = defineCommand({
     events: integer('N', 'Number of events, sent one per second.', 10),
     join: integer('N', 'How many of the nodes join later, all at once.', 1),
     kill: integer('N', 'Number of nodes that are killed at the same time.', 1),
-    profile: choice('PROFILE', 'Timing of the nodes: "lan", "wan" or "local".', [
-      'lan',
-      'wan',
-      'local',
-    ]),
+    profile: choice('PROFILE', 'Timing profile: "lan", "wan" or "local".', ['lan', 'wan', 'local']),
     seed: integer('N', 'Random seed. The same seed gives the same result.', 1),
     ...formatFlag,
   },

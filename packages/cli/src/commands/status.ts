@@ -21,7 +21,7 @@ export const command = defineAgentCommand({
   ],
   flags: {
     watch: bool(
-      'Keep running until Ctrl-C. Updates in place on a terminal; otherwise prints after each change.',
+      'Keep running until Ctrl-C. On a terminal, the output is updated in place; otherwise it is printed again after each change.',
       false,
     ),
   },

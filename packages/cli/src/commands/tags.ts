@@ -6,7 +6,7 @@ const drainNote =
 export const command = defineAgentCommand({
   usage: 'tags [options]',
   description:
-    "Changes the agent's own tags. The other members see the change. Tags are limited to 512 bytes in total. A tag that is both set and deleted is set.",
+    "Changes the agent's own tags. The change is propagated to the other members. Tags are limited to 512 bytes in total. If a tag is both set and deleted, -set wins.",
   flags: { set: pairs('KEY=VALUE', 'Set a tag.'), delete: list('KEY', 'Delete a tag.') },
   examples: [['tserf tags -set role=web -delete=canary', 'Set one tag and delete another.']],
   explainExtra: (_, tag) =>

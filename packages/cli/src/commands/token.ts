@@ -11,7 +11,7 @@ import {
 
 const permissionsFlag = list(
   'PERMISSIONS',
-  'What the token allows, separated by commas: read (the default), monitor, event[:NAME], query[:NAME], respond[:NAME], tags[:NAME], plugin[:NAME], join, leave, force-leave, reload, keys or all.',
+  'Comma-separated permissions for the token: read (the default), monitor, event[:NAME], query[:NAME], respond[:NAME], tags[:NAME], plugin[:NAME], join, leave, force-leave, reload, keys or all.',
 );
 
 const parsePermissions = (given: readonly string[]) =>
@@ -49,7 +49,7 @@ tokens:
 const temporary = defineAgentCommand({
   usage: 'token temporary [options]',
   description:
-    'Prints a token that the running agent accepts until it expires or the agent exits. It has at most your own permissions.',
+    'Prints a token that the running agent accepts until it expires or the agent exits. The token cannot have more permissions than you have.',
   flags: {
     permissions: permissionsFlag,
     ttl: duration('DURATION', 'How long the token is valid, at most 24h. Default: 1h.'),

@@ -41,7 +41,7 @@ async function operatorsIn(path: string) {
   });
   const found = text.split('\n').flatMap(operatorOf);
   if (found.length > 0) return found;
-  throw new CommandError(`${path} has no line with a public SSH key (ssh-ed25519 AAAA…)`);
+  throw new CommandError(`${path} contains no public SSH key (ssh-ed25519 AAAA…)`);
 }
 
 /**

@@ -19,7 +19,7 @@ export const serviceState = '/var/lib/tserf';
 export const pushPlugin = '@tserf/handlers/config-push';
 
 /** Other configuration files can add their own `files` to this entry. */
-const pushYaml = `# Written by "tserf init". With this plugin, an admin can replace operators and revoked_keys by "tserf push".
+const pushYaml = `# Written by "tserf init". With this plugin, an admin can replace operators and revoked_keys with "tserf push".
 handlers:
   - use: "${pushPlugin}"
     # Other files that this node accepts, here or in another file with the same "use":

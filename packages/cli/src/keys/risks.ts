@@ -23,7 +23,7 @@ const rules: Readonly<Record<RiskCode, Rule>> = {
   },
   failed: {
     needs: 'force',
-    text: 'failed, so cannot rejoin without being given the new key (if it is gone permanently: tserf force-leave)',
+    text: 'failed, and will need the new key to rejoin (if it is gone permanently: tserf force-leave)',
   },
   no_keyring: {
     needs: 'force',
@@ -33,7 +33,7 @@ const rules: Readonly<Record<RiskCode, Rule>> = {
     needs: 'nothing',
     text: 'runs Serf or did not respond; without a keyring_file, a restart brings back the old key',
   },
-  left: { needs: 'nothing', text: 'has left, so cannot rejoin without being given the new key' },
+  left: { needs: 'nothing', text: 'has left, and will need the new key to rejoin' },
 };
 
 const storageRisks: Readonly<Record<KeyStorage, RiskCode | undefined>> = {

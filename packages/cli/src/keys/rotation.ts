@@ -65,7 +65,7 @@ function requireKey(report: KeyReport, key: string): KeyReport {
   const lacking = report.numNodes - (report.keys?.[key] ?? 0);
   if (lacking <= 0) return report;
   throw new CommandError(
-    `  ${lacking} of ${report.numNodes} do not list it (has a member just joined?)`,
+    `  ${lacking} of ${report.numNodes} members do not have the key (has a member just joined?)`,
   );
 }
 

@@ -25,7 +25,7 @@ const NO_COMMAND = 127;
 const VERSION_FLAGS: ReadonlySet<string> = new Set(['-v', '--version']);
 
 const NEXT_STEPS =
-  '"tserf <command> -h" explains a command. "tserf dev" starts a cluster to try them on.';
+  'Run "tserf <command> -h" for help on a command, or "tserf dev" to start a test cluster.';
 
 /** The relative path is the same from `src/main` and from `dist/bundle`. */
 const cliDir = realpathSync(fileURLToPath(new URL('../..', import.meta.url)));

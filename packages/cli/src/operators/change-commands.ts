@@ -14,7 +14,7 @@ import { includesKey, keysOf, withGrant, withoutKeys, withRevoked } from './edit
 import { askFiles, type CurrentFiles, changeFlags, pushChange } from './push-change.js';
 
 const effect =
-  'Signs the new file with your key, which needs the role admin@tserf, and pushes it to all nodes. Offline nodes receive it when they return. Exits with 1 if a live node keeps its old file.';
+  'Signs the new file with your key, which needs the role admin@tserf, and pushes it to all nodes. Offline nodes receive it when they return. Exits with 1 if any live node was not updated.';
 
 export const addCommand = (push: Command): Command =>
   defineAgentCommand({
@@ -33,7 +33,7 @@ export const addCommand = (push: Command): Command =>
         'When the key expires: a date such as 2030-12-31 (at 00:00 UTC), an RFC 3339 time, or a duration such as 8h.',
       ),
       'cert-authority': bool(
-        'The key signs certificates. The name is a pattern for their principals.',
+        'Add the key as a certificate authority. The name is then a pattern that certificate principals must match.',
         false,
       ),
       ...changeFlags,
@@ -81,11 +81,11 @@ export const removeCommand = (push: Command): Command =>
   defineAgentCommand({
     usage: 'operators remove [options] who',
     description: [
-      'Removes a person or a certificate authority: every line whose key matches the given name, fingerprint or .pub file. Only another admin can remove your own key.',
+      'Removes a person or a certificate authority: every line whose key matches the given name, fingerprint or .pub file. You cannot remove your own key; another admin has to do that.',
       effect,
     ],
     flags: changeFlags,
-    examples: [['tserf operators remove bob@example.com', 'Remove Bob from all roles.']],
+    examples: [['tserf operators remove bob@example.com', 'Remove Bob as an operator.']],
     failure: 'Error removing the operator',
     async run(context, client) {
       const [who = ''] = context.args;
@@ -128,7 +128,7 @@ export const signCommand = (push: Command): Command =>
   defineAgentCommand({
     usage: 'operators sign [options]',
     description: [
-      "Sends this agent's operators file unchanged. Use it after a manual edit, or when the key that last signed the file has expired or was removed.",
+      "Re-signs and distributes this agent's operators file without changing it. Use it after a manual edit, or when the key that last signed the file has expired or was removed.",
       effect,
     ],
     flags: { 'revoked-keys': bool('Send revoked_keys instead.', false), ...changeFlags },

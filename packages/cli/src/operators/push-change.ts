@@ -31,7 +31,7 @@ import {
 export const changeFlags = {
   ...toFlag,
   overwrite: bool(
-    'Also replace files that have other differences from the file on this agent.',
+    'Replace the file even on nodes whose copy differs from the one on this agent.',
     false,
   ),
   path: text('PATH', "The file's path for config-push, if the plugin's 'root' option changes it."),
@@ -111,7 +111,7 @@ export async function pushChange(
     for (const line of differences.slice(0, differencesLimit))
       printLine(io.stderr, showValue(line));
     throw new CommandError(
-      'the nodes have different files, so nothing was changed (use the agent that has the right one, and add -overwrite; or select nodes with -to)',
+      'the nodes have different files, so nothing was changed (connect to the agent that has the correct file and add -overwrite; or select nodes with -to)',
     );
   }
 

@@ -239,7 +239,7 @@ describe('-wait', () => {
 
     expect(code).toBe(1);
     expect(stdout).toContain('web-1: no handler for this event\n');
-    expect(stdout).toMatch(/Error: no member has handled 'deploy'\n$/);
+    expect(stdout).toMatch(/Error: no member handled 'deploy'\n$/);
   });
 
   test('prints a single JSON document', async () => {

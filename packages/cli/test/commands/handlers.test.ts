@@ -141,7 +141,7 @@ test('-all prints a line for each handler, and names the members whose handlers 
 web-1  x       idle  waiting 0  succeeded 0  failed 0  timed out 2  no nginx
 odd: sent a list that this version of tserf cannot read
 serf-1: sent no list: it is not a tserf agent, or a plugin blocks it
-silent: does not respond
+silent: did not respond
 web-2: no handlers
 `);
 });
@@ -158,7 +158,7 @@ test('-all as JSON gives the reason for a missing list', async () => {
       handlers: null,
       reason: 'sent no list: it is not a tserf agent, or a plugin blocks it',
     },
-    { node: 'silent', handlers: null, reason: 'does not respond' },
+    { node: 'silent', handlers: null, reason: 'did not respond' },
     { node: 'web-1', handlers: [{ name: 'deploy' }, { name: 'x', problem: 'no nginx' }] },
     { node: 'web-2', handlers: [] },
   ]);

@@ -152,7 +152,9 @@ test('errors are explained, and leave no files behind', async () => {
   expect((await init('none', [], '', join(home, 'empty'))).stdout).toContain(
     'ssh-keygen -t ed25519',
   );
-  expect((await init('none', [`-operator=${bob.path}`])).stdout).toContain('no line with a public');
+  expect((await init('none', [`-operator=${bob.path}`])).stdout).toContain(
+    'contains no public SSH key',
+  );
   expect((await init('none', ['-bind=127.0.0.1:99999'])).code).toBe(1);
   expect(fs.existsSync(join(home, 'none'))).toBe(false);
 });

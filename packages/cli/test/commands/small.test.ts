@@ -63,7 +63,7 @@ describe('force-leave', () => {
       code: 0,
       stdout: '',
       stderr:
-        'Note: n1 is alive and will rejoin unless it stops. To stop it, use "tserf leave" on its own agent.\n',
+        'Note: n1 is alive and will rejoin unless it stops. To stop it, run "tserf leave" on that node.\n',
     });
   });
 

@@ -108,7 +108,7 @@ async function explainFailure<T>(
       const example = suggestHostPort(address, defaultPort) ?? `127.0.0.1:${defaultPort}`;
       throw withRemedy(
         new RpcError('CONNECT_FAILED', `dial tcp: ${error.message}`),
-        `Write the address like this: -rpc-addr=${example}`,
+        `Specify the address like this: -rpc-addr=${example}`,
       );
     }
     if (!(error instanceof RpcError)) throw error;

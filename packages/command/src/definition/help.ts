@@ -27,7 +27,7 @@ export function formatGroupHelp(
     ownHelp ?? `Usage: tserf ${name} <command> [<args>]`,
     ...formatParagraphs(description),
     `Commands:\n\n${formatCommandRows(commands).trimEnd()}`,
-    `"tserf ${name} <command> -h" explains a command.`,
+    `Run "tserf ${name} <command> -h" for help on a command.`,
   ].join('\n\n');
 }
 

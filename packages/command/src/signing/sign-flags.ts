@@ -5,7 +5,7 @@ import type { Io } from '../output/io.js';
 export const signerFlags = {
   identity: text(
     'FILE',
-    'The SSH key that signs the command, with its certificate FILE-cert.pub if it needs one. Default: $TSERF_IDENTITY, else the first of your SSH keys that has the required role.',
+    'The SSH key that signs the command, with its certificate FILE-cert.pub if one is needed. Default: $TSERF_IDENTITY, else the first of your SSH keys that has the required role.',
   ),
   'trust-domain': text(
     'NAME',

@@ -92,7 +92,7 @@ export async function askTargets<Query extends TwoWayQuery>(
       from,
       status: 'error',
       code: 'NO_REPLY',
-      message: 'no reply in time (it may still be working)',
+      message: 'no reply in time (the node may still be working on the request)',
     });
 
   const signedCommand = await signCall(context, client, query, { input, bytes, to });

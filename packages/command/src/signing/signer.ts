@@ -169,7 +169,7 @@ async function withRole(keys: Keys, role: string, trust: Trust | undefined): Pro
   );
   const summary =
     identities.length === 0
-      ? 'the command needs a signature, and ssh has no usable key (specify one with -identity)'
+      ? 'the command needs a signature, but no usable SSH key was found (specify one with -identity)'
       : `none of your keys can sign for ${role} (see "tserf operators", or specify another key with -identity)`;
   throw new NoKeyError([summary, ...refusals, ...problems].join('\n  '));
 }

@@ -77,13 +77,15 @@ export const nodeSchema = z.object({
   coordinate: z
     .object({ vec: z.array(z.number()), height: z.number(), adjustment: z.number() })
     .optional()
-    .describe('In seconds. The round-trip time is the distance plus both heights and adjustments.'),
+    .describe(
+      'The network coordinate, in seconds. The round-trip time is the distance plus both heights and adjustments.',
+    ),
   load: z.array(z.number()).max(3).optional().describe('Load averages over 1, 5 and 15 minutes.'),
   cores: z.int().optional(),
-  memory: usageSchema.optional().describe('In bytes, excluding the file cache.'),
+  memory: usageSchema.optional().describe('Memory usage in bytes, excluding the file cache.'),
   disk: usageSchema
     .optional()
-    .describe('In bytes, for the file system that holds the data directory.'),
+    .describe('Disk usage in bytes, for the file system that holds the data directory.'),
   queries: names.optional().describe('Names of queries that its handlers listen for.'),
   problems: z.array(problemSchema),
 });
@@ -110,13 +112,13 @@ export const serviceSchema = serviceSummaries.element
 export const serviceDetailSchema = z.object({
   checks: z
     .array(checkSchema.extend({ node: name }))
-    .describe('One for each live node that has replied.'),
+    .describe('One entry for each live node that has replied.'),
 });
 
 export const rolloutSchema = rolloutViewSchema
   .partial({ to: true, plan: true })
   .describe(
-    'If its coordinator no longer has a record of it, `to` and `plan` are absent, and only the nodes that succeeded or failed are counted.',
+    'If the coordinator no longer has a record of the rollout, `to` and `plan` are absent, and only the nodes that succeeded or failed are counted.',
   );
 
 export const specSchema = specViewSchema;
@@ -144,7 +146,7 @@ export const resourceSchema = z.object({
 
 const afterMs = z
   .number()
-  .describe('Milliseconds from sending until the reply reached this agent.');
+  .describe('Milliseconds between sending the message and receiving the reply.');
 
 export const runSchema = z.object({
   id: z.string(),
@@ -223,12 +225,21 @@ export const changeSchema = z.object({
   at: time,
   isComplete: z.boolean(),
   headline: headlineSchema.optional(),
-  services: z.array(serviceSchema).optional().describe('The full list, if any item has changed.'),
+  services: z
+    .array(serviceSchema)
+    .optional()
+    .describe('The full list, sent only if any item has changed.'),
   nodes: z.array(nodeSchema).optional().describe('Nodes that are new or have changed.'),
   removed: names.optional().describe('Nodes that are no longer in the list.'),
-  kinds: z.array(kindSchema).optional().describe('The full list, if any item has changed.'),
-  resources: z.array(resourceSchema).optional().describe('The full list, if any item has changed.'),
-  runs: z.array(runSchema).optional().describe('The full list, if any item has changed.'),
+  kinds: z
+    .array(kindSchema)
+    .optional()
+    .describe('The full list, sent only if any item has changed.'),
+  resources: z
+    .array(resourceSchema)
+    .optional()
+    .describe('The full list, sent only if any item has changed.'),
+  runs: z.array(runSchema).optional().describe('The full list, sent only if any item has changed.'),
   entries: z.array(entrySchema).optional().describe('New timeline entries, newest first.'),
 });
 
@@ -239,8 +250,12 @@ export const historyRequestSchema = z.strictObject({
     .max(100)
     .optional()
     .describe('Comma-separated kinds of entries: `node`, `release`, `event`, `query` or `plugin`.'),
-  node: z.string().optional().describe('Only entries about this node.'),
-  text: z.string().max(200).optional().describe('Words that must all occur, ignoring case.'),
+  node: z.string().optional().describe('Return only entries about this node.'),
+  text: z
+    .string()
+    .max(200)
+    .optional()
+    .describe('Return only entries that contain all of these words, ignoring case.'),
   limit: z.coerce
     .number()
     .int()
@@ -258,7 +273,9 @@ export const historySchema = z.object({
 export const handlerSchema = handlerSummarySchema;
 
 export const detailSchema = z.object({
-  missing: text.optional().describe('Why the lists are empty, such as a node that has failed.'),
+  missing: text
+    .optional()
+    .describe('Why the lists are empty, for example because the node has failed.'),
   checks: z.array(checkSchema),
   handlers: z.array(handlerSchema),
   log: z.array(text).describe('Oldest first: `2026/11/23 12:37:56 [INFO] agent: …`.'),
@@ -273,7 +290,7 @@ export const sendRequestSchema = z.strictObject({
     .min(1)
     .max(600_000)
     .optional()
-    .describe('How long to wait for the members, in milliseconds.'),
+    .describe('How long to wait for replies, in milliseconds.'),
 });
 
 export const rollbackRequestSchema = z.strictObject({

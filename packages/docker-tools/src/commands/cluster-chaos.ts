@@ -23,7 +23,7 @@ export const command = defineEngineCommand({
     ),
     for: duration(
       'DURATION',
-      'Repair the nodes after this time, even if not all other nodes have detected the fault. Default: 30s.',
+      'Repair the nodes after this time, even if some nodes have not detected the fault yet. Default: 30s.',
       30_000,
     ),
     keep: bool('Do not repair the nodes.', false),

@@ -147,7 +147,7 @@ function tokenIn({ env }: Io): string {
   if (token) return token;
   throw new OperationError(
     'INVALID',
-    'published RPC needs a token, because RPC clients can control the agents',
+    'publishing RPC requires a token, because RPC clients can control the agents',
     {
       remedy: 'set $TSERF_RPC_AUTH to a long random string; other tserf commands also read it',
     },

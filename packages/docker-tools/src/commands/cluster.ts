@@ -101,7 +101,7 @@ const down = defineEngineCommand({
 export const command = defineCommandGroup({
   name: 'docker cluster',
   description:
-    'Creates, shows and removes clusters. Each cluster has a dedicated network. Clusters are identified by container labels, so these commands need no state file and touch nothing else.',
+    'Creates, shows and removes clusters. Each cluster has a dedicated network. Clusters are identified by container labels, so these commands need no state file and never touch other containers.',
   commands: commandTable({
     chaos: ['Injects faults and shows when they are detected', () => import('./cluster-chaos.js')],
     down: ['Stops all agents and removes the cluster', async () => down],

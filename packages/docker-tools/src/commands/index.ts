@@ -45,14 +45,14 @@ const ownCommands = commandTable({
   listen: ['Captures packets and decodes the gossip in them', () => import('./listen.js')],
   map: ['Maps containers to host network interfaces', () => import('./map.js')],
   network: ['Shows which networks allow gossip', () => import('./network.js')],
-  ping: ['Checks whether one container reaches another', () => import('./ping.js')],
+  ping: ['Checks whether one container can reach another', () => import('./ping.js')],
 });
 
 const own = defineCommandGroup({
   name: 'docker',
   description: [
     'Runs clusters of tserf or Serf in Docker containers, on this machine or another, and inspects their networks.',
-    'All other commands are forwarded to the docker CLI: "tserf docker run ..." is the same as "docker run ...". Of "image" and "network", only "image build -tserf" and "network ls" belong to tserf.',
+    'All other commands are forwarded to the docker CLI: "tserf docker run ..." is the same as "docker run ...". This includes "image" and "network", except for "image build -tserf" and "network ls".',
   ],
   usageCode: 2,
   commands: ownCommands,

@@ -13,7 +13,7 @@ export const command = defineEngineCommand({
   flags: {
     name: text('NAME', 'Name of the cluster.', 'dc'),
     dir: text('DIR', 'Where to write the files.', '.'),
-    'ec2-metadata': bool('On an EC2 instance, also write its public name and address.', false),
+    'ec2-metadata': bool('On an EC2 instance, also record its public name and address.', false),
     ...creationFlags,
   },
   examples: [['tserf docker init my/serf 5', 'Create five containers from an image.']],

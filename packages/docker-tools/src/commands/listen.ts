@@ -27,14 +27,14 @@ export const command = defineEngineCommand({
   flags: {
     network: text(
       'NAME',
-      'Listen to a whole network, or choose one if the containers are in several.',
+      'The network to capture on. Without containers, captures the whole network.',
     ),
     between: bool('Show only packets between the given containers.', false),
     filter: text('EXPRESSION', 'A tcpdump filter expression.', 'port 7946'),
-    count: integer('N', 'Exit after this number of packets.'),
+    count: integer('N', 'Exit after this many packets.'),
     timeout: duration(
       'DURATION',
-      'Exit after this time; 0 continues until Ctrl-C. Default: 30s.',
+      'Exit after this time; 0 runs until Ctrl-C. Default: 30s.',
       30_000,
     ),
     stats: bool('Print message counts by type at the end, instead of individual packets.', false),
@@ -44,13 +44,13 @@ export const command = defineEngineCommand({
     ),
     'key-file': text(
       'FILE',
-      'A file with the encryption key: from "tserf keygen", a keyring, or a JSON configuration.',
+      'A file with the encryption key: the output of "tserf keygen", a keyring, or a JSON configuration.',
     ),
   },
   examples: [
-    ['tserf docker listen lab-001', 'See the gossip of a node.'],
+    ['tserf docker listen lab-001', 'Watch the gossip of one node.'],
     ['tserf docker listen lab-001 lab-002 -between', 'See the traffic between two nodes.'],
-    ['tserf docker listen -network=tserf-lab -stats', 'Count the messages of a cluster.'],
+    ['tserf docker listen -network=tserf-lab -stats', 'Count the messages in a cluster.'],
     ['tserf docker listen lab-001 -w=- | wireshark -k -i -', 'Inspect packets in Wireshark.'],
   ],
   check({ args, flags: { network, between, count = 1 } }) {

@@ -18,7 +18,7 @@ export const command = defineEngineCommand({
   examples: [
     [
       "tcpdump -i $(tserf docker map lab | awk '/lab-001/ { print $5 }')",
-      'See the packets of one node.',
+      'Capture the packets of one node.',
     ],
   ],
   isReadOnly: true,

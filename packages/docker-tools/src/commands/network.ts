@@ -4,7 +4,7 @@ import { defineEngineCommand } from './common/engine.js';
 const ls = defineEngineCommand({
   usage: 'docker network ls [options]',
   description:
-    'Lists the networks of an engine. "ICC" says whether the containers of a network may talk to each other, which gossip needs; "INTERFACE" is its bridge on the Docker host.',
+    'Lists the networks of an engine. ICC shows whether containers in a network can reach each other, which gossip requires. INTERFACE is the network bridge on the Docker host.',
   isReadOnly: true,
   async run(_, { tools, engine }) {
     const networks = await tools.listNetworks(engine);

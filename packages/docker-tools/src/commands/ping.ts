@@ -6,7 +6,9 @@ export const command = defineEngineCommand({
   description:
     'Sends pings from one container to another, and exits with 1 if there is no reply. Uses "ping" from the first container\'s image.',
   flags: { count: integer('N', 'Number of pings to send, one per second.', 3) },
-  examples: [['tserf docker ping lab-001 lab-002', 'See whether two nodes reach each other.']],
+  examples: [
+    ['tserf docker ping lab-001 lab-002', 'Check whether two nodes can reach each other.'],
+  ],
   check: ({ flags }) => (flags.count < 1 ? '-count must be at least 1.' : undefined),
   async run({ args: [from = '', to = ''], flags }, { tools, engine, signal }) {
     const result = await tools.pingContainer(engine, from, to, { count: flags.count, signal });

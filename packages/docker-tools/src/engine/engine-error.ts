@@ -47,7 +47,7 @@ export function toOperationError(error: unknown): OperationError {
     return fail('CONFLICT', 'this subnet overlaps another network', 'choose another subnet');
   }
   if (/no available IPv4 addresses/i.test(reason)) {
-    return fail('CONFLICT', 'the subnet has no free address left', 'choose a larger subnet');
+    return fail('CONFLICT', 'the subnet has no free addresses left', 'choose a larger subnet');
   }
   if (/port is already allocated|address already in use/i.test(reason)) {
     const [, port] = /[\d\]]:(\d+)/.exec(reason) ?? [];

@@ -120,7 +120,7 @@ export function compareSetup({ rows: old }: Setup, map: readonly MapRow[]): read
   const added = map.filter(
     (each) => networks.has(each.network) && !old.some((row) => isSame(each, row)),
   );
-  return [...changes, ...added.map(({ node }) => `${node}: is not in the file`)];
+  return [...changes, ...added.map(({ node }) => `${node}: not in the file`)];
 }
 
 /** `YYYYMMDD-HHMMSS` in local time. */

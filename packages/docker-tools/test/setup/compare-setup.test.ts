@@ -42,7 +42,7 @@ test.each([
     [one, inMap(2, 'tserf-lab', '172.18.0.2', 'veth7')],
     ['lab-002: veth is veth7, not veth2'],
   ],
-  ['a new node', [one, two, inMap(3, 'tserf-lab', '172.18.0.3')], ['lab-003: is not in the file']],
+  ['a new node', [one, two, inMap(3, 'tserf-lab', '172.18.0.3')], ['lab-003: not in the file']],
 ])('compares a setup.db after %s', (_, map, changes) => {
   expect(compareSetup(setup, map)).toEqual(changes);
 });

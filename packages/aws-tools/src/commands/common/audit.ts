@@ -9,7 +9,10 @@ export const auditFlags = {
   ...vpcFlag,
   'gossip-port': integer('PORT', 'The gossip port of the cluster.', 7946),
   ...failOnFlag('high'),
-  fix: bool('Show the fewest changes that resolve all findings at or above -fail-on.', false),
+  fix: bool(
+    'Show the smallest set of changes that resolves all findings at or above -fail-on.',
+    false,
+  ),
   apply: bool('Apply the changes that -fix shows.', false),
 } satisfies FlagTable;
 
@@ -30,7 +33,7 @@ export async function finishAudit(
   const exitCode = exitCodeOf(left, limit);
   const blocks = [findingTable(audit.findings)];
   if (changes.length > 0) {
-    blocks.push([flags.apply ? 'Changed:' : 'To fix it:', ...changes].join('\n'));
+    blocks.push([flags.apply ? 'Changed:' : 'Suggested changes:', ...changes].join('\n'));
   } else if (fix !== undefined && exitCode !== 0) {
     blocks.push('No rule change would fix this.');
   }

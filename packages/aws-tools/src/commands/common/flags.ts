@@ -2,12 +2,15 @@ import { bool, type FlagTable, integer, text } from '@tserf/command';
 
 /** For commands that list VPC resources or look them up by name. */
 export const vpcFlag = {
-  vpc: text('ID', 'Only this VPC. Default: all VPCs in the region.'),
+  vpc: text('ID', 'Only search this VPC. Default: all VPCs in the region.'),
 } satisfies FlagTable;
 
 /** For commands that create a resource that "tserf aws down" can remove. */
 export const newClusterFlag = {
-  cluster: text('NAME', 'Tag it with this cluster, so that "tserf aws down" removes it.'),
+  cluster: text(
+    'NAME',
+    'Tag the resource with this cluster name, so that "tserf aws down" removes it.',
+  ),
 } satisfies FlagTable;
 
 /** For commands that modify a single resource. */
@@ -19,7 +22,7 @@ export const dryRunFlag = {
 export const sshFlags = {
   user: text(
     'NAME',
-    'The user on the instance: ubuntu, admin (Debian), ec2-user (Amazon).',
+    'The login user: ubuntu, admin (Debian) or ec2-user (Amazon Linux).',
     'ubuntu',
   ),
   'identity-file': text('FILE', 'The private key. Default: the keys that ssh normally tries.'),

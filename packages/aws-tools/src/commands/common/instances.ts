@@ -4,13 +4,13 @@ import type { Instance, Selection } from '../../index.js';
 
 /** For commands that operate on either individual instances or a whole cluster. */
 export const clusterFlag = {
-  cluster: text('NAME', 'Select all instances of this cluster.'),
+  cluster: text('NAME', 'Select all instances in this cluster.'),
 } satisfies FlagTable;
 
 /** For commands that list instances. */
 export const filterFlags = {
-  cluster: text('NAME', 'Only instances of this cluster.'),
-  tag: pairs('KEY=VALUE', 'Only instances with this tag.'),
+  cluster: text('NAME', 'Only list instances in this cluster.'),
+  tag: pairs('KEY=VALUE', 'Only list instances with this tag.'),
 } satisfies FlagTable;
 
 type SelectionContext = Pick<CommandContext<typeof clusterFlag>, 'args' | 'flags'>;

@@ -8,11 +8,11 @@ export const userDataFlags = {
   'user-data': text('FILE', 'A script to run on first boot.'),
   agent: text(
     'FILE',
-    'Install tserf and run an agent with this configuration. The agent discovers the other instances of the cluster by tag, which requires -instance-profile.',
+    'Install tserf and run an agent with this configuration. The agent discovers the other instances in the cluster by tag, which requires -instance-profile.',
   ),
   'agent-package': list(
     'PACKAGE',
-    'A package for npm to install for -agent. Pass the URL of each tserf tarball, plus any plugins.',
+    'An npm package to install with -agent. Pass the URL of each tserf tarball, plus any plugins.',
   ),
 } satisfies FlagTable;
 

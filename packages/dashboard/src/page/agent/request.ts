@@ -13,7 +13,7 @@ export class AgentError extends Error {
 
 /** Returns the message to show for a failed request. */
 export const errorText = (error: unknown) =>
-  error instanceof AgentError ? error.message : 'the agent does not answer';
+  error instanceof AgentError ? error.message : 'the agent is not responding';
 
 interface Options {
   /** Makes the request a POST. */

@@ -68,7 +68,7 @@ function Source() {
     case 'live':
       return <Marked mark="up">Live from {ownName.value}</Marked>;
     case 'lost':
-      return <Marked mark="outage">No answer</Marked>;
+      return <Marked mark="outage">Disconnected</Marked>;
     case 'connecting':
       return <Marked mark="hollow">Connecting…</Marked>;
     case 'needs token':

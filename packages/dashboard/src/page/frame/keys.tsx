@@ -5,13 +5,13 @@ import { tabs } from './tabs.js';
 const help = (
   <ul class="stack">
     <li>
-      <kbd>1</kbd> to <kbd>{tabs.length}</kbd> open the views
+      <kbd>1</kbd> to <kbd>{tabs.length}</kbd> switch views
     </li>
     <li>
       <kbd>/</kbd> focuses the filter, <kbd>Esc</kbd> clears it
     </li>
     <li>
-      <kbd>↑</kbd> <kbd>↓</kbd> move in the list, <kbd>Enter</kbd> opens a row
+      <kbd>↑</kbd> <kbd>↓</kbd> move through the list, <kbd>Enter</kbd> opens a row
     </li>
   </ul>
 );

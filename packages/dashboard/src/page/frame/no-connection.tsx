@@ -13,27 +13,27 @@ export function Lost() {
     <div class="lost">
       {ownName.value === '' ? (
         <h1>
-          The agent <span class="failed">does not answer.</span>
+          The agent <span class="failed">is not responding.</span>
         </h1>
       ) : (
         <>
           <h1>
             The agent on {ownName.value}{' '}
             <span class="failed">
-              has not answered for {duration(now.value - lastMessageAt.value)}.
+              has not responded for {duration(now.value - lastMessageAt.value)}.
             </span>
           </h1>
           <p class="lead">
-            What you see below is from {exactTime(lastMessageAt.value)}. The other nodes go on
-            without this agent, and each one that has <code>http_addr</code> serves this page, too.
+            The data below is from {exactTime(lastMessageAt.value)}. The other nodes keep running
+            without this agent, and any node with <code>http_addr</code> set also serves this page.
           </p>
         </>
       )}
       <div class="buttons">
         <Button look="button primary" onClick={connect}>
-          Try now
+          Retry now
         </Button>
-        <span class="quiet">The page tries again every {duration(retryMs)}.</span>
+        <span class="quiet">Retrying every {duration(retryMs)}.</span>
         <Command>systemctl status tserf</Command>
       </div>
     </div>

@@ -23,7 +23,7 @@ export function followHeadline(): void {
 
 /** Replaces the headline while disconnected, so that a stale one doesn't look current. */
 function tabHeadline(): Headline {
-  if (connection.value === 'lost') return { level: 'warning', text: 'No answer' };
+  if (connection.value === 'lost') return { level: 'warning', text: 'Disconnected' };
   if (connection.value === 'needs token') return { level: 'warning', text: 'Not signed in' };
   return headline.value ?? { level: 'ok', text: '' };
 }

@@ -42,13 +42,13 @@ export function MapView() {
         <Summary center={center} />
       </Headline>
       <p class="lead">
-        The further a node is from the center, the longer a round trip takes, as estimated from the
-        agents’ probes. {tag && `Nodes with the same “${tag}” lie side by side. `}A click moves the
-        center.
+        Distance from the center shows each node’s round-trip time, as estimated from the agents’
+        probes. {tag && `Nodes with the same “${tag}” tag are grouped together. `}Click a node to
+        center it.
         {unmeasured.length > 0 && (
           <>
             {' '}
-            Not measured, and so not on the map: <NodeLinks names={namesOf(unmeasured)} />.
+            Not shown (no measurements yet): <NodeLinks names={namesOf(unmeasured)} />.
           </>
         )}
       </p>
@@ -70,7 +70,7 @@ export function MapView() {
 function Summary({ center }: { center: Member }) {
   if (!spread.value) {
     const [farthest] = distancesFrom(center, liveMembers.value).sort((a, b) => b.ms - a.ms);
-    if (!farthest) return <>No round trip has been measured yet.</>;
+    if (!farthest) return <>No round-trip times have been measured yet.</>;
     return (
       <>
         The farthest node, <NodeLink name={farthest.member.name} />, is {latency(farthest.ms)} from{' '}
@@ -109,7 +109,7 @@ function TestMessage() {
         {spread.value && !prefersReducedMotion.value && <Button onClick={play}>Play again</Button>}
       </div>
       <p class="hint">
-        The nodes only confirm it, as with <code>tserf reachability</code>.
+        Nodes only acknowledge the message, as with <code>tserf reachability</code>.
       </p>
       <Refusal reason={refusal} />
       <Failure reason={failure} />
@@ -142,7 +142,7 @@ export function SmallMap() {
         </p>
       ) : (
         <p class="quiet">
-          Round trips from {center.name}.{' '}
+          Round-trip times from {center.name}.{' '}
           <a href={linkTo('map')}>Watch a message reach the nodes</a>
         </p>
       )}

@@ -10,7 +10,7 @@ export function RoundTrips({ from }: { from: Member }) {
   if (others.length === 0) return null;
   const sites = Map.groupBy(others, ({ member }) => tagOf(member, siteKey.value) ?? '–');
   return (
-    <Section title="Round trips by site">
+    <Section title="Round-trip times by site">
       <Histogram timesMs={others.map(({ ms }) => ms)} />
       <table class="table">
         <thead>

@@ -25,7 +25,7 @@ export function storyOf(entry: Entry): Story {
     case 'removed':
       return ['hollow', nodes, ` ${nodes.length === 1 ? 'was' : 'were'} removed from the list`];
     case 'tags':
-      return ['up', nodes, ' got new tags'];
+      return ['up', nodes, ' changed tags'];
     case 'down':
       return ['problem', `${name} went down on `, nodes];
     case 'up':

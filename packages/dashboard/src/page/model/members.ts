@@ -87,7 +87,7 @@ function conditionOf(
 export function problemText({ kind, name }: Problem): string {
   if (kind === 'service') return `${name} is down`;
   if (kind === 'warning') return `${name} needs attention`;
-  return kind === 'handler' ? `handler ${name} fails` : `${name} is out of sync`;
+  return kind === 'handler' ? `handler ${name} is failing` : `${name} is out of sync`;
 }
 
 /** Lists a member's services, such as `shop 2.8.0, nginx`. */

@@ -38,7 +38,7 @@ export function Checks({ checks, at }: { checks: readonly Check[]; at: number })
   return (
     <Section title="Health checks, last hour">
       {checks.length === 0 ? (
-        <p class="quiet">No plugin on this node reports the health of a service.</p>
+        <p class="quiet">No plugin on this node reports service health.</p>
       ) : (
         <div class="stack">
           <ul class="checks">
@@ -47,7 +47,7 @@ export function Checks({ checks, at }: { checks: readonly Check[]; at: number })
             ))}
           </ul>
           <p class="hint">
-            One bar for each minute. Tall bars are failures, gray ones had no check.
+            One bar per minute. Tall bars mark failures; gray bars mean no check ran.
           </p>
         </div>
       )}
@@ -57,7 +57,7 @@ export function Checks({ checks, at }: { checks: readonly Check[]; at: number })
 
 function Row({ check, at }: { check: Check; at: number }) {
   const { name, state, forMs, reason, responseMs, day, lastHour } = check;
-  const availability = day === undefined ? '' : `, ${percent(day)} of the last day`;
+  const availability = day === undefined ? '' : `, ${percent(day)} over 24 hours`;
   const speed = responseMs === undefined ? '' : `, responds in ${latency(responseMs)}`;
   const texts = { up: `up${availability}${speed}`, starting: 'starting', unknown: 'no result yet' };
   return (

@@ -48,7 +48,7 @@ export function Log({ lines }: { lines: readonly string[] }) {
         {shown.map((line, index) => (
           <span key={index} class={lookOf(line)}>{`${line}\n`}</span>
         ))}
-        {shown.length === 0 && (showsAll ? 'No lines.' : 'No warnings.')}
+        {shown.length === 0 && (showsAll ? 'No log entries.' : 'No warnings.')}
       </Output>
     </Section>
   );

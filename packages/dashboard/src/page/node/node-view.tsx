@@ -61,8 +61,8 @@ export function NodeView({ name }: { name: string }) {
         </>
       ) : (
         <>
-          <Headline>There is no node called {name}.</Headline>
-          <p class="lead">It may have been retired, or have left the cluster.</p>
+          <Headline>There is no node named {name}.</Headline>
+          <p class="lead">It may have been retired or left the cluster.</p>
           {history}
         </>
       )}
@@ -108,7 +108,7 @@ function Summary({ member }: { member: Member }) {
     default:
       return (
         <>
-          {name} is up and {condition === 'updating' ? 'is being updated' : 'reports no problem'}.
+          {name} is up and {condition === 'updating' ? 'is being updated' : 'reports no problems'}.
         </>
       );
   }
@@ -202,7 +202,7 @@ function About({ member }: { member: Member }) {
         {memory && <Fact name="Memory">{usageText(memory)}</Fact>}
         {disk && <Fact name="Disk">{usageText(disk)}</Fact>}
         {since !== undefined && (
-          <Fact name={status === 'alive' ? 'Up since' : 'Away since'}>
+          <Fact name={status === 'alive' ? 'Up since' : 'Down since'}>
             {exactTime(since)},<Ago at={since} />
           </Fact>
         )}

@@ -61,7 +61,7 @@ export function NodeList() {
         </OneFrameLater>
       ) : (
         <p class="empty">
-          No node matches “{filter}”.{' '}
+          No nodes match “{filter}”.{' '}
           <Button look="link" onClick={() => setParameter('q', '')}>
             Show all nodes
           </Button>

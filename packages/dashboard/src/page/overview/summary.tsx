@@ -28,7 +28,7 @@ export function Summary() {
 function Impact() {
   const [worst, second] = services.value;
   if (!worst)
-    return <>No services yet. Add a health check or deploy an app, and it appears here.</>;
+    return <>No services yet. Add a health check or deploy an app, and it will appear here.</>;
   if (worst.state !== 'outage')
     return (
       <>

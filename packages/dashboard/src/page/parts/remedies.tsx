@@ -8,12 +8,14 @@ export function MissingNodeRemedies({ node }: { node: string }) {
   return (
     <>
       <Remedy command="systemctl status tserf">
-        Check that {node} is on and reachable. Then run on {node}:
+        Check that {node} is powered on and reachable, then run this on {node}:
       </Remedy>
       <Remedy command={commandLine('maintenance', ['-for=1h'], node)}>
         If the downtime is planned, silence its alerts:
       </Remedy>
-      <Remedy command={commandLine('retire', [], node)}>If it is gone for good, remove it:</Remedy>
+      <Remedy command={commandLine('retire', [], node)}>
+        If it is not coming back, remove it:
+      </Remedy>
     </>
   );
 }

@@ -20,9 +20,9 @@ export function Answers({ run, onClose }: { run: Run; onClose: () => void }) {
     if (!hasTwoColumns.value) section.current?.scrollIntoView();
   }, [run.id, rows.length > 0]);
   return (
-    <section class="stack answers" ref={section} aria-label="Answers">
+    <section class="stack answers" ref={section} aria-label="Responses">
       <p class="large" role="status">
-        {capitalize(share(rows.length, total))} {isQuery ? 'answered' : 'received it'}
+        {capitalize(share(rows.length, total))} {isQuery ? 'responded' : 'received it'}
         {rows.length > 0 && ` within ${latency(rows.at(-1)?.ms)}`}.
       </p>
       <div class="meter">
@@ -32,11 +32,11 @@ export function Answers({ run, onClose }: { run: Run; onClose: () => void }) {
       <p class="quiet">
         {failed.value.length > 0 && Object.keys(run.to).length === 0 && (
           <>
-            Failed nodes are left out: <NodeLinks names={namesOf(failed.value)} />.{' '}
+            Failed nodes were skipped: <NodeLinks names={namesOf(failed.value)} />.{' '}
           </>
         )}
         <Button look="link" onClick={onClose}>
-          {isQuery ? 'Other questions' : 'Other events'}
+          {isQuery ? 'Other queries' : 'Other events'}
         </Button>
       </p>
       {rows.length > 0 && (
@@ -44,8 +44,8 @@ export function Answers({ run, onClose }: { run: Run; onClose: () => void }) {
           <thead>
             <tr>
               <th>Node</th>
-              <th>Answer</th>
-              <th class="number">After</th>
+              <th>Response</th>
+              <th class="number">Latency</th>
             </tr>
           </thead>
           <tbody>
@@ -91,12 +91,12 @@ function Missing({ run, responded }: { run: Run; responded: ReadonlySet<string> 
       )}
       {silent && (
         <Marked mark="hollow">
-          <NodeLinks names={silent} /> received the question, but no handler answered.
+          <NodeLinks names={silent} /> received the query, but no handler responded.
         </Marked>
       )}
       {silent && responded.size === 0 && (
         <>
-          <p>To respond to it, add a handler to a node’s configuration:</p>
+          <p>To respond to this query, add a handler to a node’s configuration:</p>
           <Output>{`event_handlers:\n  - query:${run.name}=./answer.sh`}</Output>
         </>
       )}

@@ -89,7 +89,7 @@ export function QueryView() {
           <Refusal reason={refusal} />
           <Failure reason={failure} />
           <div class="stack">
-            <p class="hint">The same in a terminal:</p>
+            <p class="hint">Equivalent command:</p>
             <Command>{command}</Command>
           </div>
         </form>

@@ -28,7 +28,7 @@ export function Suggestions({ kind, onPick }: Props) {
     return (
       <p class="quiet">
         {missing ??
-          `This agent has not recorded any ${kind} yet. Each node that receives one runs its handlers for that name.`}
+          `This agent has not recorded any ${kind} yet. Each node that receives one runs its matching handlers.`}
       </p>
     );
   }

@@ -62,7 +62,7 @@ function askToPromote(resource: Resource, rollout: Rollout): void {
   const nodes = count(countOf(rollout, 'queued', 'preparing', 'waiting'));
   openDialog({
     title: `Promote ${releaseName(name, rollout.version)}?`,
-    text: `The canaries are checked once more. Then it is rolled out to the remaining ${nodes}, a few at a time, which may restart services.`,
+    text: `The canaries are checked again, then the release is rolled out to the remaining ${nodes}, a few at a time, which may restart services.`,
     command: controlCommand('promote', resource, rollout),
     action: action(`Roll out to ${nodes}`, 'promote', {
       kind: kind.plugin,
@@ -77,7 +77,7 @@ function askToCancel(resource: Resource, rollout: Rollout): void {
   const isRestart = rollout.action === 'restart';
   const effect = isRestart
     ? 'No more nodes will be restarted.'
-    : 'Those that it has changed then return to the version that they had, which may restart services.';
+    : 'Updated nodes then return to their previous version, which may restart services.';
   openDialog({
     title: `Cancel the ${nounOf(rollout)} of ${subjectOf(name, rollout)}?`,
     text: `Nodes finish their current step. ${effect}`,
@@ -97,7 +97,7 @@ function askToRollBack(resource: Resource, { id, version, previous = '' }: Spec)
   const nodes = count(changing.length);
   openDialog({
     title: `Roll ${resource.name} back to ${previous}?`,
-    text: `This replaces ${version}, the last version whose rollout succeeded. It changes ${nodes}, a few at a time, and may restart services.`,
+    text: `This replaces ${version}, the last version whose rollout succeeded. The rollback updates ${nodes}, a few at a time, and may restart services.`,
     command: kindCommand(resource.kind.command, ['rollback'], resource.name, previous),
     action: action(`Roll back on ${nodes}`, 'rollback', {
       kind: resource.kind.plugin,

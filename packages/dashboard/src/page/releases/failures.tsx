@@ -30,7 +30,7 @@ export function Failures({ resource }: { resource: Resource }) {
 const failureTitles: Partial<Record<NodeState, string>> = {
   failed: 'failed on',
   'undo-failed': 'could not be rolled back on',
-  'still-down': 'has not fixed the service on',
+  'still-down': 'did not fix the service on',
   rejected: 'was rejected by',
 };
 

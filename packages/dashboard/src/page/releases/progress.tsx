@@ -14,7 +14,7 @@ interface Look {
 /** Listed in column order. States with the same text share a column. */
 const looks: Record<NodeState, Look> = {
   done: { mark: 'done', text: 'done' },
-  unchanged: { mark: 'done', text: 'had it' },
+  unchanged: { mark: 'done', text: 'up to date' },
   checking: { mark: 'updating', text: 'checking' },
   migrating: { mark: 'updating', text: 'migrating' },
   applying: { mark: 'updating', text: 'installing' },
@@ -79,7 +79,7 @@ export function Progress({ rollout }: { rollout: Rollout }) {
         {!end &&
           !isRestart &&
           away > 0 &&
-          ` If it succeeds, ${count(away)} will get it after coming back.`}
+          ` If it succeeds, ${count(away)} will be updated on rejoining.`}
       </p>
     </div>
   );
@@ -96,7 +96,7 @@ function MigrationNote({ rollout: { migration, end } }: { rollout: Rollout }) {
         <b>
           The outcome of the migration on <NodeLink name={migration.node} /> is unknown.
         </b>{' '}
-        Trying again runs it again.
+        Retrying the rollout reruns the migration.
       </p>
     );
   if (migration?.state !== 'succeeded') return null;

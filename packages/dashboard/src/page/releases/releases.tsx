@@ -79,7 +79,7 @@ function Summary({ resource }: { resource: Resource }) {
   const isKnown = resources.value.every(({ nodes }) =>
     nodes.every(({ state }) => state !== 'unknown'),
   );
-  return <>Every node {!isKnown && 'that answers '}runs the desired version.</>;
+  return <>Every node {!isKnown && 'that responded '}runs the desired version.</>;
 }
 
 function ResourceSection({ resource }: { resource: Resource }) {
@@ -121,7 +121,7 @@ function ResourceSection({ resource }: { resource: Resource }) {
 
 function Versions({ resource }: { resource: Resource }) {
   const byVersion = Map.groupBy(resource.nodes, ({ state, version }) =>
-    state === 'unknown' ? 'No answer' : (version ?? 'Nothing'),
+    state === 'unknown' ? 'No response' : (version ?? 'No release'),
   );
   const versions = [...byVersion]
     .sort(([, a], [, b]) => b.length - a.length)
@@ -160,13 +160,13 @@ function NoResources() {
     <div class="advice">
       <Headline>Nothing has been rolled out yet.</Headline>
       <p class="lead">
-        tserf rolls out releases to your nodes, a few at a time, and rolls back automatically when
-        one does not work.
+        tserf rolls out releases to your nodes, a few at a time, and rolls back automatically if a
+        release fails.
       </p>
       {kinds.value.length === 0 && (
         <p>
-          No node runs a rollout plugin. Add one to <code>handlers</code> in the configuration of
-          the nodes.
+          No node runs a rollout plugin. Add one to <code>handlers</code> in each node’s
+          configuration.
         </p>
       )}
       {kinds.value.map(({ plugin, command, noun }) => (

@@ -34,7 +34,7 @@ function FailingChecks({ service }: { service: Service }) {
   const [reason] = reasons;
   return (
     <>
-      Its check fails on <NodeLinks names={down} />
+      Its check is failing on <NodeLinks names={down} />
       {reason && reasons.size === 1 && `: ${reason.replace(/\.$/, '')}`}.{' '}
     </>
   );

@@ -34,7 +34,7 @@ export function Remedies({ service }: { service: Service }) {
         {offline && <MissingNodeRemedies node={offline} />}
         {isDrainedByHand && (
           <Remedy command="tserf tags -delete=drain">
-            If {drained} was drained by hand, run this on it to undo that:
+            If {drained} was drained manually, run this on it to resume traffic:
           </Remedy>
         )}
         {inMaintenance && <MaintenanceEnd node={inMaintenance} />}
@@ -82,10 +82,10 @@ function RepairRemedies({ service, node }: { service: Service; node: string }) {
   return (
     <>
       <Remedy command={systemctlStatus(service.name)}>
-        If it is a systemd unit with this name, run on {node}:
+        If it runs as a systemd unit of the same name, run this on {node}:
       </Remedy>
       <Remedy command={commandLine('maintenance', ['-for=1h'], node)}>
-        Drain {node} and silence it during the repair:
+        Drain {node} and silence its alerts during the repair:
       </Remedy>
     </>
   );

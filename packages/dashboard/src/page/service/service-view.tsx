@@ -52,7 +52,7 @@ export function ServiceView({ name }: { name: string }) {
           </div>
         </>
       ) : (
-        <Headline>There is no service called {name}.</Headline>
+        <Headline>There is no service named {name}.</Headline>
       )}
     </div>
   );
@@ -148,8 +148,8 @@ function Figures({ service }: { service: Service }) {
         <div class="stack">
           <Minutes results={checks.lastHour} />
           <p class="hint">
-            Percentages are the share of passed checks on its live nodes. Each bar is a minute of
-            the last hour: red if the check failed on all of them, amber if on some.
+            Percentages show how many checks passed on live nodes. Each bar is one minute of the
+            last hour: red if the check failed on all nodes, amber if it failed on some.
           </p>
         </div>
       )}

@@ -152,6 +152,6 @@ function Summary({ all, period }: { all: readonly Entry[]; period: string }) {
       In the last {period}, {listParts(parts)}.
     </>
   ) : (
-    <>No failure was recorded in the last {period}.</>
+    <>No failures were recorded in the last {period}.</>
   );
 }

@@ -46,7 +46,7 @@ export function openApiDocument(routes: Readonly<Record<string, Route>>): object
 function operationOf({ method, path, summary, permissions, input, output, events }: Route): object {
   const success = events
     ? {
-        description: `Server-sent events with JSON as their data: ${Object.keys(events).join(', ')}.`,
+        description: `Server-sent events with JSON data: ${Object.keys(events).join(', ')}.`,
         content: {
           'text/event-stream': { schema: { anyOf: Object.values(events).map(schemaOf) } },
         },

@@ -111,7 +111,7 @@ export const readRoutes = {
   node: defineRoute({
     method: 'GET',
     path: '/api/nodes/{name}',
-    summary: "Any node's health checks, its handlers with their counters and gauges, and its log.",
+    summary: "A node's health checks, its handlers with their counters and gauges, and its log.",
     permissions: '`read`; `monitor` to see the log',
     input: nodeSchema.pick({ name: true }),
     output: detailSchema,
