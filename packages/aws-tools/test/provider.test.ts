@@ -14,7 +14,7 @@ test.each([
   [{ ...tag, ecs_cluster: 'x' }, 'ecs_cluster: is for service=ecs, which is not supported'],
   [{ ...tag, access_key_id: 'x' }, 'access_key_id: must be given together with secret_access_key'],
   [{ ...tag, endpoint: 'x' }, 'endpoint: must be a URL'],
-])('%j is refused', (keys, problem) => {
+])('%j is rejected', (keys, problem) => {
   const [issue] = provider.options.safeParse(keys).error?.issues ?? [];
 
   expect(`${issue?.path.join('.')}: ${issue?.message}`).toBe(problem);

@@ -8,7 +8,7 @@ interface Received {
   readonly socket: Socket;
 }
 
-/** Responds to a request. Request bodies are skipped. */
+/** Responds to a request. The fake agent ignores request bodies. */
 export type Script = (request: Received) => void;
 
 export const ok = (seq: number) => header(seq, '');

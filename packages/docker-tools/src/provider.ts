@@ -5,7 +5,7 @@ const key = z.string('is missing').min(1, 'is empty');
 const options = z.strictObject({
   /** `KEY` or `KEY=VALUE`. */
   label: key,
-  /** Only addresses in this network. */
+  /** Only returns addresses in this network. */
   network: key.optional(),
   /** The engine's URL. Defaults to `$DOCKER_HOST`, or the local engine. */
   host: key.optional(),

@@ -24,7 +24,7 @@ export function eventsOf(
   );
 }
 
-/** The nodes that saw an event of `member`, sorted. */
+/** Returns the nodes that saw an event of this type for `member`, sorted. */
 export function witnesses(result: Result, type: Observation['type'], member: string): string[] {
   return [...new Set(eventsOf(result, type, member).map(({ node }) => node))].sort();
 }
@@ -36,7 +36,7 @@ export function median(numbers: readonly number[]): number {
   return middle;
 }
 
-/** Several seeds, for a scenario whose result must not depend on one. */
+/** Returns `count` consecutive seeds, for a scenario whose result must not depend on the seed. */
 export function seedsFrom(first: number, count: number): number[] {
   return Array.from({ length: count }, (_, index) => first + index);
 }

@@ -2,7 +2,7 @@ import { type Ports, trafficText } from '../network/ports.js';
 
 /** One rule of a network ACL. */
 export interface AclRule {
-  /** The rule with the lowest number that matches a packet decides. */
+  /** Rules are evaluated in ascending order of this number, and the first match applies. */
   readonly number: number;
   readonly direction: 'in' | 'out';
   readonly isAllowed: boolean;

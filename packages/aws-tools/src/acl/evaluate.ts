@@ -19,12 +19,12 @@ export interface AclView {
   readonly gossipPort: number;
 }
 
-/** Traffic that a cluster needs in both directions. */
+/** Traffic that must be allowed in both directions for a cluster to work. */
 interface Flow {
   readonly what: string;
   readonly protocol: string;
   readonly ports: Ports;
-  /** A wider range that includes ports used by only a few operating systems. */
+  /** A wider range that also covers the ephemeral ports of less common operating systems. */
   readonly widePorts?: Ports;
 }
 
@@ -56,7 +56,7 @@ function flowsOf(gossipPort: number): readonly Flow[] {
 
 function evaluateGossip(acl: NetworkAcl, view: AclView): RuleFinding<AclChange>[] {
   const networks = peersOf(acl, view.subnets);
-  // Single low ports, such as that of a database, are often denied on purpose.
+  // Individual low ports, such as a database port, are often denied on purpose.
   const allowing = acl.rules.filter(({ isAllowed }) => isAllowed);
   const findings: RuleFinding<AclChange>[] = [];
   for (const direction of ['in', 'out'] as const) {

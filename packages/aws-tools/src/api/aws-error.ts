@@ -85,8 +85,8 @@ export function toOperationError(error: unknown, profile?: string): OperationErr
     return fail('UNREACHABLE', `cannot reach AWS (${reason})`, remedy);
   }
 
-  // A generic error name means that the SDK couldn't parse the response, so it didn't come from
-  // AWS.
+  // A generic error name means that the SDK couldn't parse the response, which therefore didn't
+  // come from AWS.
   if (/^(Unknown(Error)?|(Syntax|Type|Range)?Error)$/.test(name)) {
     return fail('FAILED', `AWS responded with HTTP status ${status} and no error message`);
   }

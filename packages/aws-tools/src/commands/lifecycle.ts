@@ -26,8 +26,8 @@ function defineChange(change: InstanceChange, help: Omit<CommandText, 'usage'>):
       const { flags, io } = context;
       const selection = selectionOf(context);
       const found = await tools.findInstances(aws, selection, signal);
-      // Skip a cluster's instances that are shutting down, or EC2 would reject the whole start
-      // request.
+      // Skip instances of the cluster that are shutting down. Otherwise, EC2 would reject the whole
+      // start request.
       const isShuttingDown = (state: string) => 'cluster' in selection && state === 'shutting-down';
       const affected = found.filter(
         ({ state }) => !settled[change].includes(state) && !isShuttingDown(state),

@@ -56,8 +56,8 @@ export async function createKeyPair(
     KeyType: 'ed25519' as const,
     TagSpecifications: tagNew(['key-pair'], clusterTags(cluster)),
   };
-  // Open the file first, because the request can't be repeated if the file turns out to be
-  // unwritable.
+  // Open the file first, because the private key can't be requested again if the file turns out to
+  // be unwritable.
   const file = await openNew(path);
   let isMade = false;
   let isSaved = false;

@@ -53,7 +53,7 @@ export async function consoleOutput(
   const read = (Latest: boolean) =>
     ec2.send(new GetConsoleOutputCommand({ InstanceId: id, Latest }), abortBy(signal));
   const { Output = '' } = await read(true).catch((error) => {
-    // Older instance types only support the output that AWS buffered after boot.
+    // Older instance types can't return the latest output, only what AWS buffered after boot.
     if (toOperationError(error).serviceCode !== 'UnsupportedOperation') throw error;
     return read(false);
   });

@@ -108,7 +108,10 @@ function preferLive(candidates: readonly Instance[]): readonly Instance[] {
   return [...candidates].sort((a, b) => Number(a.launchedAt) - Number(b.launchedAt)).slice(-1);
 }
 
-/** Omits IDs that EC2 doesn't know. A new instance can take a few seconds to appear. */
+/**
+ * Looks up instances by ID, omitting IDs that EC2 doesn't know. A new instance can take a few
+ * seconds to appear.
+ */
 export function instancesById(
   aws: Pick<Aws, 'ec2'>,
   ids: readonly string[],
@@ -117,7 +120,10 @@ export function instancesById(
   return instancesBy(aws, 'instance-id', ids, signal);
 }
 
-/** Sends no request if `values` is empty, because EC2 would return all instances. */
+/**
+ * Lists the instances that match a filter. Sends no request if `values` is empty, because EC2 would
+ * return all instances.
+ */
 async function instancesBy(
   aws: Pick<Aws, 'ec2'>,
   filter: string,
@@ -136,7 +142,7 @@ async function describe(
   Filters: Filter[],
   signal: AbortSignal | undefined,
 ): Promise<readonly Instance[]> {
-  // EC2 throttles unpaginated requests sooner than paginated ones.
+  // EC2 has a lower rate limit for unpaginated requests than for paginated ones.
   const paging = { client: ec2, pageSize: 1000 };
   const pages = paginateDescribeInstances(paging, { Filters }, abortBy(signal));
   const reservations = await allPages(pages, ({ Reservations }) => Reservations);

@@ -56,7 +56,10 @@ export function instanceOf(description: Description): Instance {
   };
 }
 
-/** The AWS error code for an unknown instance. New instances also cause it for a few seconds. */
+/**
+ * The AWS error code for an unknown instance. EC2 also returns it for a few seconds after an
+ * instance is launched.
+ */
 export const unknownInstance = 'InvalidInstanceID.NotFound';
 
 /** Formats an instance for messages. */

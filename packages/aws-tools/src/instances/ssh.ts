@@ -39,8 +39,8 @@ export async function openSsh(instance: Instance, options: SshOptions = {}): Pro
 }
 
 /**
- * Builds the `ssh` arguments. Like ssh, rejects a key file that others can read, but suggests a
- * fix.
+ * Builds the `ssh` arguments. Like `ssh`, it rejects a key file that other users can read, but it
+ * also suggests a fix.
  */
 export function sshArguments(
   instance: Instance,

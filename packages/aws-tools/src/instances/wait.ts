@@ -69,8 +69,8 @@ interface View {
 }
 
 /**
- * Keeps polling through brief network failures, and while a new instance isn't visible throughout
- * EC2 yet.
+ * Ignores brief network failures, and errors for a new instance that hasn't propagated through EC2
+ * yet, so that polling continues.
  */
 function tolerateTransient(error: unknown): View {
   const reason = toOperationError(error);

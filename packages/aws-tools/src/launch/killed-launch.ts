@@ -38,7 +38,8 @@ export async function findKilledLaunch(
     if (settingsOfRun !== digest(settings) || instance.tags.has(tagKeys.launched)) continue;
     if (!isRunning(Number(pid))) runs.set(run, [...(runs.get(run) ?? []), instance]);
   }
-  // If some of its instances have terminated since, someone has already dealt with that launch.
+  // If some instances of a launch have been terminated in the meantime, someone has already cleaned
+  // up after it.
   return [...runs.values()].find((instances) => instances.length === count) ?? [];
 }
 

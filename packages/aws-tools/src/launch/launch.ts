@@ -101,8 +101,8 @@ export async function checkLaunch(
 }
 
 /**
- * Includes terminated instances, because EC2 would return them for another request with the same
- * token.
+ * Finds the instances launched with this token. Includes terminated ones, because EC2 would return
+ * them for another request with the same token.
  */
 function launchedWith(aws: Pick<Aws, 'ec2'>, cluster: string, token: string) {
   const tags = new Map([[tagKeys.run, token]]);
@@ -126,7 +126,10 @@ function refuseOtherLaunch(earlier: readonly Instance[], count: number): void {
   }
 }
 
-/** Can't be aborted, because an interrupted request might still launch instances. */
+/**
+ * Sends the launch request. It can't be aborted, because an interrupted request might still launch
+ * instances.
+ */
 async function requestInstances(
   { ec2 }: Pick<Aws, 'ec2'>,
   { request, zones }: LaunchPlan,
@@ -170,8 +173,8 @@ async function tag({ ec2 }: Pick<Aws, 'ec2'>, ids: readonly string[], Key: strin
 }
 
 /**
- * Numbers the new instances after the cluster's existing ones. Until then, they carry the cluster's
- * name.
+ * Gives the new instances numbered names, continuing from the cluster's existing instances. Until
+ * then, their name is the cluster name.
  */
 async function nameInstances(
   aws: Pick<Aws, 'ec2'>,
@@ -249,7 +252,7 @@ const terminateHint = (instances: readonly Instance[]) =>
 
 const idsOf = (instances: readonly Instance[]) => instances.map(({ id }) => id);
 
-/** Retries a task until a new instance is visible throughout EC2, which takes a few seconds. */
+/** Retries a task until a new instance has propagated through EC2, which takes a few seconds. */
 function retryUntilVisible(task: () => Promise<unknown>): Promise<unknown> {
   return retryWhile(({ serviceCode }) => serviceCode === unknownInstance, task);
 }

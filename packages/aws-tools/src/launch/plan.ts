@@ -67,7 +67,7 @@ export async function planLaunch(
   const send = abortBy(signal);
   const { ec2 } = aws;
 
-  // AWS adds types every month, so leave it to EC2 to reject unknown ones.
+  // AWS adds instance types every month, so leave it to EC2 to reject unknown ones.
   const InstanceType = type as _InstanceType;
   const types = await ec2.send(
     new DescribeInstanceTypesCommand({ InstanceTypes: [InstanceType] }),

@@ -44,8 +44,8 @@ async function countCpus(aws: Aws, signal?: AbortSignal): Promise<LimitFacts> {
 }
 
 /**
- * The families A, C, D, H, I, M, R, T and Z share one quota. Others, such as `inf1` and `mac2`,
- * start with the same letters but don't count.
+ * The instance families A, C, D, H, I, M, R, T and Z share one quota. Others, such as `inf1` and
+ * `mac2`, start with the same letters but don't count toward it.
  */
 const standardFamily = /^(a|c|d|h|i|im|is|m|r|t|z)\d/;
 
@@ -112,7 +112,7 @@ async function readScalingLimits({ autoScaling }: Aws, signal?: AbortSignal): Pr
   };
 }
 
-/** How often the most frequent value occurs. */
+/** Returns the number of occurrences of the most frequent value. */
 export function largestShare(values: readonly unknown[]): number {
   const counts = new Map<unknown, number>();
   for (const value of values) counts.set(value, (counts.get(value) ?? 0) + 1);

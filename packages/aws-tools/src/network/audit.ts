@@ -4,7 +4,9 @@ import { type Finding, isAtLeast, type Severity, severities } from '@tserf/core/
 export interface RuleFinding<Change = unknown> extends Finding {
   /** The IDs of the security groups or network ACLs. */
   readonly subjects: readonly string[];
-  /** The smallest change that addresses the finding. Absent if it takes a human decision. */
+  /**
+   * The smallest change that addresses the finding. Absent if the fix requires a human decision.
+   */
   readonly change?: Change | undefined;
 }
 
@@ -19,7 +21,10 @@ export interface AuditOptions {
 /** The result of an audit. */
 export interface Audit {
   readonly findings: readonly RuleFinding[];
-  /** Plans the fewest changes that resolve all fixable findings of at least this severity. */
+  /**
+   * Plans the smallest set of changes that resolves all fixable findings of severity `from` or
+   * higher.
+   */
   planFix(from: Severity): Fix;
 }
 

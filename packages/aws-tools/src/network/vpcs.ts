@@ -72,7 +72,7 @@ export async function listSubnets(
   }));
 }
 
-/** Rejects with `OperationError` if there is no such subnet. */
+/** Looks up a subnet. Rejects with `OperationError` if it doesn't exist. */
 export async function findSubnet(
   aws: Pick<Aws, 'ec2'>,
   id: string,

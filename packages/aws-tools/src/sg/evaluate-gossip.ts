@@ -6,8 +6,8 @@ import { groupText, networksOf, type Permission, type SecurityGroup } from './gr
 import type { GroupChange, GroupSet } from './group-view.js';
 
 /**
- * Checks that a cluster's members can reach each other. Skips group sets that have neither a rule
- * for exactly this port nor an instance in a cluster.
+ * Checks that a cluster's members can reach each other. A group set is skipped unless it has a rule
+ * for exactly this port or is attached to an instance in a cluster.
  */
 export function evaluateGossip(
   sets: readonly GroupSet[],

@@ -105,8 +105,8 @@ export async function createGossipGroup(
 }
 
 /**
- * Removing a cluster also removes its groups, so a group must not move from one cluster to another
- * unnoticed.
+ * Rejects a group that belongs to another cluster. Removing a cluster also removes its groups, so a
+ * group must not silently move between clusters.
  */
 function refuseOtherCluster({ name, tags }: SecurityGroup, cluster: string | undefined): void {
   const present = tags.get(tagKeys.cluster);

@@ -78,7 +78,7 @@ function measureExposure<Rule extends Permission>(rules: readonly Rule[], versio
   const deciding: Rule[] = [];
   let decided = 0;
   for (const { rule } of largestFirst) {
-    // The remaining rules, such as one for an office network, are negligible.
+    // The remaining rules, such as one for an office network, add a negligible share of addresses.
     if (decided > 0.99 * share) break;
     const more = publicShare([...deciding, rule].flatMap(networksOf), version);
     if (more === decided) continue;

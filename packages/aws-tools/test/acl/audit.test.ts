@@ -33,7 +33,7 @@ const aws = fakeAws({
   }),
 });
 
-test("a subnet's ACL is evaluated against traffic with all other subnets", async () => {
+test("a subnet's ACL is checked for traffic to and from all other subnets", async () => {
   const { findings } = await auditAcls(aws, { subnets: ['subnet-a'] });
 
   expect(findings[0]?.text).toMatch(/^acl-a: gossip over UDP is blocked from 10\.0\.1\.0\/24/);

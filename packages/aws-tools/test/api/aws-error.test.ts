@@ -72,6 +72,6 @@ test.each([
   [refusal('ExpiredToken'), false],
   [refusal('InvalidParameterValue'), false],
   [Object.assign(new Error('x'), { name: 'CredentialsProviderError' }), false],
-])('whether a retry may help after %s: %s', (error, isExpected) => {
+])('classifies %s as transient: %s', (error, isExpected) => {
   expect(isTransient(toOperationError(error))).toBe(isExpected);
 });

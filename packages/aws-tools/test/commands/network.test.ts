@@ -23,7 +23,7 @@ test.each([
   [['launch', '-agent-package=x'], '-agent-package needs -agent'],
   [['ls', '-max-attempts=-3'], '-max-attempts must not be negative'],
   [['ls', '-state=bogus'], 'unknown instance state "bogus"'],
-])('%j is refused before anything is sent', async (args, message) => {
+])('%j is rejected before any request is sent', async (args, message) => {
   const { code, stderr } = await invokeCommand(aws, [...args, '-endpoint-url=http://127.0.0.1:1']);
 
   expect(code).toBe(2);

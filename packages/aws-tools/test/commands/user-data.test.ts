@@ -40,7 +40,7 @@ test.each([
   ['{}', { name: 'agent.json' }, /agent\.json must be a YAML file/],
   ['', { packages: [] }, /-agent needs -agent-package/],
   ['', { userData: 'x.sh' }, /-agent and -user-data are mutually exclusive/],
-])('%j with %j is refused', async (config, options, message) => {
+])('%j with %j is rejected', async (config, options, message) => {
   await expect(launching(config, options)).rejects.toMatchObject({
     name: 'OperationError',
     message: expect.stringMatching(message),

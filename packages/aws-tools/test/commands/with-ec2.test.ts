@@ -59,7 +59,7 @@ test.each(['ls', 'show web'])('%s -format=json prints keys in snake_case', async
   expect(nonSnakeCaseKeys(instances)).toEqual(['0.tags.Name']);
 });
 
-test('ssh parses flags after the instance, but not those of the remote command', async () => {
+test('ssh parses its own flags after the instance argument, but not the flags of the remote command', async () => {
   const flags = [`-endpoint-url=${url}`, 'web', '-format=json', '--', 'grep', '-v', '-h', 'x'];
   const { code, stdout } = await invokeCommand(aws, ['ssh', ...flags]);
 
@@ -93,7 +93,7 @@ test('launch -ssh checks the private key before it launches anything', async () 
   expect(code).toBe(4);
 });
 
-test('wait reports what it waits for', async () => {
+test('wait reports what it is waiting for', async () => {
   const { stdout, stderr } = await invokeCommand(aws, [
     'wait',
     'web',

@@ -23,7 +23,7 @@ test('all pages are read', async () => {
   expect(found.map(({ name }) => name)).toEqual(['lab-001', 'lab-002', 'lab-003']);
 });
 
-test('an ambiguous name is refused, with the IDs to choose from', async () => {
+test('an ambiguous name is rejected, and the error lists the matching IDs', async () => {
   const Instances = [instance('i-1', 'web'), instance('i-2', 'web'), instance('i-3', 'web-old')];
   const aws = fakeAws({ DescribeInstances: () => ({ Reservations: [{ Instances }] }) });
 

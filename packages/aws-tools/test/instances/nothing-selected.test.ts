@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { changeInstances, connectAws, findInstances, waitForInstances } from '../../src/index.js';
 
-/** Nothing listens there, so any request fails with UNREACHABLE. */
+/** Nothing listens at this endpoint, so any request fails with UNREACHABLE. */
 const aws = connectAws({
   region: 'eu-central-1',
   endpoint: 'http://127.0.0.1:1',
@@ -9,7 +9,7 @@ const aws = connectAws({
 });
 
 test.each([{ instances: [] }, { instances: [''] }, { instances: ['i-1', ''] }, { cluster: '' }])(
-  '%j is refused without a request',
+  '%j is rejected without sending a request',
   async (selection) => {
     await expect(findInstances(aws, selection)).rejects.toMatchObject({ code: 'INVALID' });
   },

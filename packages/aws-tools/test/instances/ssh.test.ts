@@ -31,7 +31,7 @@ test('does not connect to the private address of a stopped instance', () => {
   expect(() => sshArguments(stopped, {})).toThrow('i-0123456789abcdef0 is stopped');
 });
 
-test('a key file that other users can read is refused', () => {
+test('a key file that other users can read is rejected', () => {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-key-'));
   const identityFile = join(dir, 'key');
   writeFileSync(identityFile, '');

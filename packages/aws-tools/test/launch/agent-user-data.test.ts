@@ -22,7 +22,7 @@ test.each([
   { packages: [], nodeUrl: 'http://mirror.example/node' },
   { packages: ['tserf', 'http://127.0.0.1@mirror.example/tserf.tgz'] },
   { packages: ['tserf@http://mirror.example/tserf.tgz'] },
-])('a download over plain HTTP is refused: %j', (sources) => {
+])('a download over plain HTTP is rejected: %j', (sources) => {
   expect(() => agentUserData({ config: '', cluster: 'lab', ...sources })).toThrow(
     'instances would install from mirror.example over plain HTTP',
   );

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { checkLaunch } from '../../src/index.js';
 import { fakeAws, refusal } from '../fake-aws.js';
 
-test('the dry run does not use the token of the launch', async () => {
+test('the dry run does not reuse the launch token', async () => {
   const requests: unknown[] = [];
   const aws = fakeAws({
     RunInstances(request) {

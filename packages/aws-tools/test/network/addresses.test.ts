@@ -14,9 +14,9 @@ test.each([
   [['0.0.0.0/1', '128.0.0.0/1'], 4],
   [['::/0'], 6],
   [['::/1', '8000::/1'], 6],
-  // The rest of IPv6 is not in use.
+  // The rest of the IPv6 address space is not in use.
   [['2000::/3'], 6],
-] as const)('%j is the whole internet over IPv%i', (networks, version) => {
+] as const)('%j covers the whole IPv%i internet', (networks, version) => {
   expect(publicShare(networks, version)).toBe(1);
 });
 

@@ -41,7 +41,7 @@ test.each([
   ['udp 10000-10100 from 0.0.0.0/0', /^high .*udp 10000-10100/],
   ['tcp 443 from 0.0.0.0/0', /^medium .*tcp 443/],
   ['icmp from 0.0.0.0/0', /^low .*icmp is open/],
-])('names the rule behind "%s"', (text, finding) => {
+])('reports the rule responsible for "%s"', (text, finding) => {
   expect(evaluate(viewOf([group('sg-a', [text])]))).toEqual([
     typeof finding === 'string' ? finding : expect.stringMatching(finding),
   ]);

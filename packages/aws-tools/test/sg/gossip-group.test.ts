@@ -34,7 +34,7 @@ test('SSH and RPC are open only to the given networks, and tight egress allows H
   ]);
 });
 
-test('changes only what differs, and keeps the IPv6 rule that AWS adds', () => {
+test('changes only the rules that differ, and keeps the IPv6 rule that AWS adds', () => {
   const rules = ['tcp 7946 from self', 'tcp 80 from 0.0.0.0/0', 'all to 0.0.0.0/0', 'all to ::/0'];
 
   const { added, removed } = compareRules(group('sg-a', rules), {});

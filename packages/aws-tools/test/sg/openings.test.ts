@@ -11,7 +11,7 @@ const openingsOf = (...texts: readonly string[]) =>
     rules: rules.map(({ id }) => id),
   }));
 
-test('two halves of the internet are the whole internet', () => {
+test('rules for the two halves of the internet count as open to the whole internet', () => {
   expect(openingsOf('tcp 22 from 0.0.0.0/1', 'tcp 20-25 from 128.0.0.0/1')).toEqual([
     { what: 'tcp 20-21 over IPv4', percent: 43, rules: ['sg-a-2'] },
     { what: 'tcp 22-22 over IPv4', percent: 100, rules: ['sg-a-1', 'sg-a-2'] },
@@ -22,7 +22,7 @@ test('two halves of the internet are the whole internet', () => {
   ]);
 });
 
-test('a rule for all protocols opens all of them once', () => {
+test('a rule for all protocols is reported as a single opening', () => {
   expect(openingsOf('all from 0.0.0.0/0', 'tcp 22 from 10.0.0.0/8')).toEqual([
     { what: 'all 0-65535 over IPv4', percent: 100, rules: ['sg-a-1'] },
   ]);

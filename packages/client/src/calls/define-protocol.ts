@@ -194,8 +194,8 @@ function checkName(name: unknown): void {
 }
 
 /**
- * Repeats the compiler's checks at run time, for JavaScript plugins. A misspelled `signed` must not
- * leave a call unprotected.
+ * Repeats the compiler's checks at run time, for plugins written in JavaScript. A misspelled
+ * `signed` key must not leave a call unprotected.
  */
 function specProblem(spec: CallSpec): string | undefined {
   const { permission, input, output, signed } = spec;

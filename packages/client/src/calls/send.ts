@@ -42,7 +42,7 @@ export interface AskOptions extends Attachments {
    * 3.2 s.
    */
   readonly timeoutMs?: number | undefined;
-  /** Aborts the wait. The loop then throws the signal's reason. */
+  /** Aborts the wait. The `for await` loop then throws the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
 

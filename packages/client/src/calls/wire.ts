@@ -41,7 +41,10 @@ export function wireName({ permission, plugin, name }: QueryAddress): string {
   return `${declaredQueryPrefix}${permission}/${plugin}/${name}`;
 }
 
-/** The inverse of `wireName`. Returns undefined for any name that it could not have produced. */
+/**
+ * The inverse of `wireName`. Returns undefined for any name that `wireName` could not have
+ * produced.
+ */
 export function parseWireName(text: string): QueryAddress | undefined {
   if (!text.startsWith(declaredQueryPrefix)) return undefined;
   const [first, plugin = '', name = '', extra] = text

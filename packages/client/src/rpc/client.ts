@@ -37,12 +37,12 @@ export interface ConnectOptions extends CallOptions {
    */
   readonly address?: string | undefined;
   /**
-   * A stream to use instead of `address`, connected (for example through SSH) to one returned by
-   * {@link Client.openStream}. Cannot be combined with `reconnect`. Closing the client destroys the
-   * stream.
+   * A stream to use instead of `address`. Its other end must be relayed (for example through SSH)
+   * to a stream returned by {@link Client.openStream}. Cannot be combined with `reconnect`. Closing
+   * the client destroys the stream.
    */
   readonly stream?: Duplex | undefined;
-  /** The RPC token. Empty or omitted for none. */
+  /** The RPC token. Omit it or pass an empty string to skip authentication. */
   readonly authKey?: string;
   /**
    * Timeout for connecting, including the handshake and authentication. Default: 10 s, as in Serf.

@@ -19,7 +19,10 @@ import { checkRequest } from './check-request.js';
 import { dial, dialLocal } from './dial.js';
 import { checkPortOwner } from './port-owner.js';
 
-/** A member list is a single object. It takes 7 MB for 10,000 members with maximum-size tags. */
+/**
+ * A member list arrives as a single object, which is 7 MB for 10,000 members with maximum-size
+ * tags.
+ */
 const objectLimitBytes = 64 * 1024 * 1024;
 
 /** Serf's timeout for writing a request. Here it is reset whenever a write makes progress. */
@@ -116,7 +119,7 @@ interface ExpectedBody {
   readonly waiting: Pending | undefined;
 }
 
-/** These errors never have a body, regardless of the command. */
+/** Error replies with these messages never have a body, regardless of the command. */
 const bodilessRefusals: ReadonlySet<string> = new Set([
   refusals.authRequired,
   refusals.handshakeRequired,
@@ -179,8 +182,8 @@ export class Connection implements Link {
         const local = await dialLocal(address, attempt.signal);
         const socket = local ?? (await dial(address ?? defaultAddress, attempt.signal));
         connection = await greet(socket);
-        // A starting agent opens its TCP port first, but creates its socket before it responds on
-        // that port, so look for the socket again.
+        // During startup, an agent opens its TCP port before its Unix socket, but doesn't respond
+        // on the port until the socket exists. So look for the socket again now.
         const opened = local ? undefined : await dialLocal(address, attempt.signal);
         if (opened !== undefined) connection = await greet(opened);
         else if (!local && address === undefined) await checkPortOwner(socket, serviceSocketDir);
@@ -318,7 +321,7 @@ export class Connection implements Link {
 
   #take(object: unknown): void {
     const isHeader = isResponseHeader(object);
-    // Reset only after the body has been read, so that an error until then is attributed to the
+    // Reset this only after the body has been read, so that any earlier error is attributed to the
     // body.
     if (this.#expected !== undefined) {
       if (!isHeader) this.#takeBody(this.#expected, object);
@@ -348,7 +351,7 @@ export class Connection implements Link {
     }
   }
 
-  /** Some errors have no body, such as a second `Authentication required`. */
+  /** Handles an error reply that has no body, such as a second `Authentication required`. */
   #bodyIsMissing({ seq, error, waiting }: ExpectedBody): void {
     if (waiting === undefined || waiting.sink !== undefined) return;
     if (error === '') throw new DecodeError('a reply has no body');

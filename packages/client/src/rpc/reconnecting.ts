@@ -125,7 +125,7 @@ export class ReconnectingLink implements Link {
           void connection.close();
           throw error;
         }
-        // This subscription was accepted before, so the agent must have been replaced.
+        // The agent accepted this subscription earlier, so a different agent must be running now.
         this.#subscriptions.delete(subscription);
         subscription.sink.end(error);
       }

@@ -121,7 +121,7 @@ export class RecordStream<T> implements AsyncIterable<T>, AsyncDisposable {
     this.#wake();
   }
 
-  /** Queued records can still be read. */
+  /** Marks the stream as finished. Queued records can still be read. */
   #finish(error: unknown): void {
     this.#end ??= { error };
     this.#stopWatch();

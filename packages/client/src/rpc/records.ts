@@ -192,7 +192,7 @@ export function readCoordinate(reply: unknown): CoordinateRecord | undefined {
 
 /** The result of a cluster-wide keyring operation (protocol/rpc §8.13). */
 export interface KeyReport {
-  /** Messages by node. Most nodes have none. */
+  /** Messages by node name. Most nodes don't report one. */
   readonly messages: Readonly<Record<string, string>>;
   /** The number of nodes that have each key (base64). Only set by `listKeys`. */
   readonly keys: Readonly<Record<string, number>> | undefined;

@@ -4,8 +4,8 @@ import { DecodeError, Decoder, type DecoderOptions } from '@msgpack/msgpack';
 const maxDepth = 32;
 
 /**
- * With `onCopied`, buffers of at least this size are never shared, so that the reader and an
- * object's consumer can each free their own.
+ * When `onCopied` is set, buffers of this size or larger are never shared, so that the reader and
+ * the consumer of an object can free their buffers independently.
  */
 const largeBytes = 16 * 1_024;
 
@@ -37,7 +37,7 @@ const fixedBytes = [
   ...zeros(7),
 ];
 
-/** The library rejects the key `__proto__`, but any member may have a tag with this name. */
+/** A stand-in for the key `__proto__`, which the library rejects but which is a valid tag name. */
 export const protoKey = '__proto__\0';
 
 /**

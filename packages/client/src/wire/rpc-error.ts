@@ -22,8 +22,8 @@ export type RpcErrorCode =
   /** No agent is listening at the address. `cause` is the Node.js error, if there is one. */
   | 'CONNECT_FAILED'
   /**
-   * The connection closed before the reply was complete, so the request may have run. From
-   * `Client.connect`, check that the port is the RPC port.
+   * The connection closed before the reply was complete, so the request may have run. If
+   * `Client.connect` fails with this code, check that the port is the RPC port.
    */
   | 'CLOSED'
   /** The agent did not reply in time. */

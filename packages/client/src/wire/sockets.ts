@@ -14,9 +14,9 @@ export const defaultAddress = '127.0.0.1:7373';
 export const isSocketPath = (address: string): boolean => /^\.{0,2}\//.test(address);
 
 /**
- * The socket directories for agents that the current user started manually. Unlike
- * $XDG_RUNTIME_DIR, the first is the same in cron jobs and survives a logout. The second is a
- * fallback in case another user has taken that name. Empty on Windows.
+ * Returns the socket directories for agents that the current user started manually. Unlike
+ * $XDG_RUNTIME_DIR, the first directory is the same in cron jobs and survives a logout. The second
+ * is a fallback in case another user has already created the first. Empty on Windows.
  */
 export function privateDirs(): string[] {
   const user = process.geteuid?.();
@@ -40,7 +40,10 @@ export function privateSocketName(host: string, port: number): string {
   return `${networkNamespace()}-${host}-${port}.sock`;
 }
 
-/** The same address refers to a different agent in each network namespace. */
+/**
+ * Identifies the current network namespace, because the same address refers to a different agent in
+ * each one.
+ */
 function networkNamespace(): string {
   try {
     return readlinkSync('/proc/self/ns/net').replace(/\D/g, '');

@@ -61,7 +61,7 @@ test('an unexpected reply is skipped with its body', async () => {
   expect(await client.members()).toEqual([]);
 });
 
-test('an error with a body carries the agent’s message', async () => {
+test('an error reply with a body rejects with the agent’s message', async () => {
   const text = '1 error occurred:\n\t* failed\n\n';
   await using agent = await startFakeAgent(({ seq, socket }) => {
     say(socket, header(seq, text), '81a34e756d00');
@@ -71,7 +71,7 @@ test('an error with a body carries the agent’s message', async () => {
   await expect(client.join(['10.0.0.1'])).rejects.toThrow(new RpcError('REFUSED', text));
 });
 
-test('an error without its body is recognized when the next message arrives', async () => {
+test('an error reply without a body is detected when the next message arrives', async () => {
   await using agent = await startFakeAgent(({ command, seq, socket }) => {
     say(socket, header(seq, command === 'members' ? 'boom' : ''));
     if (command === 'stats') say(socket, '80');
@@ -152,7 +152,7 @@ test('an invalid argument throws a TypeError, and nothing is sent', async () => 
   expect(commands).toEqual(['members']);
 });
 
-test('a connection that closes before a reply gives "client closed", and mid-reply gives "EOF"', async () => {
+test('fails with "client closed" if the connection closes before a reply, and with "EOF" if it closes mid-reply', async () => {
   await using agent = await startFakeAgent(({ command, seq, socket }) => {
     if (command === 'members') say(socket, ok(seq));
     socket.end();
@@ -193,7 +193,7 @@ test('closing the client ends its streams without an error', async () => {
   for await (const event of stream) throw new Error(`unexpected ${event.type}`);
 });
 
-test('a refused stream rejects', async () => {
+test('rejects if the agent refuses a stream', async () => {
   await using agent = await startFakeAgent(({ seq, socket }) => {
     say(socket, header(seq, 'Invalid event filter'));
   });
@@ -233,7 +233,7 @@ test('drops and counts records when the reader is slow', async () => {
   expect(stream.dropped).toBe(9_000 - 8_192);
 });
 
-test('a late reply times out, and is discarded when it arrives', async () => {
+test('a request times out, and its late reply is discarded', async () => {
   let late = () => {};
   await using agent = await startFakeAgent(({ command, seq, socket }) => {
     if (command === 'stats') late = () => say(socket, ok(seq), '80');

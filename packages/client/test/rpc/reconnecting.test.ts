@@ -94,11 +94,11 @@ test('a query fails when its connection is lost', async () => {
   await expect(reading).rejects.toMatchObject({ code: 'CLOSED' });
 });
 
-test('a request waits for a missing agent until its timeout', async () => {
+test('a request waits until its timeout for the agent to come back', async () => {
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
     sockets.add(socket.on('error', () => {}));
-    // Only the handshake.
+    // Respond only to the handshake.
     socket.once('data', () => say(socket, ok(1)));
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

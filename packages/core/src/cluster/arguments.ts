@@ -37,7 +37,7 @@ export function tagsOf(value: unknown, what: string): Tags {
   return Object.fromEntries(entries);
 }
 
-/** Serf distinguishes an empty payload from none. */
+/** Validates a payload. Serf distinguishes an empty payload from a missing one. */
 export function payloadOf(value: unknown): Uint8Array | undefined {
   if (value === undefined || value === null) return undefined;
   return bytesOf(value, 'payload');
@@ -81,7 +81,7 @@ export function refuseUnknown(value: unknown, keys: object, what: string, prefix
   }
 }
 
-/** Describes only the type, because the value may be a secret. */
+/** Describes a value by its type only, because the value may be a secret. */
 function kindOf(value: unknown): string {
   if (value === null || value === undefined) return String(value);
   if (Array.isArray(value)) return 'array';

@@ -7,19 +7,19 @@ export type ClusterErrorCode =
   /** The keyring file is not a JSON list of valid keys. */
   | 'BAD_KEYRING_FILE'
   /**
-   * No address answered. A `JoinError` has each reason in `errors`. Fix the addresses, or use
-   * `seeds` instead of `join`.
+   * None of the addresses responded. The `JoinError` lists the reason for each in `errors`. Fix the
+   * addresses, or use `seeds` instead of `join`.
    */
   | 'JOIN_FAILED'
   /**
-   * The node refused the operation, such as an event that is too large, or could not finish it in
-   * time.
+   * The node refused the operation (for example, because an event is too large) or could not finish
+   * it in time.
    */
   | 'REFUSED'
   | RequestErrorCode
   /**
-   * A key change failed on some members. A `KeysError` names them in `report`. Retry when they are
-   * back.
+   * A key change failed on some members. The `KeysError` lists them in `report`. Retry once they
+   * are reachable again.
    */
   | 'KEYS_FAILED'
   /**
@@ -95,7 +95,9 @@ export class JoinError extends ClusterError {
   }
 }
 
-/** Ends in two line breaks, as in Serf (protocol/rpc §8.3). */
+/**
+ * Builds the error message, which ends in two line breaks as it does in Serf (protocol/rpc §8.3).
+ */
 function joinMessage(errors: readonly string[]): string {
   const head = errors.length === 1 ? '1 error occurred:' : `${errors.length} errors occurred:`;
   return `${head}\n${errors.map((error) => `\t* ${error}\n`).join('')}\n`;

@@ -32,9 +32,9 @@ export interface NodeOptions {
   /** Addresses to join on startup, as in `Cluster.join`. Startup fails if none of them responds. */
   readonly join?: readonly string[];
   /**
-   * Addresses that this node keeps retrying, with exponential backoff, whenever no live member is
-   * known there. The `join` addresses are retried in the same way. Host names are resolved again on
-   * each attempt. Unlike with `join`, startup succeeds even if no seed responds.
+   * Addresses that this node keeps trying to join, with exponential backoff, whenever it knows no
+   * live member at that address. The `join` addresses are retried in the same way. Host names are
+   * resolved again on each attempt. Unlike with `join`, startup succeeds even if no seed responds.
    */
   readonly seeds?: readonly string[];
   /** This node's tags; at most 512 bytes when encoded. */

@@ -85,7 +85,7 @@ export class EngineLink {
     return this.#end;
   }
 
-  /** Rejects with a ClusterError. */
+  /** Starts the engine. Rejects with a ClusterError on failure. */
   start(options: EngineOptions): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#starting = { resolve, reject };
@@ -115,13 +115,13 @@ export class EngineLink {
     if (result.type !== 'ok') throw unexpected(result);
   }
 
-  /** Shuts the node down although the application didn't ask for it. */
+  /** Shuts the node down without a request from the application. */
   evict(reason: ClusterError): void {
     this.#eviction ??= reason;
     void this.shutdown();
   }
 
-  /** Idempotent. */
+  /** Shuts the engine down. Idempotent. */
   shutdown(): Promise<void> {
     this.#shuttingDown ??= this.#shutDown();
     return this.#shuttingDown;
@@ -195,7 +195,7 @@ export class EngineLink {
   }
 }
 
-/** A result of the wrong type is a bug. */
+/** Creates the error for a result of the wrong type, which indicates a bug. */
 export function unexpected(result: EngineResult): Error {
   return new Error(`unexpected result from the engine: '${result.type}'`);
 }

@@ -9,8 +9,8 @@ import type { ClusterEvent, ClusterEvents } from './cluster-events.js';
 import { EventStream } from './event-stream.js';
 
 /**
- * The subset that pino, winston and `console` have in common. Timestamps and formatting are up to
- * the logger.
+ * The subset of methods that pino, winston and `console` have in common. Timestamps and formatting
+ * are up to the logger.
  */
 export interface Logger {
   debug(text: string): unknown;

@@ -67,8 +67,8 @@ export class Ownership {
   }
 
   /**
-   * Changes that arrive together, as in a join, are reported as one. Resolves when the listeners
-   * have finished, and never rejects.
+   * Notifies the listeners. Changes that arrive together, as in a join, are reported in a single
+   * call. Resolves when the listeners have finished, and never rejects.
    */
   membersChanged(): Promise<void> {
     this.#pendingCheck ??= Promise.resolve().then(() => this.#checkAll());

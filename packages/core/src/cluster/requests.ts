@@ -43,8 +43,8 @@ export interface RequestOptions {
 export type RequestResponder = (request: IncomingRequest) => unknown;
 
 /**
- * Thrown by a routing responder to signal that nothing was run. A `RequestError` would be
- * ambiguous, because a responder may be propagating the failure of its own nested request.
+ * Thrown by a responder that forwards requests, to signal that no handler was run. A `RequestError`
+ * would be ambiguous, because a responder may be propagating the failure of its own nested request.
  */
 export class RequestRefusal extends Error {
   readonly code: 'NO_RESPONDER' | 'REFUSED';
@@ -182,8 +182,8 @@ export class Requests {
       // Serf's error message says "key query" for every kind of query.
       const reason = errorText(error).replace('failed to respond to key query: ', '');
       const notice = encodeReason('REMOTE_ERROR', `its response was not sent: ${reason}`);
-      // This reaches the sender if the response was too large. After the deadline, nobody is
-      // listening.
+      // This error reply reaches the sender if the response was too large. If the deadline has
+      // passed, the sender is no longer listening.
       await query.respond(notice).catch(() => undefined);
     }
   }

@@ -28,7 +28,10 @@ function responderName(name: string): string {
 export class Responders {
   readonly #byName = new Map<string, QueryResponder>();
   readonly #log: (level: LogLevel, text: string) => void;
-  /** Running calls by name, so that a responder that hangs does not affect the others. */
+  /**
+   * Number of running calls per query name, so that a responder that hangs does not affect the
+   * others.
+   */
   readonly #running = new Map<string, number>();
   #unanswered = 0;
 

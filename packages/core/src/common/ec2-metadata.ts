@@ -1,9 +1,9 @@
 import { OperationError } from './operation.js';
 
-/** The service either responds within milliseconds or doesn't exist. */
+/** The metadata service responds within milliseconds if it is available at all. */
 const timeoutMs = 1_000;
 
-/** Only the user data can be larger than this. */
+/** Only the user data can exceed this size. */
 const sizeLimit = 16_384;
 
 /**

@@ -70,12 +70,15 @@ export async function selectTargets(
   return { names, filters: { filterNodes: name === undefined ? [] : names, filterTags } };
 }
 
-/** Most patterns are literals, for which we skip loading the regex library. It is slow to load. */
+/**
+ * Whether a pattern is a plain literal. Most are, which lets us skip the slow import of the regex
+ * library.
+ */
 const isWord = (pattern: string) => !/[\\.+*?()|[\]{}^$]/.test(pattern);
 
 /**
- * Limits the total cost. Each pattern is limited individually, but the sender also controls how
- * many there are.
+ * Limits the total cost of the patterns. Each pattern has its own limit, but the sender also
+ * controls how many there are.
  */
 async function refuseCostly(patterns: readonly string[]): Promise<void> {
   if (patterns.length < 2) return;

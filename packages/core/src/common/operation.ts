@@ -1,6 +1,6 @@
 /** Why an operation failed. The CLI maps each code to an exit code. */
 export type OperationErrorCode =
-  /** Docker or AWS does not respond, or does not accept this user. */
+  /** Docker or AWS is not responding, or denied access to this user. */
   | 'UNREACHABLE'
   /** The named resource does not exist. */
   | 'NOT_FOUND'
@@ -74,7 +74,10 @@ export interface Step {
   readonly detail?: string | undefined;
   /** The duration in milliseconds, or `undefined` if the step has just started. */
   readonly tookMs: number | undefined;
-  /** 1-based, in order of completion. Absent if the `total` isn't known in advance. */
+  /**
+   * The step's number, starting at 1, in order of completion. Absent if `total` isn't known in
+   * advance.
+   */
   readonly index?: number;
   readonly total?: number;
 }
@@ -86,8 +89,8 @@ export interface OperationOptions {
 }
 
 /**
- * Numbers the steps of an operation, `done` of which have already finished. If operations are
- * nested, the outer numbering wins.
+ * Numbers the steps of an operation. `done` is the number of steps that have already finished. If
+ * operations are nested, the outer numbering takes precedence.
  */
 export function numberSteps<T extends OperationOptions>(options: T, total: number, done = 0): T {
   const { onStep } = options;

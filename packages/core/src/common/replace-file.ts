@@ -48,8 +48,8 @@ export async function replaceFile(path: string, content: string, mode: number): 
 }
 
 /**
- * Rejects with the system's error if `replaceFile` could neither write the file in place nor
- * replace it.
+ * Rejects with the system error if `replaceFile` would be unable to replace the file or write it in
+ * place.
  */
 export function checkReplaceable(path: string): Promise<void> {
   return access(path, constants.W_OK).catch(() => access(dirname(path), constants.W_OK));
@@ -114,7 +114,8 @@ function isRoot(): boolean {
 }
 
 /**
- * Best effort: some systems can't open a directory, so the rename reaches the disk a little later.
+ * Syncs a directory on a best-effort basis. Some systems can't open directories, and there the
+ * rename reaches the disk a little later.
  */
 async function syncDir(path: string): Promise<void> {
   try {

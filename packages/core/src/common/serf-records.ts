@@ -35,7 +35,9 @@ export function wireMember({ name, address, port, tags, status, versions }: Memb
   };
 }
 
-/** `id` is the ID that the client uses to respond to a query. */
+/**
+ * Converts an event to Serf's format. `id` is the ID that the client uses to respond to a query.
+ */
 export function wireEvent(event: Event, id?: number) {
   if (event.type !== 'user' && event.type !== 'query') {
     return { Event: event.type, Members: event.members.map(wireMember) };

@@ -11,7 +11,7 @@ import {
 import { distanceSeconds, rawDistanceSeconds, secondsOf } from './distance.js';
 import { pushed } from './force.js';
 
-/** How quickly the error follows new measurements. */
+/** How quickly the error estimate adapts to new measurements. */
 const errorGain = 0.25;
 /** How far one measurement moves the position. */
 const movementGain = 0.25;
@@ -63,7 +63,7 @@ export class Vivaldi {
     return this.#coordinate;
   }
 
-  /** How often the coordinate became invalid and was reset. */
+  /** The number of times that the coordinate became invalid and was reset. */
   get resets(): number {
     return this.#resets;
   }
@@ -144,8 +144,8 @@ export class Vivaldi {
   }
 
   /**
-   * Also clears the history, which would otherwise make the next coordinates invalid again
-   * (protocol/coordinates §10, 1).
+   * Resets the coordinate. Also clears the history, which would otherwise make the next coordinates
+   * invalid again (protocol/coordinates §10, 1).
    */
   #reset(): void {
     this.#resets += 1;

@@ -129,8 +129,8 @@ export class Engine {
   }
 
   /**
-   * An offline node has no members, but its timers may still try to reach peers from before a
-   * restart.
+   * Opens an outbound stream. An offline node knows no members, but its timers may still try to
+   * reach peers from before a restart.
    */
   #dial(to: Endpoint, timeoutMs: number): Promise<Connection> {
     if (this.#gate.isOpen) return this.#dialer.dial(to, timeoutMs);
@@ -244,8 +244,8 @@ export class Engine {
   }
 
   /**
-   * A remote machine would accept the join, but couldn't reach a loopback address and would mark
-   * this node as failed.
+   * Refuses to join a remote machine while this node advertises a loopback address. The peer would
+   * accept the join, but would then be unable to reach this node and mark it as failed.
    */
   #refuseRemoteFromLoopback({ host }: Endpoint): void {
     const own = this.#parts.choice.host;
@@ -256,7 +256,10 @@ export class Engine {
     );
   }
 
-  /** A join succeeds over any network, but probes go to the advertised address. */
+  /**
+   * Warns if this node reached the peer over a different interface than the one it advertises. The
+   * join succeeds anyway, but probes go to the advertised address.
+   */
   #warnOfOtherNetwork({ host }: Endpoint): void {
     const { options, choice } = this.#parts;
     const nearer =
@@ -341,8 +344,8 @@ export class Engine {
   }
 
   /**
-   * An exception in `run` is a bug that leaves the engine in an unknown state, so it stops the
-   * engine.
+   * Calls `run` and stops the engine if it throws. An exception is a bug that leaves the engine in
+   * an unknown state.
    */
   #guard(run: () => void): void {
     if (this.#isClosed) return;

@@ -65,7 +65,10 @@ export class Log {
     return true;
   }
 
-  /** Returns `undefined` if the budget is exhausted, and otherwise a suffix for the line. */
+  /**
+   * Charges one line to the budget. Returns a suffix for the line, or `undefined` if the budget is
+   * exhausted.
+   */
   #spend(limit: string, budget: LogBudget): string | undefined {
     const nowMs = this.#nowMs();
     const window = this.#windows.get(limit);

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { TransportListener } from '../net/transport.js';
 
-/** Maximum number of held connections. Any more are closed. */
+/** Maximum number of held connections. Additional connections are closed. */
 const waitingLimit = 128;
 
 /**

@@ -189,7 +189,7 @@ export class Shell {
         this.#runInBackground(this.#contact(output));
         break;
       case 'peerForgotten':
-        // Only the snapshot needs this, and it reads the core's outputs directly.
+        // Only the snapshot needs this output, and it reads the core's outputs directly.
         break;
       case 'pushPullSend':
         this.#exchanges.stateFor(output.exchange, output.state);
@@ -291,7 +291,10 @@ export class Shell {
     });
   }
 
-  /** The core sends the same parts to several members, so they are only sealed once. */
+  /**
+   * Seals a packet, reusing the previous result if possible. The core often sends the same parts to
+   * several members.
+   */
   #sealed(parts: readonly Uint8Array[], checksum: boolean): Uint8Array {
     if (this.#latest?.parts !== parts || this.#latest.checksum !== checksum) {
       this.#latest = { parts, checksum, packet: sealPacket(parts, checksum, this.#sealFor(parts)) };

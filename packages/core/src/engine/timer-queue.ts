@@ -99,8 +99,8 @@ export class TimerQueue {
   }
 
   /**
-   * Timers added during the run wait for the next one even if they are already due, so that they
-   * can't starve the event loop.
+   * Runs the due timers. Timers added in the meantime are deferred to the next run even if they are
+   * already due, so that they can't starve the event loop.
    */
   #runDue(): void {
     const nowMs = this.#host.nowMs();

@@ -8,8 +8,8 @@ export function compileCost(pattern: string): number {
     else length += Number(count);
   }
   const count = (what: RegExp) => pattern.match(what)?.length ?? 0;
-  // Named classes (`\pL`) have hundreds of ranges. Case-insensitive classes are folded over all of
-  // Unicode, and again for each wide range.
+  // Named classes (`\pL`) have hundreds of ranges. Case folding a class scans all of Unicode once,
+  // and then once more for each wide range.
   const named = count(/\\[pP]/g);
   const folded = /\(\?[a-zA-Z]*i/.test(pattern) ? count(/\[|\\[pP]|-(?:\\x\{|[^ -\u07ff])/g) : 0;
   return length * factor + 64 * named + 512 * folded;

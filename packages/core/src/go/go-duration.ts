@@ -59,7 +59,7 @@ function fractionOf(digits: string, scale: bigint): bigint {
   return kept === '' ? 0n : (BigInt(kept) * scale) / 10n ** BigInt(kept.length);
 }
 
-/** Days are the most common unsupported unit. */
+/** Suggests a fix for an unknown unit. Days are the most common unsupported unit. */
 function remedyFor(unit: string): string {
   return /^d(ays?)?$/.test(unit) ? ' (days are not supported; use 24h)' : '';
 }

@@ -38,7 +38,7 @@ export function goQuote(given: Uint8Array | string): string {
   return `${quoted}"`;
 }
 
-/** The character at a position, or `undefined` if the bytes are not UTF-8. */
+/** Decodes the character at offset `at`. Returns `undefined` if the bytes are not valid UTF-8. */
 function characterAt(bytes: Uint8Array, at: number, lead: number): string | undefined {
   const length = lead < 0xc2 || lead > 0xf4 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
   // These checks catch most binary data, and are faster than an exception per byte.
@@ -64,7 +64,10 @@ export function goEscape(character: string): string {
   return code < 0x10000 ? `\\u${hex(code, 4)}` : `\\U${hex(code, 8)}`;
 }
 
-/** Go does not escape letters, marks, numbers, punctuation and symbols. */
+/**
+ * Whether Go prints the character unescaped, as it does for letters, marks, numbers, punctuation
+ * and symbols.
+ */
 function isPrintable(character: string): boolean {
   return /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u.test(character);
 }

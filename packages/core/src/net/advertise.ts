@@ -4,7 +4,8 @@ import { isUnspecifiedHost, Networks, nonForwardable, specialPurpose } from '../
 import type { NetworkAddress } from './interfaces.js';
 
 /**
- * There is no address that other members could reach. The message names the option that sets one.
+ * Thrown if there is no address that other members could reach. The message names the option that
+ * sets one.
  */
 export class AdvertiseError extends Error {
   override readonly name = 'AdvertiseError';
@@ -15,8 +16,8 @@ export interface AdvertiseChoice {
   readonly host: string;
   readonly port: number;
   /**
-   * 16 bytes when the node is bound to 0.0.0.0, otherwise the short form, as in Serf (protocol/wire
-   * §3).
+   * 16 bytes if the node is bound to 0.0.0.0. Otherwise, an IPv4 address has 4 bytes, as in Serf
+   * (protocol/wire §3).
    */
   readonly address: Uint8Array;
   readonly reason: string;

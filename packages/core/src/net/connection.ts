@@ -7,7 +7,8 @@ import { sourceHost } from './ip.js';
 import { plainBytes } from './udp.js';
 
 /**
- * A stream could not be opened or broke. The message matches Serf's and names the failed operation.
+ * Thrown if a stream can't be opened or fails later. The message matches Serf's and names the
+ * failed operation.
  */
 export class ConnectionError extends Error {
   override readonly name = 'ConnectionError';

@@ -7,8 +7,8 @@ import { Resolver } from './resolver.js';
 const containerMarkers = ['/.dockerenv', '/run/.containerenv'];
 
 /**
- * The name should be in the container's hosts file. A slower lookup has gone to DNS and must not
- * delay startup.
+ * The lookup timeout. The name should be in the container's hosts file, so a slower lookup must
+ * have gone to DNS and isn't worth delaying startup for.
  */
 const deadlineMs = 2_000;
 

@@ -13,7 +13,10 @@ export function isHostName(text: string): boolean {
   return labels.every(isLabel) && !/^(\d+|0[xX][\da-fA-F]*)$/.test(labels.at(-1) ?? '');
 }
 
-/** Underscores are not allowed in host names, but are used in practice. */
+/**
+ * Whether a string is a valid DNS label. Underscores are accepted because they are used in
+ * practice, although host names may not contain them.
+ */
 function isLabel(label: string): boolean {
   return /^[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?$/.test(label);
 }

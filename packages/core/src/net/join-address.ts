@@ -21,7 +21,10 @@ export function parseJoinAddress(text: string, defaultPort: number): JoinAddress
   return { node, host, port: parsePort(port) };
 }
 
-/** An IPv6 address without brackets has several colons, and no port. */
+/**
+ * Appends the default port if the address has none. An unbracketed IPv6 address contains several
+ * colons but no port.
+ */
 function withPort(text: string, defaultPort: number): string {
   if (hasPort(text)) return text;
   const bare = text.replace(/^[[\]]+|[[\]]+$/g, '');

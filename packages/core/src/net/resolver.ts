@@ -18,8 +18,8 @@ export interface ResolverOptions {
   /** The timeout for a lookup. */
   readonly deadlineMs: number;
   /**
-   * How long to wait for the system resolver before also querying DNS directly. It only runs a few
-   * lookups at a time, and slow names can block all of them.
+   * How long to wait for the system resolver before also querying DNS directly. The system resolver
+   * only runs a few lookups at a time, so a few slow names can block all others.
    */
   readonly fallbackAfterMs: number;
 }
@@ -35,8 +35,8 @@ export class Resolver {
   readonly #options: ResolverOptions;
   readonly #inFlight = new Map<string, Promise<readonly string[]>>();
   /**
-   * System lookups can't be canceled and may outlive their deadline. Starting a second one for the
-   * same name wouldn't help.
+   * System lookups in progress, by name. They can't be canceled and may outlive their deadline, and
+   * starting a second one for the same name wouldn't help.
    */
   readonly #system = new Map<string, Promise<readonly string[]>>();
 

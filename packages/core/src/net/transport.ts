@@ -20,8 +20,8 @@ export class BindError extends Error {
 }
 
 /**
- * With port 0, the port assigned for TCP may already be in use for UDP, in which case both binds
- * are retried.
+ * Maximum number of bind attempts for port 0. The port assigned for TCP may already be in use for
+ * UDP, in which case both binds are retried.
  */
 const dynamicPortTries = 10;
 
@@ -30,8 +30,8 @@ const backlog = 511;
 
 export interface TransportListener extends UdpListener {
   /**
-   * Called for each accepted socket, which allows half-open connections. The listener takes
-   * ownership.
+   * Called for each accepted socket. The socket allows half-open connections, and the listener
+   * takes ownership of it.
    */
   stream(socket: Socket): void;
 }

@@ -22,7 +22,7 @@ export interface UdpListener {
 
 /**
  * A bound UDP socket. Sending is best effort: errors are counted, but only reported if the caller
- * asks.
+ * passes a callback.
  */
 export class UdpSocket {
   readonly #socket: Socket;

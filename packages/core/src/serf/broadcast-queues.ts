@@ -8,8 +8,8 @@ type QueueOptions = Pick<
 >;
 
 /**
- * The factor by which a queue may exceed its depth limit between two checks. Serf has no such
- * limit. This one leaves room for a short burst.
+ * The factor by which a queue may exceed its depth limit between two checks, to leave room for a
+ * short burst. Serf doesn't limit the queue between checks.
  */
 const burstFactor = 8;
 

@@ -7,7 +7,7 @@ import type { SerfOptions } from './options.js';
 import type { SerfOutput } from './output.js';
 import type { SerfTimer } from './timer.js';
 
-/** The lifecycle of a node (protocol/serf §10). Shutdown is handled by the shell. */
+/** The lifecycle state of a node (protocol/serf §10). Shutdown is handled by the shell. */
 export type NodeState = 'alive' | 'leaving' | 'left';
 
 /** Maximum number of invalid messages reported per interval. The rest are only counted. */

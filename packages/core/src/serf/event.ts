@@ -5,7 +5,7 @@ export interface IncomingEvent {
   readonly type: 'user';
   readonly ltime: number;
   readonly name: string;
-  /** `undefined` and an empty payload are different, as in Serf. */
+  /** As in Serf, `undefined` is distinct from an empty payload. */
   readonly payload: Uint8Array | undefined;
   /**
    * Whether the latest event of this name supersedes earlier ones. Always false for events received
@@ -30,7 +30,7 @@ export interface IncomingQuery {
   readonly ltime: number;
   readonly id: number;
   readonly name: string;
-  /** `undefined` and an empty payload are different, as in Serf. */
+  /** As in Serf, `undefined` is distinct from an empty payload. */
   readonly payload: Uint8Array | undefined;
   /** The sender's name. Empty if the sender runs a Serf version older than 0.9.0. */
   readonly from: string;

@@ -47,8 +47,8 @@ export type SerfInput =
   | Tagged<{
       timer: { timer: SerfTimer };
       /**
-       * A join requested by the application reached this many addresses. The node then announces
-       * itself.
+       * Reports how many addresses a join requested by the application has reached. The node then
+       * announces itself.
        */
       joinCompleted: { contacted: number };
       /** The addresses of a seed, in response to `lookUp`, or `undefined` if the lookup failed. */

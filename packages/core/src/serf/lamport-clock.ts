@@ -1,19 +1,19 @@
 /**
- * Up to this time, a clock follows jumps of any size. Above it, only short jumps are accepted,
- * because times must stay below 2^53 to be exact. If a forged message moves a cluster's clocks to
- * this limit, there is still room for real messages, and an attacker can't exhaust it with more
- * jumps (protocol/serf §24, 1).
+ * The highest time to which a clock will jump by any amount. Above it, only short jumps are
+ * accepted, because times must stay below 2^53 to be exact. If a forged message moves a cluster's
+ * clocks to this limit, there is still room for real messages, and an attacker can't exhaust it
+ * with more jumps (protocol/serf §24, 1).
  *
  * Jumps can't be limited in general. Serf members follow every jump, and would drop the events of a
- * node that didn't as too old.
+ * node that stayed behind as too old.
  */
 export const maxLamportTime = 2 ** 53 - 2 ** 32;
 
 /**
- * The limit for times from sources that this node chose: the state of a member that it dialed, or
- * its own snapshot. A cluster whose clocks were pushed to `maxLamportTime` keeps counting above it.
- * A node that joins later must be able to catch up, or events wouldn't be delivered in either
- * direction.
+ * The limit for times from sources that this node chose itself: the state of a member that it
+ * dialed, or its own snapshot. A cluster whose clocks were pushed to `maxLamportTime` keeps
+ * counting above it. A node that joins later must be able to catch up, or events wouldn't be
+ * delivered in either direction.
  */
 export const maxCatchUpTime = 2 ** 53 - 2 ** 31;
 

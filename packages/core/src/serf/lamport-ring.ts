@@ -7,7 +7,7 @@ export interface RingRules<Item> {
   readonly slots: number;
   /** Limit for the items of one Lamport time, in the unit of `weigh`. */
   readonly slotWeightLimit: number;
-  /** Limit for all items; beyond it the oldest times are dropped. */
+  /** Limit for all items combined. Beyond it, the items with the oldest times are dropped. */
   readonly weightLimit: number;
   weigh(item: Item): number;
   /** Identifies an item among those with the same Lamport time. */
@@ -50,7 +50,10 @@ export class LamportRing<Item> {
     this.#slots = new Array<Slot<Item> | undefined>(rules.slots).fill(undefined);
   }
 
-  /** `clockTime` is the clock's time after witnessing `ltime`, so it is always greater. */
+  /**
+   * Adds an item. `clockTime` is the clock's time after witnessing `ltime`, so it is always greater
+   * than `ltime`.
+   */
   add(ltime: number, item: Item, clockTime: number): RingVerdict {
     const { slots, slotWeightLimit } = this.#rules;
     if (ltime < this.#floor || (clockTime > slots && ltime < clockTime - slots)) return 'old';

@@ -15,8 +15,8 @@ export interface LeavesParts {
 }
 
 /**
- * A member that is still leaving after this multiple of the normal leave duration gets another
- * leave intent.
+ * If a member is still leaving after this multiple of the normal leave duration, another leave
+ * intent is sent for it.
  */
 const overdueFactor = 4;
 
@@ -92,7 +92,10 @@ export class Leaves {
     }
   }
 
-  /** Advances any leaves whose wait has finished. Call this after every input. */
+  /**
+   * Moves each leave to its next step if the wait for the current one has finished. Call this after
+   * every input.
+   */
   settle(): void {
     for (const { token } of this.#parts.queue.takeFinished()) this.#messageSent(token);
     const isWaiting = this.#removals.size > 0 || this.#leave !== undefined;
@@ -109,7 +112,7 @@ export class Leaves {
     }
   }
 
-  /** The membership layer has finished its part of the leave. */
+  /** Called when the membership layer has finished its part of the leave. */
   membershipLeft(notice: Extract<SwimNotice, { type: 'broadcastFinished' }>): void {
     if (!this.#isLeaving(notice.token, 'membership')) return;
     if (notice.outcome === 'timeout') {
@@ -132,7 +135,7 @@ export class Leaves {
     else if (this.#isLeaving(request, 'intent')) this.#leaveMembership(request);
   }
 
-  /** No live member is left to receive the queued messages. */
+  /** Stops waiting for the queued messages, because no live member is left to receive them. */
   #stopWaiting(): void {
     for (const request of this.#removals) this.#messageSent(request);
     if (this.#leave?.step === 'intent') this.#leaveMembership(this.#leave.request);
@@ -156,7 +159,10 @@ export class Leaves {
     context.feedSwim({ type: 'leave', token: request, timeoutMs });
   }
 
-  /** Other leaving members can still receive messages, although no step waits for them. */
+  /**
+   * Whether any other member can receive messages. This includes members that are leaving, although
+   * no step waits for them.
+   */
   get #hasReceivers(): boolean {
     return this.#parts.members.hasOther('alive', 'leaving');
   }

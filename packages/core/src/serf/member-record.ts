@@ -12,10 +12,14 @@ export interface MemberRecord {
   readonly member: SerfMember;
   /** Lamport time of the last intent that was applied; 0 means none. */
   readonly statusLTime: number;
-  /** When it left or failed, in monotonic milliseconds; set only while it is failed or left. */
+  /**
+   * When the member left or failed, in monotonic milliseconds. Only set while its status is failed
+   * or left.
+   */
   readonly leaveTimeMs: number | undefined;
   /**
-   * When its last leave intent arrived, in monotonic milliseconds; set only while it is leaving.
+   * When the member's last leave intent arrived, in monotonic milliseconds. Only set while it is
+   * leaving.
    */
   readonly leavingSinceMs: number | undefined;
   /**

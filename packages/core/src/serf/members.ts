@@ -127,7 +127,7 @@ export class Members {
     return false;
   }
 
-  /** A node joined the membership layer (protocol/serf §7.3). */
+  /** Called when a node joins in the membership layer (protocol/serf §7.3). */
   joined(from: Member, nowMs: number): void {
     const record = this.#byName.get(from.name);
     if (record === undefined) this.#create(from, nowMs);
@@ -139,8 +139,8 @@ export class Members {
    * failed unless it is leaving. A member that announced its leave in the membership layer also
    * counts as left, because its leave intent is merely late (protocol/serf §24, 3).
    *
-   * A member that was pruned while alive is only removed now. Serf removes it immediately, and then
-   * doesn't list it even though it is alive.
+   * A member that was pruned while alive isn't removed until this point. Serf removes it
+   * immediately, and so omits it from the list while it is still alive.
    */
   departed(from: Member, nowMs: number): void {
     const record = this.#byName.get(from.name);
@@ -155,7 +155,7 @@ export class Members {
     if (isPruned) this.#remove(from.name);
   }
 
-  /** The metadata of a member changed (protocol/serf §7.5). */
+  /** Called when a member's metadata changes (protocol/serf §7.5). */
   updated(from: Member): void {
     const record = this.#byName.get(from.name);
     if (record === undefined) return;
@@ -240,8 +240,9 @@ export class Members {
   }
 
   /**
-   * The membership layer forgets departed members within a minute, but this list keeps them for a
-   * day. Without a limit, an attacker could exhaust memory by cycling through names.
+   * Evicts a departed member if the list is full. The membership layer forgets departed members
+   * within a minute, but this list keeps them for a day. Without a limit, an attacker could exhaust
+   * memory by cycling through names.
    */
   #makeRoom(): void {
     if (this.#byName.size < this.#options.memberLimit) return;

@@ -131,7 +131,8 @@ export class NodeParts {
   }
 
   /**
-   * A snapshot stores the times of the latest messages, or 0 if there were none (protocol/serf §6).
+   * Restores the state from a snapshot, which stores the times of the latest messages, or 0 if
+   * there were none (protocol/serf §6).
    */
   #restore({ clock, eventClock, queryClock, peers }: RestoredState): void {
     this.intents.clock.catchUp(clock);

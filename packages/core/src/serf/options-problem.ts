@@ -18,7 +18,7 @@ type Rules<Options> = { readonly [Name in keyof Options]-?: Rule };
 /**
  * Returns why the settings are invalid, or `undefined` if they are valid. The message names the
  * option as the application spells it: `swim.retransmitMult must be a whole number, 1 or more; got
- * 0`. Checks that Serf also has use Serf's wording.
+ * 0`. Checks that also exist in Serf use Serf's wording.
  */
 export function optionsProblem(settings: NodeSettings): string | undefined {
   return (

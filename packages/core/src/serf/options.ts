@@ -83,7 +83,9 @@ export interface SerfOptions {
   readonly disableBursts: boolean;
 }
 
-/** The default for each of the `SerfOptions`. Options that Serf also has use Serf's defaults. */
+/**
+ * The default for each of the `SerfOptions`. Options that also exist in Serf use Serf's defaults.
+ */
 export const serfDefaults = {
   tags: {},
   protocol: 5,

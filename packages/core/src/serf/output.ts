@@ -64,7 +64,9 @@ export type SerfNotice = Tagged<{
   conflictLost: object;
   /** A member is new, or one of its visible fields has changed, with or without an event. */
   memberChanged: { member: SerfMember };
-  /** A lost peer that is not in the member list has left. This node no longer looks for it. */
+  /**
+   * A lost peer that is not in the member list has left, so this node no longer tries to reach it.
+   */
   peerForgotten: { name: string };
   /** A member was removed from the list. */
   memberForgotten: { name: string };
@@ -108,7 +110,7 @@ export type SerfReport =
       keyListTruncated: { shown: number; total: number };
       /** The result of the vote on this node's name. */
       conflictVote: { won: boolean; matching: number; responses: number };
-      /** This node lost the vote but keeps its name, because the rival doesn't respond. */
+      /** This node lost the vote but keeps its name, because the rival did not respond. */
       rivalSilent: { rival: string };
       /** A response was sent, but was too large to relay. */
       relayTooLarge: { limit: number };

@@ -48,8 +48,9 @@ export class StateExchange {
   }
 
   /**
-   * A node that is leaving lists itself as left. Otherwise receivers would interpret its status
-   * time as a join, and drop the subsequent leave intent as old (protocol/serf §16.2).
+   * Returns the names of the members that left. A node that is leaving includes itself. Otherwise,
+   * receivers would interpret its status time as a join, and drop the subsequent leave intent as
+   * old (protocol/serf §16.2).
    */
   #leftMembers(): string[] {
     const { self } = this.#context;
@@ -104,7 +105,10 @@ export class StateExchange {
     yield* this.#mergeEvents(state.events);
   }
 
-  /** A clock holds the time of the next message, so the latest message is one less. */
+  /**
+   * Witnesses a remote clock. A clock holds the time of the next message, so the time of the latest
+   * message is one less.
+   */
   #witness(clock: LamportClock, time: number, isAnswer: boolean): void {
     if (time === 0) return;
     if (isAnswer ? clock.catchUp(time - 1) : clock.witness(time - 1)) return;
@@ -137,10 +141,7 @@ export class StateExchange {
     }
   }
 
-  /**
-   * Delivers the events in the order of their Lamport times. A push/pull does not say whether they
-   * may be coalesced.
-   */
+  /** Delivers the events in Lamport order. A push/pull doesn't include their coalesce flag. */
   *#mergeEvents(groups: readonly (EventGroup | undefined)[]): Steps<void> {
     const filled = groups.filter((group) => group !== undefined);
     let index = 0;

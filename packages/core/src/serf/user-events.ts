@@ -142,7 +142,10 @@ function encodedSizeProblem(encoded: Uint8Array, limit: number): string | undefi
   return undefined;
 }
 
-/** Exact for ASCII names, and an underestimate otherwise. */
+/**
+ * Returns the size of an event in bytes. The result is exact for ASCII names, and an underestimate
+ * otherwise.
+ */
 function sizeOf(event: Pick<KeptEvent, 'name' | 'payload'>): number {
   return event.name.length + (event.payload?.length ?? 0);
 }

@@ -17,7 +17,10 @@ import { aliveMessage, refute } from './refute.js';
 import type { SwimState } from './state.js';
 import { sendParts } from './transmit.js';
 
-/** How long a claim to a name stays valid. The sender of an older one has probably stopped. */
+/**
+ * How long a claim to a name stays valid. After that, the node that made the claim has probably
+ * stopped.
+ */
 const claimMs = 30_000;
 
 /** Applies an alive message about another member or this node (protocol/membership §4). */
@@ -162,8 +165,8 @@ function accept(
 }
 
 /**
- * Warns about two members that advertise the same address. They appear to take turns joining and
- * failing.
+ * Warns about two members that advertise the same address. Such members appear to alternate between
+ * joining and failing.
  */
 function reportSharedAddress(state: SwimState, member: Member): void {
   const { endpoint, name: second } = member;

@@ -14,7 +14,7 @@ export interface BroadcastQueueOptions {
 export interface BroadcastOptions {
   /** A later message with the same name replaces this one. Unnamed messages are never replaced. */
   readonly name?: string | undefined;
-  /** `takeFinished` returns the token when the message has left the queue. */
+  /** A token that `takeFinished` returns once the message has left the queue. */
   readonly token?: number | undefined;
 }
 

@@ -37,8 +37,8 @@ export class Gossip {
   }
 
   /**
-   * Messages are only taken from the queue if there is a receiver, because taking them counts as a
-   * transmission.
+   * Runs one gossip round. Messages are only taken from the queue if there is a receiver, because
+   * taking them counts as a transmission.
    */
   #round(): void {
     for (const { name, endpoint } of this.#receivers()) {

@@ -17,7 +17,7 @@ export class IncarnationCounter {
     return this.above(0);
   }
 
-  /** The next incarnation that is higher than `claimed`. */
+  /** Returns the next incarnation that is higher than `claimed`. */
   above(claimed: number): number {
     this.#value = Math.min(maxIncarnation, Math.max(this.#value, claimed) + 1);
     return this.#value;

@@ -37,7 +37,7 @@ export type SwimInput = Tagged<{
    * §11.3).
    */
   sendFailed: { sequence: number };
-  /** The result of a `streamProbe`. No result by its deadline means no contact. */
+  /** The result of a `streamProbe`. If none arrives by the deadline, the probe counts as failed. */
   streamProbeResult: { sequence: number; contact: boolean };
   /** An outbound push/pull stream has connected and needs this node's state. */
   pushPullReady: { exchange: ExchangeId; join: boolean };

@@ -32,7 +32,7 @@ export class MemberList {
   }
 
   /**
-   * The number of all members, including dead ones and those that left: the `n` of the scaling
+   * The total number of members, including those that died or left. This is the `n` in the scaling
    * formulas.
    */
   get length(): number {

@@ -18,7 +18,7 @@ export interface Member {
   readonly endpoint: Endpoint;
   /** Metadata of the Serf layer, at most 512 bytes. */
   readonly meta: Uint8Array;
-  /** The member's version number, which only the member increases. */
+  /** The member's version number, which only the member itself increments. */
   readonly incarnation: number;
   readonly state: MemberState;
   /** When `state` last changed, in monotonic milliseconds; −Infinity for "long ago". */

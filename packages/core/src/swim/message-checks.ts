@@ -12,10 +12,10 @@ export type RefusalReason =
   /** The address is neither 4 nor 16 bytes long, or is unspecified. */
   | 'address'
   | 'port'
-  /** The versions are missing or their range is empty. */
+  /** The protocol versions are missing, or their range is empty. */
   | 'versions'
   | 'meta'
-  /** 0, which no node announces, or 2^32 − 1, which cannot be refuted. */
+  /** The incarnation is 0, which no node announces, or 2^32 − 1, which cannot be refuted. */
   | 'incarnation'
   /** The address is outside the allowed networks. */
   | 'network'
@@ -37,9 +37,9 @@ export type RefusalReason =
 export const maxMetaBytes = 512;
 
 /**
- * Why an alive message is invalid, or `undefined` (protocol/membership M1, M2, M25). Checked before
- * a member is created, because random bytes can look like an alive message. The name is only
- * checked if it is new.
+ * Returns why an alive message is invalid, or `undefined` if it is valid (protocol/membership M1,
+ * M2, M25). This runs before a member is created, because random bytes can look like an alive
+ * message. The name is only checked if it is new.
  */
 export function aliveProblem(alive: Alive, isKnownName: boolean): RefusalReason | undefined {
   if (!isKnownName && memberNameProblem(alive.node) !== undefined) return 'name';
@@ -53,8 +53,8 @@ export function aliveProblem(alive: Alive, isKnownName: boolean): RefusalReason 
 }
 
 /**
- * Why an accusation is invalid, or `undefined`. An accusation of an unknown member is ignored
- * anyway.
+ * Returns why an accusation is invalid, or `undefined` if it is valid. Accusations against unknown
+ * members are ignored anyway.
  */
 export function accusationProblem(accusation: Suspect | Dead): RefusalReason | undefined {
   if (!isIncarnation(accusation.incarnation)) return 'incarnation';
@@ -63,8 +63,8 @@ export function accusationProblem(accusation: Suspect | Dead): RefusalReason | u
 }
 
 /**
- * Six zeros mean that the versions are unknown. An empty range is equally unusable
- * (protocol/membership §4 step 2).
+ * Whether the node advertises a usable protocol range. False if the range is empty, or if all six
+ * version fields are zero, which means unknown (protocol/membership §4 step 2).
  */
 function areVersions(versions: NodeVersions): boolean {
   const { protocolMin, protocolMax } = versions;
@@ -74,9 +74,10 @@ function areVersions(versions: NodeVersions): boolean {
 type Versioned = Pick<Member | PushPullNode, 'name' | 'state' | 'versions'>;
 
 /**
- * Returns why two member lists can't be merged, or `undefined`. They can't if one member uses a
- * version that another doesn't support (protocol/wire §11). Only live and suspect members count.
- * Entries without versions are ignored here and rejected individually during the merge.
+ * Returns why two member lists can't be merged, or `undefined` if they can. The merge is impossible
+ * if one member uses a version that another doesn't support (protocol/wire §11). Only live and
+ * suspect members count. Entries without versions are ignored here and rejected individually during
+ * the merge.
  */
 export function versionProblem(
   remote: readonly Versioned[],
@@ -106,8 +107,8 @@ export function versionProblem(
 }
 
 /**
- * Returns the members whose versions matter. Consecutive members that share one versions object are
- * represented by the first.
+ * Returns the members whose versions need checking. Of consecutive members that share a versions
+ * object and a state, only the first is included.
  */
 function speakersOf(members: readonly Versioned[]): Versioned[] {
   const speakers: Versioned[] = [];

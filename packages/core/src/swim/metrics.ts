@@ -2,8 +2,8 @@
 const keptValues = 64;
 
 /**
- * Maximum number of labels per metric; any more are ignored. Labels include event names, which
- * other members control.
+ * Maximum number of labels per metric. Additional labels are ignored. The limit is needed because
+ * labels include event names, which other members control.
  */
 const labelLimit = 1_000;
 
@@ -50,7 +50,7 @@ interface Series {
  */
 export class Metrics<Table extends MetricTable> {
   readonly #table: Table;
-  /** By name and label. */
+  /** The series, keyed by metric name and then by label. */
   readonly #series = new Map<string, Map<string | undefined, Series>>();
   readonly #observed: { name: string; label: string | undefined; read: () => number }[] = [];
 

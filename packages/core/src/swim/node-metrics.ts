@@ -78,14 +78,15 @@ export const nodeMetrics = {
    */
   flaps: 'counter',
   /**
-   * Malformed messages. An increase means that another process, or an attacker, sends to this port.
+   * Malformed messages. An increase means that another process, or an attacker, is sending to this
+   * port.
    */
   bad_messages: 'counter',
   /** Events that arrived too late to be checked for duplicates. */
   old_events: 'counter',
   /** Queries that arrived too late to be checked for duplicates. */
   old_queries: 'counter',
-  /** Join and leave intents for unknown members that exceeded the limit. */
+  /** Join and leave intents for unknown members that were dropped because the buffer was full. */
   refused_intents: 'counter',
   /** Join and leave intents dropped because the gossip queue was full. */
   dropped_intents: 'counter',
@@ -97,11 +98,11 @@ export const nodeMetrics = {
   lost_peers: 'gauge',
 
   // Coordinates
-  /** How far a round trip moved this node's coordinate, in milliseconds. */
+  /** How far a round-trip measurement moved this node's coordinate, in milliseconds. */
   'serf.coordinate.adjustment-ms': 'sample',
   /** Invalid coordinates received from other members. */
   'serf.coordinate.rejected': 'counter',
-  /** Round trips that were measured as zero. */
+  /** Round-trip times that were measured as zero. */
   'serf.coordinate.zero-rtt': 'counter',
   /** Invalid coordinates received from other members. */
   rejected_coordinates: 'counter',
@@ -121,7 +122,7 @@ export const nodeMetrics = {
   'memberlist.size.local': 'gauge',
   /** Size of the state received in a push/pull, in bytes. */
   'memberlist.size.remote': 'sample',
-  /** UDP packets received. It should never stop increasing. */
+  /** UDP packets received. This counter should increase steadily. */
   packets_received: 'counter',
   /** Packets dropped because too many were waiting to be sent. */
   dropped_sends: 'counter',
@@ -141,12 +142,12 @@ export const nodeMetrics = {
   sent_user_streams: 'counter',
   /** Direct queries and responses that could not be sent over TCP. */
   failed_user_streams: 'counter',
-  /** Direct queries and responses over TCP that were dropped at a limit. */
+  /** Direct queries and responses over TCP that were dropped because a limit was reached. */
   dropped_user_streams: 'counter',
   /** Messages that could not be decrypted. */
   encryption_failures: 'counter',
 
-  /** Pending timers of the gossip engine. It should not keep growing. */
+  /** Pending timers in the gossip engine. This number should not grow continuously. */
   timers: 'gauge',
 
   // Files
@@ -162,12 +163,12 @@ export const nodeMetrics = {
   snapshot_compactions: 'counter',
   /** Failed writes to the snapshot, usually because the disk is full or not writable. */
   snapshot_errors: 'counter',
-  /** Members left out of the snapshot because its format cannot hold their name. */
+  /** Members omitted from the snapshot because the file format cannot represent their names. */
   snapshot_unwritable_names: 'counter',
   /** Failed writes to the keyring file. */
   failed_keyring_writes: 'counter',
 
-  // The way to the application
+  // Delivery to the application
   /** Events dropped because the main thread was too busy to receive them. */
   dropped_events: 'counter',
   /** Log lines dropped because the main thread was too busy to receive them. */

@@ -5,16 +5,16 @@ import { type Random, randomIndex } from './random.js';
 
 /** An outstanding ping, tagged with why it was sent. */
 export type OpenPing =
-  /** A probe of this node. */
+  /** One of this node's own probes. */
   | { readonly type: 'probe' }
-  /** Sent for another member, which gets an ack or a nack with its own sequence number. */
+  /** Sent on behalf of another member, which gets an ack or a nack with its own sequence number. */
   | {
       readonly type: 'relay';
       readonly requester: Endpoint;
       readonly requesterSequence: number;
       nackIsDue: boolean;
     }
-  /** Sent for the Serf layer. */
+  /** Sent on behalf of the Serf layer. */
   | {
       readonly type: 'onDemand';
       readonly token: Token;
@@ -47,7 +47,7 @@ export class OpenPings {
     return this.#open.size;
   }
 
-  /** Whether the limit of this type allows another ping. */
+  /** Whether there is room for another ping of this type. */
   hasRoomFor(type: 'relay' | 'onDemand'): boolean {
     return this.#counts[type] < (type === 'relay' ? relayLimit : onDemandLimit);
   }

@@ -84,7 +84,7 @@ export type SwimReport = Report<{
   refused: { reason: string; detail: string };
   mergeRefused: { reason: string };
   publicWithoutEncryption: object;
-  /** Timers were late by this much because the event loop was blocked. */
+  /** Timers fired `lateMs` late because the event loop was blocked. */
   stalled: { lateMs: number };
   /** Two members advertise one address. */
   sharedAddress: { first: string; second: string; address: string };

@@ -59,7 +59,7 @@ export class Prober {
     else this.#isTickPending = true;
   }
 
-  /** The target did not answer the direct ping in time. */
+  /** Called when the target hasn't answered the direct ping in time. */
   timeout(sequence: number) {
     const round = this.#current(sequence);
     if (round === undefined || round.isIndirect) return;
@@ -93,7 +93,10 @@ export class Prober {
     if (round?.isIndirect) round.nacks += 1;
   }
 
-  /** A successful TCP ping only counts at the deadline, because a UDP ack may still arrive. */
+  /**
+   * Records the result of the TCP ping. A success only counts at the deadline, because a UDP ack
+   * may still arrive.
+   */
   streamResult(sequence: number, contact: boolean) {
     const round = this.#current(sequence);
     if (round?.isIndirect) round.streamContact = contact;
@@ -237,8 +240,8 @@ export class Prober {
   }
 
   /**
-   * Missing nacks are a sign that this node has a problem. If no nack was expected, every failed
-   * probe is such a sign (Lifeguard §IV-A).
+   * Handles a failed probe. Missing nacks suggest that the problem is on this node. If no nacks
+   * were expected, so does every failed probe (Lifeguard §IV-A).
    */
   #fail(round: Round): void {
     this.#state.metrics.add('memberlist.degraded.probe');

@@ -15,7 +15,8 @@ import { applySuspect, checkForStall } from './suspect-rule.js';
 const smallState = 250;
 
 /**
- * Members per step. That is a few milliseconds of work at most, even before the JIT has warmed up.
+ * Number of members merged per step. That is a few milliseconds of work at most, even before the
+ * JIT has warmed up.
  */
 const membersPerStep = 50;
 
@@ -112,7 +113,7 @@ export class PushPull {
     this.#state.emit({ type: 'pushPullMerged', exchange, refusal });
   }
 
-  /** Why a state is refused, or `undefined`. */
+  /** Returns why a state must be rejected, or `undefined` if it is acceptable. */
   #refusal(nodes: readonly PushPullNode[], join: boolean): string | undefined {
     const problem = versionProblem(nodes, this.#state.members.all);
     if (problem !== undefined || !join) return problem;

@@ -103,9 +103,9 @@ export function relayTimedOut(state: SwimState, sequence: number): void {
 }
 
 /**
- * The nack must arrive before the requester's probe ends. With the default options, waiting for the
- * full probe timeout would be too late, and would degrade the health score of healthy members
- * (protocol/membership §10).
+ * Returns how long to wait before sending a nack, which must arrive before the requester's probe
+ * ends. With the default options, waiting for the full probe timeout would be too late, and would
+ * degrade the health score of healthy members (protocol/membership §10).
  */
 function nackDelayMs(state: SwimState): number {
   const { probeTimeoutMs, probeIntervalMs } = state.options;

@@ -30,7 +30,7 @@ const reportIntervalMs = 1_000;
 const staleAnswerIntervalMs = 1_000;
 const rateTableLimit = 1_024;
 
-/** The header of a compound and the length of its only part (protocol/wire §4.3). */
+/** The size of a compound header plus the length field of a single part (protocol/wire §4.3). */
 const singlePartBytes = 4;
 
 /**
@@ -117,7 +117,10 @@ export class SwimState {
     this.#outputs.push(output);
   }
 
-  /** The outputs of this input. The empty list is shared and frozen. */
+  /**
+   * Returns and clears the outputs of the current input. If there are none, the list is shared and
+   * frozen.
+   */
   takeOutputs(): SwimOutput[] {
     if (this.#outputs.length === 0) return nothing;
     const outputs = this.#outputs;
@@ -129,7 +132,7 @@ export class SwimState {
     this.emit({ type: 'schedule', timer, atMs });
   }
 
-  /** Counts a refused message and reports it, unless the same reason was reported just now. */
+  /** Counts a refused message and reports it, unless the same reason was reported recently. */
   refuse(reason: RefusalReason, detail: string): void {
     this.metrics.add('refused_message', 1, reason);
     if (!this.mayReport(reason)) return;

@@ -68,7 +68,7 @@ export class Suspicion {
     return true;
   }
 
-  /** Extends the suspicion by a time in which this node could not receive a refutation. */
+  /** Extends the suspicion by a period during which this node could not receive a refutation. */
   extend(delayMs: number): void {
     this.#startMs += delayMs;
   }

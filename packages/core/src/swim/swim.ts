@@ -108,8 +108,8 @@ export class Swim {
   }
 
   /**
-   * The number of all members, including dead ones and those that left: the `n` of the formulas in
-   * protocol/membership §24.
+   * The total number of members, including those that died or left. This is the `n` in the formulas
+   * of protocol/membership §24.
    */
   get memberCount(): number {
     return this.#state.members.length;
@@ -125,7 +125,7 @@ export class Swim {
     return this.#state.members.at(endpoint).some(isPresent);
   }
 
-  /** 0 is healthy. */
+  /** This node's Lifeguard health score, where 0 is healthy. */
   get healthScore(): number {
     return this.#state.awareness.score;
   }

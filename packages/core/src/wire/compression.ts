@@ -8,7 +8,7 @@ import { bytesView, struct, u8 } from './struct-codec.js';
 /** The maximum decompressed size that the latest memberlist accepts (protocol/wire §12). */
 export const maxDecompressedBytes = 40 * 1024 * 1024;
 
-/** The only algorithm. */
+/** The ID of LZW, the only supported algorithm. */
 const lzw = 0;
 const writer = new MsgpackWriter();
 

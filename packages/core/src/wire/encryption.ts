@@ -12,7 +12,7 @@ import type { Keyring } from './keyring.js';
 
 const nonceBytes = 12;
 const tagBytes = 16;
-/** The version that tserf writes. It has no padding. */
+/** The encryption version that tserf writes, which uses no padding. */
 const ownVersion = 1;
 /** The overhead of encryption. */
 export const sealOverheadBytes = 1 + nonceBytes + tagBytes;
@@ -20,10 +20,13 @@ const blockBytes = 16;
 /** The minimum payload size for each version. Version 0 is padded to at least one block. */
 const minPayloadBytes: readonly number[] = [sealOverheadBytes + blockBytes, sealOverheadBytes];
 
-/** Larger buffers cost more in page faults than the encryption does. */
+/**
+ * Size of the pieces in which large messages are encrypted. With larger buffers, page faults cost
+ * more than the encryption itself.
+ */
 const pieceBytes = 256 * 1_024;
 
-/** Generated in bulk, which is much faster than one nonce at a time. */
+/** Nonces are generated in bulk, which is much faster than one at a time. */
 const nonces = new Uint8Array(nonceBytes * 256);
 let nonceAt = nonces.length;
 
@@ -133,8 +136,8 @@ function openWith(
 }
 
 /**
- * The last byte is the length of the padding. Serf does not check it and can crash (protocol/wire
- * §16 W1).
+ * Strips the padding, whose length is given by the last byte. Serf does not validate that byte and
+ * can crash (protocol/wire §16 W1).
  */
 function withoutPadding(plain: Uint8Array): Uint8Array {
   const padding = plain[plain.length - 1] ?? 0;

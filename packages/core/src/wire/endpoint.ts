@@ -129,7 +129,7 @@ function ipv6Text(address: Uint8Array): string {
   return `${text(0, gap.start)}::${text(gap.start + gap.length, 8)}`;
 }
 
-/** The first of the longest runs of zeros, which `::` replaces. */
+/** Finds the longest run of zero groups, which `::` replaces. The first one wins a tie. */
 function longestZeroRun(groups: readonly number[]): { start: number; length: number } {
   let best = { start: 0, length: 0 };
   let start = 0;

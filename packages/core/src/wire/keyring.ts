@@ -24,7 +24,7 @@ export class Keyring {
     for (const key of keys) this.add(key);
   }
 
-  /** Whether encryption is enabled, which it is as soon as there is a key. */
+  /** Whether encryption is enabled, which is the case if the keyring has at least one key. */
   get enabled(): boolean {
     return this.#keys.length > 0;
   }

@@ -23,7 +23,7 @@ const entries = new Uint32Array(1 << tableBits);
 const codes = new Uint16Array(1 << tableBits);
 const lastRun = 4095;
 let run = 0;
-/** Enough for most packets. */
+/** A reusable output buffer that is large enough for most packets. */
 const scratch = new Uint8Array(8 * 1024);
 
 /**
@@ -144,7 +144,7 @@ export function decompressLzw(packed: Uint8Array, maxBytes: number): Uint8Array 
 /** Returns the decompressed length. If `out` is shorter than that, its contents are incomplete. */
 function expandInto(out: Uint8Array, packed: Uint8Array, maxBytes: number): number {
   let written = 0;
-  let next = 0; // in `packed`
+  let next = 0; // offset in `packed`
   let held = 0;
   let heldBits = 0;
   let width = firstWidth;

@@ -116,7 +116,7 @@ function encodeIndirectPing(request: IndirectPing): Uint8Array {
   return writer.finish();
 }
 
-/** Empty source fields are left out of the map. */
+/** Counts the source fields to encode. Empty ones are omitted from the map. */
 function countSourceFields(address: Uint8Array | undefined, node: string, port: number): number {
   return (isNonEmpty(address) ? 1 : 0) + (node === '' ? 0 : 1) + (port === 0 ? 0 : 1);
 }

@@ -37,7 +37,8 @@ export interface OpenedPacket {
 const noBytes = new Uint8Array(0);
 
 /**
- * Compounds and compressed messages can contain each other. Go has no limit (protocol/wire §16 W6).
+ * Maximum nesting depth of compounds and compressed messages, which can contain each other. Go has
+ * no limit (protocol/wire §16 W6).
  */
 const maxNesting = 8;
 /**
@@ -207,8 +208,8 @@ class Unwrapper {
 const checksumHeaderBytes = 5;
 
 /**
- * Writes the header of the wrapper to `packet` at `at`, for all bytes that follow it (protocol/wire
- * §7).
+ * Writes the checksum header to `packet` at offset `at`. The checksum covers all bytes that follow
+ * the header (protocol/wire §7).
  */
 function writeChecksum(packet: Uint8Array, at: number): void {
   const sum = crc32(packet.subarray(at + checksumHeaderBytes));

@@ -6,7 +6,7 @@ import { isNextStep, runSync, type Steps } from './steps.js';
 import { bool, type Codec, int, plainBytes, struct, text, u16, u32 } from './struct-codec.js';
 import { decodeVersions, encodeVersions, type NodeVersions } from './versions.js';
 
-/** The limits of the newest memberlist (protocol/wire §12). */
+/** The limits that the latest memberlist version enforces (protocol/wire §12). */
 const maxPushPullNodes = 1_048_576;
 const maxUserStateBytes = 20 * 1024 * 1024;
 

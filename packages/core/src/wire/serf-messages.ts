@@ -50,7 +50,7 @@ export const joinIntent = messageStruct('join', {
   node: ['Node', text],
 });
 
-/** `node` is leaving. Any member can send this for any other. */
+/** Announces that `node` is leaving. Any member can send this on behalf of any other. */
 export const leaveIntent = messageStruct('leave', {
   ltime: ['LTime', lamportTime],
   node: ['Node', text],
@@ -137,7 +137,9 @@ const conflictMember = struct({
   delegateCurrent: ['DelegateCur', u8],
 });
 
-/** What a member knows about a name that two nodes claim; absent if it does not know the name. */
+/**
+ * A member's record for a name that two nodes claim. Absent if the member does not know the name.
+ */
 export const conflictResponse = optional(conflictMember);
 
 /** Carries the raw key, which is empty when listing keys. */

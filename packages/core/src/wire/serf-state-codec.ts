@@ -10,10 +10,13 @@ import { bytes, type Codec, listOf, lossyText, optional, struct, uint } from './
  * slot, so the number of entries is limited in addition to the stream size (protocol/serf §24, 22).
  */
 
-/** Serf's ring has 512 slots. */
+/** Maximum number of event slots in a state. Serf's own ring has 512. */
 const maxEventSlots = 65_536;
 const maxEvents = 65_536;
-/** Twice a node's member limit. Decoding more would take seconds. */
+/**
+ * Maximum number of status times in a state, which is twice a node's member limit. Decoding more
+ * would take seconds.
+ */
 const maxStatusTimes = 131_072;
 
 /**

@@ -5,7 +5,10 @@
  */
 export type Steps<T> = Generator<void, T, void>;
 
-/** A few milliseconds of work at most, even before the JIT has warmed up. */
+/**
+ * Number of list entries per step. That is a few milliseconds of work at most, even before the JIT
+ * has warmed up.
+ */
 const entriesPerStep = 250;
 
 /** Whether to yield before this list entry. */

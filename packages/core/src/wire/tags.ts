@@ -71,7 +71,7 @@ export const tagMap: Codec<Tags> = {
   read: (reader) => readTags(reader, Object.create(null)),
 };
 
-/** The object has no prototype, so that a tag may have any name. */
+/** Reads tags into `tags`, which has no prototype so that any tag name is safe. */
 function readTags(reader: MsgpackReader, tags: Record<string, string>): Tags {
   for (let left = reader.mapHeader(); left > 0; left -= 1) {
     const key = reader.key('lossy');

@@ -14,7 +14,7 @@ export function utf8Bytes(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
-/** Invalid bytes are replaced by U+FFFD. */
+/** Decodes UTF-8, replacing invalid bytes with U+FFFD. */
 export function utf8Text(bytes: Uint8Array): string {
   return decodeUtf8(bytes, 0, bytes.length, true);
 }

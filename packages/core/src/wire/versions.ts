@@ -30,7 +30,7 @@ export function serfVersions(protocol: number): NodeVersions {
   };
 }
 
-/** In wire order. */
+/** The version fields, in wire order. */
 const fields = [
   'protocolMin',
   'protocolMax',
@@ -41,7 +41,7 @@ const fields = [
 ] as const;
 
 export function encodeVersions(versions: NodeVersions): Uint8Array {
-  // Ten times as fast as a loop over the fields.
+  // This is ten times as fast as a loop over the fields.
   return Uint8Array.of(
     versions.protocolMin,
     versions.protocolMax,

@@ -120,7 +120,7 @@ test.each<[ClusterOptions | Record<string, unknown>, string, string | RegExp]>([
     'BAD_OPTION',
     /^swim\.probeTimeoutMs \(1000\) must be shorter than swim\.probeIntervalMs \(1000\)/,
   ],
-])('%j is refused with %s', async (options, code, message) => {
+])('%j is rejected with %s', async (options, code, message) => {
   const error: unknown = await resolveOptions(options).catch((reason: unknown) => reason);
 
   expect(error).toMatchObject({ name: 'ClusterError', code });

@@ -60,7 +60,7 @@ test('encrypted nodes join with and without compression; a node without the key 
   expect((await a.stats())['encrypted']).toBe('true');
 });
 
-test('a node with another label is refused without an answer', async () => {
+test('a node with a different label is rejected and gets no response', async () => {
   const a = await start('a', { label: 'blue', thread: false });
   const b = await start('b', { label: 'blue', thread: false });
   const c = await start('c', { label: 'green', thread: false });
@@ -90,7 +90,7 @@ test('a node that has left cannot join', async () => {
   });
 });
 
-test.skipIf(!hasIpv6)('two nodes on IPv6', async () => {
+test.skipIf(!hasIpv6)('two nodes form a cluster over IPv6', async () => {
   const a = await start('a', { bind: '[::1]:0', thread: false });
   const b = await start('b', { bind: '[::1]:0', thread: false });
 

@@ -10,10 +10,10 @@ import type { IncomingEvent } from '../../src/serf/event.js';
 import type { MemberEvent, MemberStatus, SerfMember } from '../../src/serf/member.js';
 
 /*
- * A fake engine. Each test file must mock the module of the real one itself, because Vitest mocks
- * apply to one file: vi.mock('../../src/engine/thread/host.js', async () => (await
- * import('./fake-engine.js')).fakeHosts); This module must not import the handle: the handle's own
- * imports wait for this one.
+ * A fake engine. Vitest mocks apply per file, so each test file must mock the real engine's module
+ * itself: `vi.mock('../../src/engine/thread/host.js', async () => (await
+ * import('./fake-engine.js')).fakeHosts)`. This module must not import `Cluster`, whose own imports
+ * would be waiting for this module to load.
  */
 
 /** A fake engine that records commands and sends the notices that the test provides. */

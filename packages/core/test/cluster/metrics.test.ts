@@ -28,7 +28,7 @@ async function read(cluster: Cluster): Promise<Record<string, number>> {
   return Object.fromEntries(values);
 }
 
-test('everything is counted once', async () => {
+test('each operation is counted exactly once', async () => {
   // On a slow machine, a late answer to a probe would cause another connection and another alive
   // message.
   const quiet = { probeIntervalMs: 0, pushPullIntervalMs: 0 };

@@ -4,7 +4,7 @@ import type { ClusterEvent, UserEvent } from '../../src/cluster/cluster-events.j
 import { deployed, eventNotice, joined, turn, useFakeEngines } from './fake-engine.js';
 import { start } from './started-handle.js';
 
-// The conventions that Node.js developers expect from any library.
+// These tests cover the conventions that Node.js developers expect any library to follow.
 
 vi.mock(
   '../../src/engine/thread/host.js',
@@ -52,7 +52,7 @@ test('unknown event names are rejected with a suggestion', async () => {
   );
 });
 
-test('listeners know the type of their event', async () => {
+test('listeners receive correctly typed events', async () => {
   const { cluster } = await start();
 
   cluster.on('user', (event) => expectTypeOf(event).toEqualTypeOf<UserEvent>());

@@ -6,7 +6,7 @@ import { joinHostPort } from '../../src/common/host-port.js';
 
 const started: Cluster[] = [];
 
-/** For `afterEach`. */
+/** Shuts down all started nodes. Call it in `afterEach`. */
 export async function shutDownAll(): Promise<void> {
   await Promise.all(started.splice(0).map((cluster) => cluster.shutdown()));
 }
@@ -28,7 +28,7 @@ export const statuses = (cluster: Cluster) =>
 
 export const soon = { timeout: 15_000, interval: 10 };
 
-/** Starts three nodes that know each other. One of them uses a worker thread. */
+/** Starts three nodes and joins them into a cluster. One of them uses a worker thread. */
 export async function startThree(
   optionsOf: (name: string) => ClusterOptions = () => ({}),
 ): Promise<[Cluster, Cluster, Cluster]> {

@@ -42,7 +42,7 @@ describe('rendezvous hashing', () => {
     expect(keys.map((key) => after.ownerOf(key))).toEqual(expected);
   });
 
-  test('returns fewer replicas than asked for if there are fewer members', () => {
+  test('returns fewer replicas than requested if there are not enough members', () => {
     expect(ownersAmong(['a']).ownersOf('key', 3)).toEqual([{ name: 'a' }]);
     expect(ownersAmong([]).ownerOf('key')).toBeUndefined();
   });

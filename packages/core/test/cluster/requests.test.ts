@@ -16,7 +16,7 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(shutDownAll);
 
-/** Longer than the test timeout, so a request that only fails by timing out fails the test. */
+/** Longer than the test timeout, so the test fails if a request only rejects by timing out. */
 const longTimeout = { timeoutMs: 600_000 };
 const never = () => new Promise(() => {});
 
@@ -114,7 +114,7 @@ describe('a request', { timeout: 30_000 }, () => {
     expect(signals[0]?.aborted).toBe(true);
   });
 
-  test('does not run if it expired before this thread got to it', async () => {
+  test('does not run if it expired while this thread was busy', async () => {
     const requests = new Requests({ member: () => undefined, query: vi.fn(), log() {} });
     const responder = vi.fn();
     requests.add('late', responder);
@@ -162,7 +162,7 @@ describe('a request', { timeout: 30_000 }, () => {
     forwarder.close();
   });
 
-  test('rejects when its member leaves before it responds, and from then on', async () => {
+  test('rejects if the member leaves before responding, as do later requests', async () => {
     const leaver = await start('leaver', { thread: false, join: [addressOf(a)] });
     const responder = vi.fn(never);
     leaver.onRequest('hang', responder);
@@ -178,7 +178,7 @@ describe('a request', { timeout: 30_000 }, () => {
 });
 
 describe('a targeted event', { timeout: 30_000 }, () => {
-  test('reaches only those that the patterns select, and names its sender', async () => {
+  test('reaches only the members that the patterns select, and names its sender', async () => {
     const received: string[] = [];
     for (const member of [a, b, c])
       member.on('user', ({ name, text, from }) =>
@@ -202,7 +202,7 @@ describe('a targeted event', { timeout: 30_000 }, () => {
   });
 });
 
-test('members agree on owners, and learn when keys move', { timeout: 30_000 }, async () => {
+test('members agree on owners, and are notified when keys move', { timeout: 30_000 }, async () => {
   const tags = { role: 'cache' };
   const owner = a.ownerOf('user:42', { tags })?.name === 'b' ? b : c;
   const [, successor] = a.ownersOf('user:42', { tags, replicas: 2 });

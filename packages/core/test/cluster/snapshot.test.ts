@@ -51,7 +51,7 @@ const names = ({ members }: Cluster) =>
 const linesOf = async () => (await readFile(snapshotFile, 'utf8')).split('\n').slice(0, -1);
 
 test.each([1, 20_000])(
-  'a node rejoins although a power failure left %i zero bytes before the record of its peer',
+  'a node rejoins even if a power failure left %i zero bytes before its peer’s record',
   async (count) => {
     const beta = await start('beta');
     const zeros = '\0'.repeat(count);
@@ -67,7 +67,7 @@ test.each([1, 20_000])(
   },
 );
 
-test('after a restart a node joins its cluster again and receives no event twice', async () => {
+test('after a restart, a node rejoins its cluster and receives no event twice', async () => {
   const beta = await start('beta');
   const first = await start('alpha', { snapshotFile, join: [addressOf(beta)] });
   await beta.event('one');
@@ -87,7 +87,7 @@ test('after a restart a node joins its cluster again and receives no event twice
   expect(await again.stats()).toMatchObject({ snapshot_errors: '0', snapshot_compactions: '0' });
 });
 
-test('after a leave a node joins again only with rejoinAfterLeave', async () => {
+test('after a leave, a node rejoins only with rejoinAfterLeave', async () => {
   const beta = await start('beta');
   const options = { snapshotFile, rejoinAfterLeave: true };
   const first = await start('alpha', { ...options, join: [addressOf(beta)] });

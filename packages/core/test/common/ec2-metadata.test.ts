@@ -7,7 +7,7 @@ const values: Readonly<Record<string, string>> = {
   'placement/availability-zone': 'eu-central-1a',
 };
 
-/** Answers like the metadata service, but only with the right token. */
+/** A fake metadata service that only responds to requests with the right token. */
 const server = createServer((request, response) => {
   const path = request.url?.replace('/latest/meta-data/', '') ?? '';
   if (request.method === 'PUT' && request.headers['x-aws-ec2-metadata-token-ttl-seconds']) {
@@ -33,7 +33,7 @@ test('values are read with a token', async () => {
   expect(await readMetadata('placement/availability-zone')).toBe('eu-central-1a');
 });
 
-test('a missing tag is an error that says what to do', async () => {
+test('the error for a missing tag suggests a fix', async () => {
   await expect(readMetadata('tags/instance/role')).rejects.toMatchObject({
     code: 'NOT_FOUND',
     message: 'the instance has no metadata "tags/instance/role"',

@@ -6,16 +6,17 @@ type Step = 'open' | 'write' | 'rename';
 let refuse: (step: Step, path: string) => string | undefined = () => undefined;
 
 /**
- * Makes file operations fail with the code that `answer` returns, if any. Without `answer`, they
- * succeed again.
+ * Makes file operations fail with the error code that `answer` returns, if any. Call it without an
+ * argument to make them succeed again.
  */
 export function failWith(answer: typeof refuse = () => undefined): void {
   refuse = answer;
 }
 
 /**
- * The real file system with the failures of `failWith`. A failed write has written half of its
- * text, as on a disk that becomes full. Use it with `vi.mock` instead of `node:fs/promises`.
+ * Wraps the real file system to inject the failures set by `failWith`. A failing write stores half
+ * of its text first, as on a disk that fills up. Use it with `vi.mock` to replace
+ * `node:fs/promises`.
  */
 export function failingFiles(real: Files): Files {
   return {

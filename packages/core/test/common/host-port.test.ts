@@ -5,7 +5,7 @@ test.each([
   ['', 0],
   ['7373', 7_373],
   ['+80', 80],
-] as const)('the port %j is %d', (text, port) => {
+] as const)('parses the port %j as %d', (text, port) => {
   expect(parsePort(text)).toBe(port);
 });
 

@@ -22,13 +22,13 @@ test.each([
   expect((await memberSelector(to))({ name: 'web-4', tags })).toBe(isSelected);
 });
 
-test('the reason why a member is not selected names the first tag that does not match', async () => {
+test('the mismatch reason names the first tag that does not match', async () => {
   const mismatch = await memberMismatch({ name: 'a', role: 'web', zone: 'b' });
 
   expect(mismatch({ name: 'a', tags: { role: 'db' } })).toBe('role=db does not match web');
 });
 
-test('an invalid pattern is refused with its tag and Go’s message', async () => {
+test('an invalid pattern is rejected with its tag name and Go’s error message', async () => {
   const words = 'invalid pattern dc=a[: error parsing regexp: missing closing ]: `[`';
 
   await expect(memberSelector({ role: 'web', dc: 'a[' })).rejects.toThrow(new GoRegexError(words));

@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { createMutex } from '../../src/common/mutex.js';
 
-test('work waits for earlier work, and runs even if that failed', async () => {
+test('a task waits for the previous one, and runs even if that one failed', async () => {
   const withLock = createMutex();
   const steps: string[] = [];
 

@@ -13,6 +13,6 @@ test.each([
   ['force_leav', 'force-leave'],
   ['', undefined],
   ['x'.repeat(100_000), undefined],
-])('%s may mean %s', (typed, meant) => {
+])('the closest match for %s is %s', (typed, meant) => {
   expect(nearestWord(typed, words)).toBe(meant);
 });

@@ -53,7 +53,7 @@ test.each([
   ['only the file itself can be written', 'open', 'EROFS'],
   ['nothing can take its place, as it is mounted by itself', 'rename', 'EBUSY'],
   ['its place is on another disk', 'rename', 'EXDEV'],
-] as const)('where %s, it is written in place and keeps its mode', async (_, at, code) => {
+] as const)('if %s, the file is written in place and keeps its mode', async (_, at, code) => {
   await writeFile(path, 'the old content, which is longer');
   await chmod(path, 0o640);
   const { ino } = await stat(path);
@@ -69,7 +69,7 @@ test.each([
   expect(await readdir(dir)).toEqual(['file']);
 });
 
-test('a new file in a directory without write permission is refused', async () => {
+test('creating a file fails in a directory without write permission', async () => {
   failWith((step, where) => (step === 'open' && isDraft(where) ? 'EACCES' : undefined));
 
   await expect(replaceFile(path, 'new', 0o644)).rejects.toMatchObject({ code: 'EACCES' });

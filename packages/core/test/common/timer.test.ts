@@ -58,6 +58,6 @@ test('a canceled long timer never fires', () => {
   expect(run).not.toHaveBeenCalled();
 });
 
-test('NaN is refused', () => {
+test('rejects a delay of NaN', () => {
   expect(() => after(Number.NaN, () => undefined)).toThrow(RangeError);
 });

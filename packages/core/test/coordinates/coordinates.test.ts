@@ -6,7 +6,7 @@ import { encodePingPayload } from '../../src/coordinates/ping-payload.js';
 const half = () => 0.5;
 const there = { ...origin, vec: [0.02, 0, 0, 0, 0, 0, 0, 0], error: 0.5 };
 
-test('a node knows its own coordinate from the start, and no other', () => {
+test('a new node knows only its own coordinate', () => {
   const coordinates = new Coordinates('self', half);
 
   expect(coordinates.get('self')).toEqual(origin);
@@ -14,7 +14,7 @@ test('a node knows its own coordinate from the start, and no other', () => {
   expect(coordinates.payload).toEqual(encodePingPayload(origin));
 });
 
-test('weakness 3: a restarted node continues with its coordinate', () => {
+test('weakness 3: a restarted node resumes from its saved coordinate', () => {
   const coordinates = new Coordinates('self', half, there);
 
   expect(coordinates.get('self')).toEqual(there);
@@ -48,7 +48,7 @@ test('an invalid coordinate is counted and not kept', () => {
   expect(coordinates.get('self')).toEqual(origin);
 });
 
-test('a payload of another version cannot be read', () => {
+test('a payload with an unknown version is unreadable', () => {
   const coordinates = new Coordinates('self', half);
 
   expect(coordinates.learn('b', 40, Uint8Array.of(2, 0x80))).toMatchObject({ type: 'unreadable' });

@@ -35,7 +35,7 @@ test.each([
     5_204_875_150,
   ],
 ] as const)(
-  'the distance with %s (protocol/coordinates §9.2)',
+  'computes the distance with %s (protocol/coordinates §9.2)',
   (_, one, other, raw, nanoseconds) => {
     expect(rawDistanceSeconds(one, other)).toBe(raw);
     expect(distanceNanoseconds(one, other)).toBe(nanoseconds);
@@ -77,7 +77,7 @@ test('coordinates of different dimensions have no distance', () => {
   expect(distanceMs(a, { ...b, vec: [1, 2] })).toBeNaN();
 });
 
-test('the magnitude of a vector', () => {
+test('computes the magnitude of a vector', () => {
   expect(magnitude([1, -2, 3])).toBe(3.7416573867739413);
 });
 

@@ -7,14 +7,14 @@ const start = originOf(3);
 const at = (...vec: readonly number[]): Coordinate => ({ ...start, vec, height: 0 });
 const half = () => 0.5;
 
-test('the direction between two points has length 1, and their distance (protocol/coordinates §9.2)', () => {
+test('returns the unit vector and the distance between two points (protocol/coordinates §9.2)', () => {
   expect(direction([1, 2, 3], [0.5, 0.6, 0.7], half)).toEqual({
     unit: [0.18257418583505536, 0.511207720338155, 0.8398412548412546],
     distance: 2.7386127875258306,
   });
 });
 
-test('two nodes at one position move apart in a random direction', () => {
+test('two nodes at the same position move apart in a random direction', () => {
   const draws = [0.1, 0.9, 0.3];
   const { unit, distance } = direction([1, 2, 3], [1, 2, 3], () => draws.shift() ?? 0);
 
@@ -23,7 +23,7 @@ test('two nodes at one position move apart in a random direction', () => {
   expect(unit[0]).toBeLessThan(0);
 });
 
-test('a random direction of length 0 becomes the first axis', () => {
+test('a random direction of length 0 falls back to the first axis', () => {
   expect(direction([1, 2, 3], [1, 2, 3], half)).toEqual({ unit: [1, 0, 0], distance: 0 });
 });
 
@@ -37,7 +37,7 @@ test.each([
   });
 });
 
-test('a force at the same position moves by its length and keeps the height', () => {
+test('a force between identical positions moves the coordinate by the full amount and keeps its height', () => {
   const result = pushed(start, 1, start, () => 0.9);
 
   expect(magnitude(result.vec)).toBeCloseTo(1, 12);

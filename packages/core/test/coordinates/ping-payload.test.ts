@@ -67,6 +67,6 @@ test.each([
   ['weakness 7: seven dimensions', `0181a356656397${zero.repeat(7)}`],
   ['weakness 7: more dimensions than there are bytes', '0181a3566563ddffffffff'],
   ['text for a number', '0181a54572726f72a131'],
-])('%s is refused', (_, bytes) => {
+])('%s is rejected', (_, bytes) => {
   expect(() => decodePingPayload(Buffer.from(bytes, 'hex'))).toThrow(DecodeError);
 });

@@ -15,7 +15,7 @@ function observe(client: Vivaldi, peer: string, coordinate: Coordinate, rttNanos
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex');
 
-/** A payload from its eleven doubles, as protocol/coordinates §9.1 prints them. */
+/** Builds a payload from its eleven doubles, as printed in protocol/coordinates §9.1. */
 function payload(adjustment: string, error: string, height: string, vec: string): Uint8Array {
   const parts = vec.split(' ').map((double) => `cb${double}`);
   return Buffer.from(
@@ -24,7 +24,7 @@ function payload(adjustment: string, error: string, height: string, vec: string)
   );
 }
 
-test('two measurements of a real agent give the same bits (protocol/coordinates §9.1)', () => {
+test('two measurements match a real agent’s result bit for bit (protocol/coordinates §9.1)', () => {
   const a1 = payload(
     '3eea6e25ae828d4d',
     '3ff6eed299734c74',
@@ -92,7 +92,7 @@ describe('eight dimensions and three peers (protocol/coordinates §9.4)', () => 
     ['c', 480 * ms, [-0.0006091232561031352, -0.02411547831138664, -0.015264821199453583, -0.6513644269979345], 0.7997719935728207, 0.20326408969644189, 0.002020941312666866, 1450852593, 1357013306],
   ] as const;
 
-  test('every step gives the same last digit', () => {
+  test('every step matches to the last digit', () => {
     const client = new Vivaldi(half);
     for (const [peer, rtt, [v0, v1, v2, v7], error, adjustment, height, before, after] of steps) {
       expect(distanceNanoseconds(client.coordinate, peers[peer])).toBe(before);
@@ -132,7 +132,7 @@ test.each([
   ],
   ['weakness 1: a far adjustment', { ...origin, adjustment: -61 }, ms, 'a component exceeds'],
   ['weakness 1: a tall height', { ...origin, height: 61 }, ms, 'a component exceeds'],
-])('%s is refused, and changes nothing', (_, coordinate, rtt, reason) => {
+])('%s is rejected and changes nothing', (_, coordinate, rtt, reason) => {
   const client = new Vivaldi(half);
   const untouched = new Vivaldi(half);
 
@@ -251,7 +251,7 @@ describe('coordinate distances converge to the round-trip times (protocol/coordi
     expect(Math.max(...errors)).toBeLessThan(largestError);
   });
 
-  test('a node far from a circle of others gets a height, and the others get none', () => {
+  test('only a node far from a circle of other nodes gains height', () => {
     const clients = simulate({ count: 25, dimensions: 2, cycles: 1_000, rttMs: circleMs });
     const [first, ...others] = clients.map((client) => client.coordinate.height);
 
@@ -283,7 +283,8 @@ describe('coordinate distances converge to the round-trip times (protocol/coordi
 });
 
 /**
- * One round trip for each pair, normally distributed: 100 ms on average, with a deviation of 10 ms.
+ * Draws a round-trip time for each pair from a normal distribution with a mean of 100 ms and a
+ * standard deviation of 10 ms.
  */
 function drawnMs(count: number): (one: number, other: number) => number {
   const random = seeded(5);
@@ -308,7 +309,7 @@ function simulate({ count, dimensions, cycles, rttMs }: Setup): Vivaldi[] {
   return clients;
 }
 
-/** In each cycle every node measures the round trip to a random other one. */
+/** Runs cycles in which every node measures the round-trip time to a random other node. */
 function run(
   clients: readonly Vivaldi[],
   cycles: number,

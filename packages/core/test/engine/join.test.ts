@@ -5,7 +5,10 @@ import { ConnectionError } from '../../src/net/connection.js';
 import type { Endpoint } from '../../src/wire/endpoint.js';
 import { settled } from './recorder-world.js';
 
-/** By default, every address resolves to itself and every push/pull succeeds. */
+/**
+ * Builds the dependencies of a join. By default, every address resolves to itself and every
+ * push/pull succeeds.
+ */
 function parts(overrides: Partial<JoinParts> = {}): JoinParts & { lines: string[] } {
   const lines: string[] = [];
   return {
@@ -45,7 +48,7 @@ test('a name counts once for each of its addresses', async () => {
   });
 });
 
-test('errors are in the order of the list', async () => {
+test('errors are reported in the order of the address list', async () => {
   const slow: (() => void)[] = [];
   const pushPull = async (to: Endpoint) => {
     if (to.port === 1) await new Promise<void>((resolve) => slow.push(resolve));
@@ -82,7 +85,7 @@ test('names that cannot be resolved do not delay other addresses', async () => {
   expect(contacted).toEqual(['10.0.0.1']);
 });
 
-test("an unknown name has Serf's error message", async () => {
+test("an unknown name fails with Serf's error message", async () => {
   const addressesOf = (host: string) =>
     Promise.reject(new AddressError(`lookup ${host}: no such host`));
 
@@ -112,7 +115,7 @@ test('joining an empty list succeeds immediately', async () => {
   expect(await joinAll([], parts())).toEqual({ contacted: 0, errors: [] });
 });
 
-test('a bug is not reported as a failed address', async () => {
+test('an internal error is not reported as a failed address', async () => {
   const pushPull = () => Promise.reject(new TypeError('a bug'));
 
   await expect(joinAll(['10.0.0.1'], parts({ pushPull }))).rejects.toThrow('a bug');

@@ -39,7 +39,7 @@ test('an isolated node logs once a minute which keys fail and how to fix it', ()
   expect(watch.isIsolated(130_000)).toBe(true);
 });
 
-test('when only one member cannot be decrypted, the log blames that member', () => {
+test('if only one member’s messages cannot be decrypted, the log names that member', () => {
   const { watch, lines } = setUp(1);
 
   for (let nowMs = 0; nowMs <= 40_000; nowMs += 5_000) {
@@ -64,7 +64,7 @@ test('failures during a key rotation are counted, but not logged', () => {
   expect(watch.isIsolated(30_000)).toBe(false);
 });
 
-test('a node is no longer isolated when it decrypts a message', () => {
+test('a node is no longer considered isolated once it decrypts a message', () => {
   const { watch } = setUp(1);
   watch.failed(peer, 0);
   expect(watch.isIsolated(1_000)).toBe(false);

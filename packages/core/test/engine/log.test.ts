@@ -61,7 +61,7 @@ test('a persistent condition is logged twice a minute', () => {
   expect(world.lines[2]).toContain('(58 similar lines suppressed)');
 });
 
-test('a name can neither add a line nor change the text direction', () => {
+test('a name cannot inject a line or change the text direction', () => {
   expect(printable('a\nb\tc\r\x07\x7f\u0085\u2028\u202e')).toBe(
     'a\\nb\\tc\\r\\x07\\x7f\\x85\\u2028\\u202e',
   );
@@ -141,7 +141,7 @@ test.each([
     { code: 'publicWithoutEncryption' },
     'WARN memberlist: Binding to public address without encryption!',
   ],
-] as const)('%j is logged as Serf does', (report, line) => {
+] as const)('%j is logged the same way as in Serf', (report, line) => {
   const { level, text } = reportLine({ type: 'report', ...report });
 
   expect(`${level} ${text}`).toBe(line);

@@ -25,7 +25,7 @@ const query: SerfEvent = {
 };
 
 test.each(['gauge', 'counter', 'sample'] as const)(
-  "every %s for statsd has Serf's name",
+  'every statsd %s has the same name as in Serf',
   (type) => {
     const { node } = new Network().start('alpha');
     observeNode(node, { received: 0, sendsDropped: 0, sendErrors: 0 });
@@ -38,7 +38,7 @@ test.each(['gauge', 'counter', 'sample'] as const)(
       if (of === type && label !== undefined) names.add(`${name}.${label}`);
     }
 
-    // The number of members is a gauge for each state only.
+    // The member count is only reported per state, so the bare name never appears.
     names.delete('memberlist.node.instances');
     // Serf has no such metric.
     names.delete('tserf.rtt');
@@ -48,7 +48,7 @@ test.each(['gauge', 'counter', 'sample'] as const)(
   },
 );
 
-test('events are counted in total and by name, members by type of event', () => {
+test('events are counted in total and by name, and member events by type', () => {
   const metrics = new Metrics(nodeMetrics);
   const { node } = new Network().start('alpha');
   const members = [node.local, node.local];

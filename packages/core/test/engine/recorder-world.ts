@@ -14,8 +14,8 @@ export class FakeConnection implements Connection {
   writeFailure: Error | undefined;
 
   /**
-   * `undefined` signals EOF, and an Error breaks the stream. After the last chunk, reads never
-   * resolve.
+   * Takes the chunks to read. `undefined` signals EOF, and an Error breaks the stream. After the
+   * last chunk, reads never resolve.
    */
   constructor(...chunks: (Uint8Array | Error | undefined)[]) {
     this.#chunks = chunks;
@@ -94,7 +94,7 @@ export class RecorderWorld implements World {
   }
 }
 
-/** Resolves when all promises without real I/O have settled. */
+/** Resolves once all promises that don't depend on real I/O have settled. */
 export async function settled(): Promise<void> {
   await new Promise((resolve) => setImmediate(resolve));
 }

@@ -140,7 +140,7 @@ test("the core's packets are sealed", () => {
   expect(openPacket(world.packets[0]?.packet ?? part, seal).parts).toEqual([part, part]);
 });
 
-test('the same messages for several members are sealed once', () => {
+test('identical messages to several members are sealed only once', () => {
   const { world, perform } = setUp();
   const parts = [encodeMessage(ping), encodeMessage(ping)];
   const packet = { type: 'packet', to: remote, checksum: true, probe: undefined } as const;
@@ -313,7 +313,7 @@ test('a failed background push/pull is logged, as an error only if it is unexpec
   ]);
 });
 
-test('a bug in background work is passed to the owner', async () => {
+test('an internal error in background work is passed to the `failed` callback', async () => {
   const { world, failures, perform } = setUp();
   const bug = new TypeError('a bug');
   world.connection = bug;
@@ -351,7 +351,7 @@ describe('a seed', () => {
     expect(failures).toEqual([]);
   });
 
-  test('that does not answer is not reported as reached', async () => {
+  test('that does not respond is not reported as reached', async () => {
     const { world, core, failures, perform } = setUp();
     world.connection = new ConnectionError('dial tcp: connection refused');
 

@@ -19,7 +19,7 @@ export function toText(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('base64');
 }
 
-/** A plain Uint8Array, like the chunks of a socket. */
+/** Decodes a corpus entry into a plain Uint8Array, like the chunks that a socket delivers. */
 export function fromText(text: string): Uint8Array {
   return new Uint8Array(Buffer.from(text, 'base64'));
 }

@@ -27,11 +27,14 @@ export interface Finding {
   readonly inputs: readonly Uint8Array[];
 }
 
-/** Inputs per instance. This is enough to fill a node's queues. */
+/** Number of inputs fed to each instance. This is enough to fill a node's queues. */
 const sessionInputs = 1_000;
 /** An input that takes more CPU time than this blocks the engine for too long. */
 const stallMs = 50;
-/** The largest state on a stream is 40 MiB, and it exists both compressed and decompressed. */
+/**
+ * The memory limit per input. The largest state on a stream is 40 MiB, and it is held in both
+ * compressed and decompressed form.
+ */
 const memoryLimitBytes = 100 * 1024 * 1024;
 /** Maximum number of distinct effects for which inputs are kept. */
 const effectLimit = 200;

@@ -20,7 +20,10 @@ interface SavedFinding {
   readonly inputs: readonly string[];
 }
 
-/** More than the largest input needs, including garbage that hasn't been collected yet. */
+/**
+ * The process's memory limit. It exceeds what the largest input needs, including garbage that
+ * hasn't been collected yet.
+ */
 const memoryLimitMiB = 1_024;
 
 const { values } = parseArgs({

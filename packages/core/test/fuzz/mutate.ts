@@ -6,16 +6,16 @@ const special = Uint8Array.from([
   0xcb, 0xcc, 0xcf, 0xd3, 0xd9, 0xdb, 0xdc, 0xdd, 0xde, 0xdf, 0xff,
 ]);
 
-/** Longer inputs are slow and find little extra. */
+/** Maximum input length. Longer inputs are slow and find few additional bugs. */
 const longestBytes = 4_096;
 
-/** The number of bytes that are replaced, and what replaces them. */
+/** A mutation: the number of bytes to replace, and the replacement. */
 type Change = readonly [length: number, by: Uint8Array];
 
 const changes: readonly ((bytes: Uint8Array, other: Uint8Array, random: Random) => Change)[] = [
   (_bytes, _other, random) => [1, randomBytes(1, random)],
   (_bytes, _other, random) => [1, specialBytes(1, random)],
-  // A length, or a number with four bytes.
+  // Overwrite a length or another four-byte number.
   (_bytes, _other, random) => [4, specialBytes(4, random)],
   (_bytes, _other, random) => [0, randomBytes(below(16, random), random)],
   (_bytes, _other, random) => [below(32, random), new Uint8Array(0)],
@@ -49,7 +49,7 @@ export function randomInput(random: Random): Uint8Array {
   return bytes;
 }
 
-/** An integer from 0 to `limit` − 1. */
+/** Returns a random integer from 0 to `limit` − 1. */
 export function below(limit: number, random: Random): number {
   return Math.floor(random() * limit);
 }

@@ -14,7 +14,10 @@ import { VirtualWorld } from './virtual-world.js';
 
 /** Virtual time between two inputs. */
 const pauseMs = 1;
-/** More than the limits of pings, members and queries allow. */
+/**
+ * Maximum number of pending timers. The limits on pings, members and queries should keep a node
+ * below it.
+ */
 const timerLimit = 20_000;
 
 /** A complete node that receives packets and streams in virtual time. Its peers are b, c and d. */

@@ -104,7 +104,7 @@ function node(
   };
 }
 
-/** A decoder may only reject its input by throwing a DecodeError. */
+/** Creates a target for a decoder, which may only reject its input by throwing a DecodeError. */
 function decoder(
   name: string,
   seeds: readonly Uint8Array[],

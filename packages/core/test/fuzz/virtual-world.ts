@@ -3,8 +3,8 @@ import { ConnectionError } from '../../src/net/connection.js';
 import { RecorderWorld } from '../engine/recorder-world.js';
 
 /**
- * A fake machine whose timers run in virtual time. Its streams are refused unless the test prepares
- * one.
+ * A fake machine whose timers run in virtual time. Outbound connections are refused unless the test
+ * has prepared one.
  */
 export class VirtualWorld extends RecorderWorld {
   override connection: RecorderWorld['connection'] = new ConnectionError('connection refused');

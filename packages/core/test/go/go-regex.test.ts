@@ -79,12 +79,12 @@ describe('invalid in Go', () => {
     expect(() => wrapped(pattern)).toThrow(GoRegexError);
   });
 
-  test('is reported with Go’s message', () => {
+  test('is reported with Go’s error message', () => {
     expect(() => wrapped('[')).toThrow('error parsing regexp: missing closing ]: `[$`');
   });
 });
 
-test('a pattern that takes exponential time elsewhere is fast', () => {
+test('a pattern that takes exponential time in a backtracking engine matches quickly', () => {
   expect(wrapped('(a+)+(b+)+c').matches('ab'.repeat(5_000))).toBe(false);
 });
 
@@ -93,12 +93,12 @@ test('a match can be anywhere in the text', () => {
   expect(compileGoRegex('^b').matches('abc')).toBe(false);
 });
 
-test('repetitions count in the size of a pattern', () => {
+test('repetitions count toward the size of a pattern', () => {
   expect(compileGoRegex('a{500}').size).toBeGreaterThanOrEqual(500);
   expect(compileGoRegex('^web$').size).toBeLessThan(20);
 });
 
-test('a short pattern that would take seconds to compile is refused', () => {
+test('a short pattern that would take seconds to compile is rejected', () => {
   const nested = `((${'a?'.repeat(400)}){30}){30}`;
 
   expect(() => compileGoRegex(nested)).toThrow('too many repetitions');

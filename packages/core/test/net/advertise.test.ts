@@ -21,7 +21,7 @@ function choose(addresses: readonly NetworkAddress[], defaultInterface?: string)
 }
 
 describe('bound to all interfaces', () => {
-  test('the interface of the default route comes first', () => {
+  test('the interface with the default route is preferred', () => {
     const choice = choose([on('docker0', '172.17.0.1', 16), on('eth0', '10.0.0.5', 24)], 'eth0');
 
     expect(choice).toMatchObject({ host: '10.0.0.5', port: 7946 });
@@ -31,7 +31,7 @@ describe('bound to all interfaces', () => {
     );
   });
 
-  test('the reason names some alternatives', () => {
+  test('the logged reason lists some alternatives', () => {
     const bridges = Array.from({ length: 9 }, (_, index) =>
       on(`br${index}`, `172.17.${index}.1`, 24),
     );
@@ -141,7 +141,7 @@ describe('on an overlay network', () => {
       containerAddresses,
     });
 
-  test("the address of the container's host name beats the default route", () => {
+  test("the address of the container's host name takes precedence over the default route", () => {
     expect(chooseIn(['10.0.1.7'])).toMatchObject({
       host: '10.0.1.7',
       reason: expect.stringContaining("eth1, which the container's host name resolves to"),
@@ -149,7 +149,7 @@ describe('on an overlay network', () => {
   });
 
   test.each([[['127.0.0.1']], [['192.168.0.9']], [['10.0.1.7', '172.18.0.3']]])(
-    'the default route decides if the host name resolves to %j',
+    'the default route is used if the host name resolves to %j',
     (resolved) => {
       expect(chooseIn(resolved).host).toBe('172.18.0.3');
     },

@@ -80,7 +80,7 @@ test('a bound address must belong to the interface', () => {
   );
 });
 
-test('the message says why an interface cannot be used', () => {
+test('the error explains why an interface cannot be used', () => {
   const bind = { host: '0.0.0.0', port: 7 };
 
   expect(() => interfaceBindAddress('nope9', bind, addresses)).toThrow(

@@ -56,7 +56,7 @@ test('a lookup fails at its deadline, and no second one is started for the same 
   expect(system).toHaveBeenCalledTimes(1);
 });
 
-test("name servers are asked when the system's lookup is slow", async () => {
+test('DNS is queried directly when the system resolver is slow', async () => {
   const resolver = new Resolver({ system: never, nameServer: async () => ['10.0.0.9'] });
 
   const found = resolver.addressesOf('good.example');
@@ -65,7 +65,7 @@ test("name servers are asked when the system's lookup is slow", async () => {
   expect(await found).toEqual(['10.0.0.9']);
 });
 
-test('a name server that fails does not overrule the system', async () => {
+test('a DNS server failure does not override the system resolver’s result', async () => {
   let answer: (addresses: readonly string[]) => void = () => undefined;
   const system = () => new Promise<readonly string[]>((resolve) => (answer = resolve));
   const resolver = new Resolver({ system, nameServer: unused });

@@ -30,7 +30,7 @@ test('TCP and UDP use the same port, even when the system assigns it', async () 
   expect((await bind('127.0.0.1', port)).port).toBe(port);
 });
 
-test('a port that is free only on TCP is released again', async () => {
+test('a port that is free only on TCP is released after the failed bind', async () => {
   const port = await freePort();
   const udp = createSocket('udp4');
   await new Promise<void>((resolve) => udp.bind(port, '127.0.0.1', resolve));
@@ -79,7 +79,7 @@ test('a dual-stack socket reports and answers IPv4 senders', async () => {
   expect(everywhere.udp.received).toBe(1);
 });
 
-test('a refused datagram is counted and reported', async () => {
+test('a failed send is counted and reported', async () => {
   const { udp } = await bind('127.0.0.1');
   const failures: string[] = [];
 
@@ -146,7 +146,7 @@ test('a large request is read in chunks, yielding to other work in between', asy
   expect(passed).toBeGreaterThan(300_000 / 8_192 / 2);
 });
 
-test('an answer arrives completely while the other side is still sending', async () => {
+test('a response arrives intact while the peer is still sending', async () => {
   const answer = new Uint8Array(300_000).fill(7);
   const server = await serving(async (socket) => {
     const connection = accepted(socket, 5_000);
@@ -206,7 +206,7 @@ test('an idle accepted stream is closed at its deadline', async () => {
   await new Promise((resolve) => client.once('close', resolve));
 });
 
-test("a refused connection has Go's error message", async () => {
+test("a refused connection fails with Go's error message", async () => {
   const dialer = new Dialer();
 
   await expect(dialer.dial(here(1), 5_000)).rejects.toThrow(

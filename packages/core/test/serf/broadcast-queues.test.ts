@@ -36,7 +36,8 @@ test('a message that does not fit waits for the next packet', () => {
   queues.queries.add(message('q', 20));
   queues.intents.add(message('i', 10));
 
-  // 10 + 3, then 20 + 3: 43 of 79 bytes are left, which the event needs exactly.
+  // The first two messages take 10 + 3 and 20 + 3 bytes. That leaves 43 of 79, which is exactly
+  // what the event needs.
   expect(letters(queues.collect(1, all, 78))).toBe('iq');
   expect(letters(queues.collect(1, all, 79))).toBe('iqe');
 });
@@ -50,8 +51,8 @@ test('the retransmit limit grows with the number of members', () => {
     return count;
   };
 
-  // The local profile multiplies by 2. Below ten members there is one transmission for each other
-  // member.
+  // The local profile has a multiplier of 2. Below ten members, there is one transmission for each
+  // other member.
   expect(transmitLimit(3)).toBe(2);
   expect(transmitLimit(4)).toBe(3);
   expect(transmitLimit(9)).toBe(4);

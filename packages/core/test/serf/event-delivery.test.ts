@@ -14,7 +14,7 @@ function send(node: NodeUnderTest | undefined, name: string, payload = ''): void
   node?.feed({ type: 'userEvent', request: 1, name, payload: bytes(payload), coalesce: true });
 }
 
-test('an event reaches every member once, the sender included', () => {
+test('an event reaches every member exactly once, including the sender', () => {
   const { network, nodes } = clusterOf('alpha', 'beta', 'gamma', 'delta');
 
   send(nodes[1], 'deploy', 'v1');
@@ -68,7 +68,7 @@ test('a node that joins without replay gets only new events, even from later pus
   expect(late.userEvents.map(({ name }) => name)).toEqual(['new']);
 });
 
-test('a node that joins this one during a join without replay does not hide events (weakness 11)', () => {
+test('another node joining during a join without replay does not suppress events (weakness 11)', () => {
   const { network, nodes } = clusterOf('alpha');
   const [alpha] = nodes as [NodeUnderTest];
   const stranger = network.start('stranger');
@@ -80,7 +80,7 @@ test('a node that joins this one during a join without replay does not hide even
   expect(alpha.userEvents.map(({ name }) => name)).toEqual(['theirs']);
 });
 
-test('a node that joins after a forged time and a thousand events sends and receives events (weakness 1)', () => {
+test('a node that joins after a forged time and a thousand events can still send and receive events (weakness 1)', () => {
   const { network, nodes } = clusterOf('alpha', 'beta');
   const [alpha, beta] = nodes as [NodeUnderTest, NodeUnderTest];
   const forged = { name: 'forged', payload: undefined, coalesce: false };

@@ -6,7 +6,7 @@ import { Network, type NodeUnderTest } from './nodes-under-test.js';
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
-/** A Serf message with any fields. */
+/** Builds a Serf message with arbitrary fields. */
 function body(type: number, fields: (writer: MsgpackWriter) => void, count: number): Uint8Array {
   const writer = new MsgpackWriter();
   writer.byte(type).mapHeader(count);
@@ -14,7 +14,7 @@ function body(type: number, fields: (writer: MsgpackWriter) => void, count: numb
   return writer.finish();
 }
 
-/** The state of a node that a message could change. */
+/** Returns the parts of a node's state that a message could change. */
 const shown = (under: NodeUnderTest) => ({
   stats: under.node.stats(),
   members: under.statuses(),

@@ -6,7 +6,7 @@ function alone(name = 'alpha'): NodeUnderTest {
   return new Network().start(name);
 }
 
-/** The messages that the node would send next. */
+/** Returns the messages that the node would send next. */
 function queued(under: NodeUnderTest): Uint8Array[] {
   const sequence = 1;
   const ping = {
@@ -25,7 +25,7 @@ function queued(under: NodeUnderTest): Uint8Array[] {
 }
 
 describe('intents', () => {
-  /** A node that knows "beta" with status time 12. */
+  /** Creates a node that knows "beta" with status time 12. */
   function acquainted(): NodeUnderTest {
     const network = new Network();
     const [alpha, beta] = network.cluster('alpha', 'beta');
@@ -74,7 +74,7 @@ describe('intents', () => {
     expect(under.node.stats()['member_time']).toBe('52');
   });
 
-  test('each announcement of this node has a much higher time than the last one', () => {
+  test('each announcement by this node has a much higher time than the previous one', () => {
     const network = new Network();
     const [beta, quick, slow] = network.cluster('beta', 'quick', 'slow');
     if (beta === undefined || quick === undefined || slow === undefined) throw new Error('empty');

@@ -22,7 +22,7 @@ test('witnessing moves the clock past the received time, and never back', () => 
 });
 
 test.each([2 ** 53, 2 ** 64, maxLamportTime + 1, -1, 1.5, Number.NaN, Infinity])(
-  'the time %d is refused and changes nothing',
+  'the time %d is rejected and changes nothing',
   (time) => {
     const clock = new LamportClock();
     clock.increment();
@@ -42,7 +42,7 @@ test('a clock at the limit still counts exactly', () => {
   expect(Number.isSafeInteger(clock.time + 2 ** 31)).toBe(true);
 });
 
-test('clocks at the limit continue together, and cannot be moved far beyond it (weakness 1)', () => {
+test('clocks at the limit keep advancing together, and cannot be pushed far beyond it (weakness 1)', () => {
   const one = new LamportClock();
   const other = new LamportClock();
   for (const clock of [one, other]) clock.witness(maxLamportTime);
@@ -54,7 +54,7 @@ test('clocks at the limit continue together, and cannot be moved far beyond it (
   expect(one.witness(2 ** 53 - 1)).toBe(false);
 });
 
-test('a clock catches up with clocks that have continued above the limit, but not with any time', () => {
+test('a clock catches up with clocks that have advanced past the limit, but not with arbitrary times', () => {
   const clock = new LamportClock();
   const far = maxLamportTime + 5_000;
   expect(clock.witness(far)).toBe(false);

@@ -11,7 +11,7 @@ const ringOf = (slots: number, slotWeightLimit = 100, weightLimit = 10_000) =>
     keyOf: (item) => item,
   });
 
-test('a new time replaces an stale one in its slot', () => {
+test('a new time replaces a stale one in its slot', () => {
   const ring = ringOf(4);
   ring.add(1, 'past', 2);
 
@@ -30,7 +30,7 @@ test('a full slot rejects new items but still recognizes known ones', () => {
   expect(ring.add(2, 'x', 3)).toBe('new');
 });
 
-test('a full ring drops its oldest times for a new one, and does not accept their items again', () => {
+test('a full ring evicts its oldest times to make room, and does not accept their items again', () => {
   const ring = ringOf(8, 8, 20);
   for (const ltime of [1, 2]) ring.add(ltime, 'eightful', 3);
 
@@ -43,7 +43,7 @@ test('a full ring drops its oldest times for a new one, and does not accept thei
   expect(ring.filled().map((slot) => slot.ltime)).toEqual([2, 3, 4]);
 });
 
-test('a full ring with only later times refuses an earlier one', () => {
+test('a full ring that holds only later times rejects an earlier one', () => {
   const ring = ringOf(8, 8, 16);
   for (const ltime of [4, 5]) ring.add(ltime, 'eightful', 6);
 

@@ -81,7 +81,7 @@ describe('a leave', () => {
     expect(alpha.node.stats()).toMatchObject({ intent_queue: '0', left: '1', failed: '0' });
   });
 
-  test('by both nodes of a cluster at once completes for both without a timeout', () => {
+  test('by both nodes of a cluster at once completes on both without timing out', () => {
     const { network, alpha, beta } = pair();
 
     alpha.feed({ type: 'leave', request: 1 });
@@ -93,7 +93,7 @@ describe('a leave', () => {
     expect(beta.statuses()).toEqual(['alpha left', 'beta left']);
   });
 
-  test('does not wait for a member that has failed meanwhile', () => {
+  test('does not wait for a member that has failed in the meantime', () => {
     const { network, alpha, beta } = pair();
     kill(network, beta);
     expect(alpha.statuses()).toEqual(['alpha alive', 'beta failed']);
@@ -134,7 +134,7 @@ describe('a leave', () => {
     expect(alpha.node.state).toBe('left');
   });
 
-  test('is rejected while another one is in progress, and completes immediately after it', () => {
+  test('is rejected while another one is in progress, and completes immediately once that one is done', () => {
     const { network, alpha } = pair();
     alpha.feed({ type: 'leave', request: 1 });
 
@@ -163,7 +163,7 @@ describe('a leave', () => {
     expect(alpha.result(1)).toBe('ok');
   });
 
-  test('and a rejoin under the same name are seen as join, leave, join, leave', () => {
+  test('followed by a rejoin under the same name is seen as join, leave, join, leave', () => {
     const { network, alpha, beta } = pair();
     alpha.feed({ type: 'leave', request: 1 });
     network.runFor(5_000);
@@ -228,7 +228,7 @@ describe('a force-leave', () => {
   });
 
   test.each([true, false])(
-    'of a live member is refuted, with prune or without (%s) (weakness 4)',
+    'of a live member is refuted, with or without prune (%s) (weakness 4)',
     (prune) => {
       const network = new Network();
       const nodes = network.cluster('alpha', 'beta', 'gamma');

@@ -24,7 +24,7 @@ function ackPayload(changes: { readonly disableCoordinates?: boolean } = {}) {
   return message?.type === 'ack' ? message.payload : 'no ack';
 }
 
-test('an ack carries the coordinate of the node, the origin at first', () => {
+test('an ack carries the node’s coordinate, which is initially the origin', () => {
   expect(ackPayload()).toEqual(encodePingPayload(origin));
 });
 

@@ -15,7 +15,7 @@ const membersOptions: MembersOptions = {
   recentIntentLimit: 1_000,
 };
 
-/** A member as the membership layer reports it. */
+/** Builds a member as the membership layer reports it. */
 export function participant(
   name: string,
   {
@@ -51,7 +51,10 @@ export class MembersUnderTest {
     );
   }
 
-  /** A list with the member "x" in a status, with status time 12 if it is known. */
+  /**
+   * Creates a list in which the member "x" has the given status. Unless that is `unknown`, its
+   * status time is 12.
+   */
   static with(status: MemberStatus | 'unknown'): MembersUnderTest {
     const under = new MembersUnderTest();
     const { members } = under;
@@ -78,7 +81,7 @@ export class MembersUnderTest {
     return outputs;
   }
 
-  /** The outputs without their reports, one line each. */
+  /** Returns the outputs other than reports, formatted as one line each. */
   takeNotices(): string[] {
     return this.take()
       .map(inWords)

@@ -7,7 +7,10 @@ type Cell = readonly [from: Status, to: Status, notices: readonly string[]];
 
 const nothing: readonly string[] = [];
 
-/** The table of protocol/serf §7.2, one row each: the old status, the new one, and the events. */
+/**
+ * Each row is from the table in protocol/serf §7.2, and gives the old status, the new status and
+ * the events.
+ */
 describe('when a member joins the membership layer', () => {
   const row: Cell[] = [
     ['unknown', 'alive', ['x is alive', 'member-join x']],
@@ -241,7 +244,7 @@ describe('a full list', () => {
     expect(under.members.size).toBe(4);
   });
 
-  test('evicts no live member, and nobody for a returning member', () => {
+  test('never evicts a live member, and evicts no one for a returning member', () => {
     const under = fullOf('self', 'x', 'y');
 
     under.members.departed(participant('x', { state: 'dead' }), 1);
@@ -328,7 +331,7 @@ test('a death before the leave intent causes a failure event and then a leave ev
   expect(under.takeNotices()).toEqual(['x is left', 'member-leave x']);
 });
 
-test('a failed member that comes back late is not counted as a flap', () => {
+test('a failed member that comes back after the flap timeout is not counted as a flap', () => {
   const under = MembersUnderTest.with('failed');
 
   under.members.joined(participant('x'), 60_000);
@@ -346,7 +349,7 @@ test('every event is reported for the log, with the address of the member', () =
   ]);
 });
 
-test('an update without a visible difference is an event, but not a change', () => {
+test('an update with no visible difference emits an event, but no change notice', () => {
   const under = MembersUnderTest.with('alive');
 
   under.members.updated(participant('x'));

@@ -54,8 +54,8 @@ function seededRandom(seed: number): Random {
 }
 
 /**
- * A context for one part of a node, and the outputs of that part. Invalid messages are only
- * counted.
+ * Creates a context for testing one component of a node, and collects that component's outputs.
+ * Invalid messages are only counted.
  */
 export function contextUnderTest(changes: Partial<SerfOptions> = {}) {
   const outputs: SerfOutput[] = [];
@@ -88,7 +88,7 @@ const plainQuery: QueryRequest = {
 
 const text = (bytes: Uint8Array | undefined) => new TextDecoder().decode(bytes);
 
-/** A node, and all its outputs. */
+/** Wraps a node and records all its outputs. */
 export class NodeUnderTest {
   readonly node: SerfNode;
   readonly endpoint: Endpoint;
@@ -96,11 +96,11 @@ export class NodeUnderTest {
   readonly outputs: SerfOutput[] = [];
   /** Member events of this node, as "type name". */
   readonly events: string[] = [];
-  /** The user events that it delivered. */
+  /** The user events that this node delivered. */
   readonly userEvents: IncomingEvent[] = [];
-  /** The queries that it received. */
+  /** The queries that this node received. */
   readonly queries: IncomingQuery[] = [];
-  /** The response of this node to every query. It does not respond if `undefined`. */
+  /** This node's response to every query. If `undefined`, it does not respond. */
   answer: Uint8Array | undefined;
   #lastRequest = 1_000;
   isUp = true;
@@ -131,12 +131,12 @@ export class NodeUnderTest {
     return this.feed({ type: 'query', request: 1, query });
   }
 
-  /** The members that acked the query with request ID 1, sorted. */
+  /** Returns the members that acked the query with request ID 1, sorted. */
   acks(): string[] {
     return this.outputs.flatMap((each) => (each.type === 'queryAck' ? [each.from] : [])).sort();
   }
 
-  /** The responses to the query with request ID 1, with their senders, sorted. */
+  /** Returns the responses to the query with request ID 1, with their senders, sorted. */
   responses(): string[] {
     return this.outputs
       .flatMap((each) =>
@@ -145,7 +145,7 @@ export class NodeUnderTest {
       .sort();
   }
 
-  /** How the query with request ID 1 finished, or `undefined` while it is running. */
+  /** Returns how the query with request ID 1 finished, or `undefined` while it is running. */
   ended(): Extract<SerfOutput, { type: 'queryDone' }> | undefined {
     return this.outputs.find((each) => each.type === 'queryDone');
   }
@@ -160,7 +160,7 @@ export class NodeUnderTest {
     return this.feed({ type: 'message', message, from: elsewhere, via: 'packet' });
   }
 
-  /** The messages that this node would send to a new member right now. */
+  /** Returns the messages that this node would send to a new member right now. */
   sends(): Uint8Array[] {
     const before = this.outputs.length;
     const message = aliveOf('newcomer', 99);
@@ -173,7 +173,7 @@ export class NodeUnderTest {
       .map((part) => part.slice(1));
   }
 
-  /** The state that this node would send in a push/pull now. */
+  /** Returns the state that this node would currently send in a push/pull. */
   state(): SerfState {
     const outputs = this.feed({ type: 'pushPullReady', exchange: -1, join: false });
     const sent = outputs.find((output) => output.type === 'pushPullSend');
@@ -201,7 +201,7 @@ export class NodeUnderTest {
     });
   }
 
-  /** Each member with its status, as this node sees them, sorted by name. */
+  /** Returns each member and its status as this node sees it, sorted by name. */
   statuses(): string[] {
     return this.node
       .members()
@@ -209,7 +209,9 @@ export class NodeUnderTest {
       .sort();
   }
 
-  /** The result of a request: `undefined` while it runs, 'ok', or its error. */
+  /**
+   * Returns the result of a request: `undefined` while it is running, and then 'ok' or its error.
+   */
   result(request: number): string | undefined {
     const done = this.outputs.find(
       (output) => output.type === 'done' && output.request === request,
@@ -242,7 +244,7 @@ export class NodeUnderTest {
 
 const latencyMs = 1;
 
-/** Nodes in virtual time, on a network without loss. A stopped node neither sends nor receives. */
+/** Runs nodes in virtual time on a lossless network. A stopped node neither sends nor receives. */
 export class Network {
   nowMs = 0;
   /** The encryption keys of nodes that are started from now on. Packets are not encrypted here. */
@@ -254,10 +256,10 @@ export class Network {
   #due: { readonly atMs: number; readonly order: number; readonly run: () => void }[] = [];
   #order = 0;
   #exchange = 0;
-  /** All Serf messages in the packets. */
+  /** All Serf messages that were sent in packets. */
   readonly carried: { readonly from: Endpoint; readonly message: SerfMessage }[] = [];
 
-  /** Adds and starts a node. A known name can be started again at its old `port`. */
+  /** Adds and starts a node. To restart a node at its old address, pass its name and `port`. */
   start(
     name: string,
     changes: Partial<SerfOptions> = {},
@@ -272,7 +274,7 @@ export class Network {
     return node;
   }
 
-  /** Several nodes that know each other. */
+  /** Starts several nodes and joins them into a cluster. */
   cluster(...names: string[]): NodeUnderTest[] {
     const nodes = names.map((name) => this.start(name));
     const [first, ...others] = nodes;
@@ -281,7 +283,7 @@ export class Network {
     return nodes;
   }
 
-  /** An application's join: a push/pull, and then the announcement. */
+  /** Joins the way an application does, with a push/pull followed by the announcement. */
   join(node: NodeUnderTest, seed: NodeUnderTest, ignoreOld = false): void {
     this.#exchangeStates(node, seed, true, ignoreOld);
     node.feed({ type: 'joinCompleted', contacted: 1 });

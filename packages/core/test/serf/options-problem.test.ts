@@ -27,7 +27,7 @@ test('an out-of-range protocol version is rejected with the valid range', () => 
   );
 });
 
-test('tags may take 512 bytes of metadata', () => {
+test('tags can use up to 512 bytes of metadata', () => {
   // The overhead is 0xff, a one-entry map header, "k" (2 bytes), and the three-byte header of a
   // string longer than 255 bytes.
   const overhead = 1 + 1 + 2 + 3;

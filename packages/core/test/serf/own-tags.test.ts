@@ -21,7 +21,7 @@ describe('tags', () => {
     expect(alpha?.events.at(-1)).toBe('member-update alpha');
   });
 
-  test('in another order are not an update (weakness 2)', () => {
+  test('in a different order do not count as an update (weakness 2)', () => {
     const network = new Network();
     const [alpha, beta] = network.cluster('alpha', 'beta');
     alpha?.feed({ type: 'updateTags', request: 1, changes: { set: { a: '1', b: '2' } } });
@@ -35,7 +35,7 @@ describe('tags', () => {
     expect(beta?.events.length).toBe(before);
   });
 
-  test('that are too large are refused, and the old ones stay', () => {
+  test('that are too large are rejected, and the old ones are kept', () => {
     const network = new Network();
     const under = network.start('alpha', { tags: { role: 'web' } });
 

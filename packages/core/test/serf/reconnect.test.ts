@@ -44,7 +44,7 @@ describe('a failed member', () => {
     expect(alpha.node.counters.flaps).toBe(0);
   });
 
-  test('is removed after the reconnect timeout, and no longer dialed', () => {
+  test('is removed after the reconnect timeout, and is no longer dialed', () => {
     const network = new Network();
     const alpha = network.start('alpha', { reconnectTimeoutMs: 60_000 });
     const beta = network.start('beta');
@@ -75,7 +75,7 @@ test('a member that left is never dialed', () => {
   expect(reconnects(alpha)).toEqual([]);
 });
 
-test('a failed member that is back within the flap timeout is counted', () => {
+test('a failed member that returns within the flap timeout is counted as a flap', () => {
   const network = new Network();
   const [alpha, beta] = network.cluster('alpha', 'beta');
   if (alpha === undefined || beta === undefined) throw new Error('the cluster is empty');
@@ -150,7 +150,7 @@ describe('the choice of a failed member to dial', () => {
     expect(reconnectTarget(members(0, 1), draws(0.999, 0))?.name).toBe('failed 0');
   });
 
-  test('gives each member the same chance', () => {
+  test('gives each member an equal chance', () => {
     const target = (draw: number) => reconnectTarget(members(1, 4), draws(0, draw))?.name;
 
     expect([0, 0.25, 0.5, 0.75].map(target)).toEqual([

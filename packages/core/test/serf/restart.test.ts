@@ -15,7 +15,7 @@ function restarted(restored: Partial<RestoredState>) {
   return new Network().start('alpha', {}, undefined, { ...nothing, ...restored });
 }
 
-test('a restarted node continues with the clocks of its snapshot', () => {
+test('a restarted node restores its clocks from its snapshot', () => {
   const alpha = restarted({ clock: 41, eventClock: 6, queryClock: 99 });
 
   expect(alpha.node.stats()).toMatchObject({
@@ -51,7 +51,7 @@ test('no event is delivered again after a restart', () => {
   expect(delivered).toEqual(['missed', 'new']);
 });
 
-test('a restarted node continues with its coordinate', () => {
+test('a restarted node restores its coordinate', () => {
   const coordinate = { ...origin, vec: [0.02, 0, 0, 0, 0, 0, 0, 0], error: 0.5 };
 
   expect(restarted({ coordinate }).node.coordinate('alpha')).toEqual(coordinate);

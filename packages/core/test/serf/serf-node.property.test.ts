@@ -74,7 +74,7 @@ test("after every step, the change notices add up to the node's member list", ()
   );
 });
 
-test('a member is in the list of its status and in no other, after every step', () => {
+test('after every step, a member is only in the list for its status', () => {
   fc.assert(
     fc.property(steps, (path) => {
       walk(path, ({ members }) => {

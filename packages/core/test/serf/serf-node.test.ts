@@ -34,7 +34,7 @@ function alone(name = 'alpha'): NodeUnderTest {
 }
 
 describe('a node starts', () => {
-  test('with itself as its only member, and its ticks', () => {
+  test('with itself as its only member, and schedules its ticks', () => {
     const under = new Network().start('alpha', { tags: { role: 'web' } });
 
     const { local } = under.node;
@@ -86,7 +86,7 @@ describe('a node starts', () => {
     });
   });
 
-  test('and has no local member before that', () => {
+  test('and has no local member until then', () => {
     const node = new SerfNode(serfOptions('alpha', 7_946, {}), () => 0.5);
 
     expect(() => node.local).toThrow('has not been started');
@@ -101,7 +101,7 @@ describe('a node starts', () => {
 });
 
 describe('two new nodes join', () => {
-  test('and the joining one announces itself at time 1, which moves the clock of the other to 2', () => {
+  test('and the joining node announces itself at time 1, which advances the other node’s clock to 2', () => {
     const network = new Network();
     const alpha = network.start('alpha');
     const beta = network.start('beta');
@@ -122,7 +122,7 @@ describe('two new nodes join', () => {
     expect(beta.events).toEqual(['member-join beta', 'member-join alpha']);
   });
 
-  test('and their queues become empty', () => {
+  test('and their queues drain', () => {
     const network = new Network();
     const [alpha, beta] = network.cluster('alpha', 'beta');
 

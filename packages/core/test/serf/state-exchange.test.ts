@@ -20,7 +20,7 @@ function withFailed(...failed: string[]): { network: Network; alpha: NodeUnderTe
 }
 
 describe('the state that a node sends', () => {
-  test('has its clocks and its own name when it is new and alone', () => {
+  test('contains its clocks and its own name when it is new and alone', () => {
     expect(alone().state()).toEqual({
       type: 'state',
       ltime: 1,
@@ -32,7 +32,7 @@ describe('the state that a node sends', () => {
     });
   });
 
-  test('has the status time of every member, and lists only members that left as left', () => {
+  test('contains every member’s status time, and lists only members that left as left', () => {
     const { alpha } = withFailed('beta', 'gamma');
     alpha.receive({ type: 'leave', ltime: 30, node: 'beta', prune: false });
 
@@ -57,7 +57,7 @@ describe('the state that a node sends', () => {
     expect(gamma.statuses()).toEqual(['beta leaving', 'gamma alive']);
   });
 
-  test('has the events in the order of their times, without empty slots (weakness 21)', () => {
+  test('contains the events in Lamport order, without empty slots (weakness 21)', () => {
     const under = alone();
     for (const ltime of [513, 2, 511]) {
       const event = { type: 'userEvent', name: 'e', payload: undefined, coalesce: true } as const;
@@ -169,7 +169,7 @@ describe('a received state', () => {
     });
   });
 
-  test('is used except for a time from a forged message (weakness 1)', () => {
+  test('is applied, except for a time that came from a forged message (weakness 1)', () => {
     const { alpha } = withFailed('beta', 'gamma');
     // 2^64 − 1
     const absurd = Uint8Array.of(0xcf, ...new Array(8).fill(0xff));
@@ -270,15 +270,15 @@ describe('a received state', () => {
     expect(alpha.events.length).toBe(events);
   });
 
-  test('delivers its events in the order of their times (weakness 21)', () => {
+  test('delivers its events in Lamport order (weakness 21)', () => {
     const under = alone();
     const group = (ltime: number) => ({ ltime, events: [{ name: 'e', payload: undefined }] });
     const events: SerfState['events'] = [group(1_030), undefined, group(1_026), group(600)];
 
     under.mergeState({ eventLTime: 1_031, events });
 
-    // In the order of the slots, the clock would be at 1031 before 600 came, which is still within
-    // the window.
+    // In slot order, the clock would reach 1031 before 600 arrived, and 600 is still within the
+    // window.
     expect(under.state().events).toEqual([group(600), group(1_026), group(1_030)]);
     expect(under.node.stats()['event_queue']).toBe('0');
   });
@@ -303,7 +303,8 @@ describe('a received state', () => {
     under.mergeState({ statusLTimes: new Map([['beta', 7]]) });
 
     expect(under.node.stats()).toMatchObject({ intent_queue: '1' });
-    // High enough that push/pulls between members that list it as left do not reach the same time.
+    // The time is high enough that push/pulls between members that list the node as left won't
+    // catch up with it.
     expect(under.state().statusLTimes.get('beta')).toBe(72);
 
     under.mergeState({ statusLTimes: new Map([['beta', 72]]) });
@@ -365,7 +366,7 @@ test('a member that missed a leave intent about itself is alive again after an e
   const network = new Network();
   const [alpha, beta] = network.cluster('alpha', 'beta');
   if (alpha === undefined || beta === undefined) throw new Error('empty');
-  // Stopped for longer than the leave is gossiped, but not long enough to fail.
+  // Stop the node for longer than the leave is gossiped, but not long enough for it to fail.
   beta.isUp = false;
   alpha.receive({ type: 'leave', ltime: 30, node: 'beta', prune: false });
   network.runFor(1_500);

@@ -176,7 +176,7 @@ describe('sending', () => {
     [512, 512, 'encoded user event exceeds configured limit of 512 bytes after encoding'],
     [9_216, 9_217, 'user event exceeds configured limit of 9216 bytes before encoding'],
     [9_216, 9_216, 'encoded user event exceeds configured limit of 9216 bytes after encoding'],
-  ])('with a limit of %d bytes rejects %d with Serf’s message', (sizeLimit, size, error) => {
+  ])('with a limit of %d bytes rejects %d with Serf’s error message', (sizeLimit, size, error) => {
     const { known, done, delivered, queued } = sent('name', new Uint8Array(size - 4), sizeLimit);
 
     expect(done).toEqual({ type: 'done', request: 7, error });
@@ -201,7 +201,7 @@ describe('sending', () => {
   });
 });
 
-test('events before the minimum are dropped silently, and move the clock', () => {
+test('events below the minimum Lamport time are dropped silently, but still advance the clock', () => {
   const { events: known, context, outputs } = events();
   known.seen.ignoreBefore(10);
   known.seen.ignoreBefore(5);

@@ -82,7 +82,7 @@ describe('confirmations', () => {
     expect(drainGossip(engine)).toContainEqual(suspectOf('b', 1, 'e'));
   });
 
-  test('by one accuser count once', () => {
+  test('from the same accuser count only once', () => {
     const engine = quietEngineWith(['b', 'c', 'd']);
     engine.receive(suspectOf('b', 1, 'c'));
 

@@ -65,7 +65,7 @@ describe('an alive message about a member at its address', () => {
     expect(engine.swim.member('b')?.meta).toHaveLength(0);
   });
 
-  test('with a higher incarnation and other metadata is an update', () => {
+  test('with a higher incarnation and different metadata is an update', () => {
     const engine = quietEngineWith(['b']);
 
     const outputs = engine.receive(aliveOf('b', 2, { meta: bytes('new'), incarnation: 2 }));
@@ -103,7 +103,7 @@ describe('an alive message about a member at its address', () => {
   });
 });
 
-describe('an alive message with another address', () => {
+describe('an alive message with a different address', () => {
   test('is a conflict while the member is alive, even with a higher incarnation', () => {
     const engine = quietEngineWith(['b']);
     const existing = engine.swim.member('b');
@@ -146,7 +146,7 @@ describe('an alive message with another address', () => {
     expect(engine.swim.member('b')?.endpoint).toEqual(endpoint(3));
   });
 
-  test('is applied when the earlier owner of the name dies soon after it', () => {
+  test('is applied if the previous owner of the name dies soon afterward', () => {
     for (const [waitMs, state] of [
       [20_000, 'alive'],
       [40_000, 'dead'],
@@ -170,7 +170,7 @@ describe('an alive message about this node', () => {
     expect(engine.swim.local.incarnation).toBe(1);
   });
 
-  test('with a higher incarnation is refuted with one above it', () => {
+  test('with a higher incarnation is refuted with the next incarnation above it', () => {
     const engine = quietEngineWith(['b']);
 
     const outputs = engine.receive(aliveOf('self', 1, { incarnation: 50 }));
@@ -182,7 +182,7 @@ describe('an alive message about this node', () => {
     expect(drainGossip(engine)).toContainEqual(aliveOf('self', 1, { incarnation: 51 }));
   });
 
-  test('with other metadata or versions is refuted with its own data', () => {
+  test('with different metadata or versions is refuted with this node’s own data', () => {
     const engine = quietEngineWith(['b'], {}, { nodeMeta: () => bytes('mine') });
 
     engine.receive(aliveOf('self', 1, { meta: bytes('theirs') }));
@@ -235,7 +235,7 @@ describe('the two forms of an IPv4 address', () => {
   });
 });
 
-describe('the answer to an stale alive message', () => {
+describe('the reply to a stale alive message', () => {
   test('is sent to the address in the message, with the known incarnation', () => {
     const engine = quietEngineWith(['b', 'c']);
     engine.receive(deadOf('b', 5, 'c'));
@@ -258,7 +258,7 @@ describe('the answer to an stale alive message', () => {
     ]);
   });
 
-  test('is sent once a second for each name', () => {
+  test('is sent at most once a second per name', () => {
     const engine = quietEngineWith(['b', 'c']);
     engine.receive(deadOf('b', 5, 'c'));
 

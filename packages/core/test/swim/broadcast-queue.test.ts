@@ -22,7 +22,7 @@ describe('the order of a queue', () => {
     expect(text(queue.collect(2, everything, 10))).toEqual(['bbb2', 'bbb1', 'a2', 'a1']);
   });
 
-  test('puts less transmitted messages before longer ones', () => {
+  test('puts less-transmitted messages before longer ones', () => {
     const queue = queueOf(['longest']);
     queue.collect(2, everything, 10);
     queue.add(bytes('new'));
@@ -38,7 +38,7 @@ describe('the order of a queue', () => {
 });
 
 describe('collecting', () => {
-  test('returns 3, 3, 2 and 0 of four messages that are sent twice', () => {
+  test('returns 3, 3, 2 and then 0 of four messages with a retransmit limit of 2', () => {
     const queue = queueOf([
       'message number one',
       'message number two',
@@ -100,7 +100,7 @@ describe('a name', () => {
 });
 
 describe('a token', () => {
-  test('is returned once, when the message was sent often enough', () => {
+  test('is returned once, when the message reaches its retransmit limit', () => {
     const queue = queueOf([]);
     queue.add(bytes('x'), { token: 7 });
     queue.collect(2, 100, 10);
@@ -133,7 +133,7 @@ describe('at its limits', () => {
     expect(queue.dropped).toBe(2);
   });
 
-  test('a message beyond the limit drops the last one, which is counted', () => {
+  test('adding a message beyond the limit drops and counts the lowest-priority one', () => {
     const queue = queueOf(['a', 'b', 'c'], 2);
 
     expect(queue.length).toBe(2);
@@ -150,14 +150,14 @@ describe('at its limits', () => {
     expect([queue.length, queue.refused]).toEqual([1, 2]);
   });
 
-  test('no message is longer than a part of a compound', () => {
+  test('no message may be longer than a compound part', () => {
     const queue = new BroadcastQueue({ retransmitMult: 1, limit: 10 });
 
     expect(queue.add(new Uint8Array(65_535))).toBe(true);
     expect(queue.add(new Uint8Array(65_536))).toBe(false);
   });
 
-  test('less free space drops messages that no longer fit', () => {
+  test('reducing the size limit drops messages that no longer fit', () => {
     const queue = queueOf(['short', 'much longer']);
     queue.setMaxMessageBytes(6);
 
@@ -176,7 +176,7 @@ describe('for any sequence of operations', () => {
     fc.record({ prune: fc.nat(10) }),
   );
 
-  test('the queue stays within its limit, packets within theirs, and each token is returned once', () => {
+  test('the queue and its packets stay within their limits, and each token is returned once', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const queue = new BroadcastQueue({ retransmitMult: 2, limit: 8 });

@@ -27,7 +27,7 @@ export const mappedAddress = (last: number) =>
   Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 10, 0, 0, last);
 export const endpoint = (last: number, port = 7946): Endpoint => ({ host: `10.0.0.${last}`, port });
 
-/** This node is `self` at 10.0.0.1. */
+/** Returns the options for a node named `self` at 10.0.0.1. */
 function optionsOf(changes: Partial<SwimOptions> = {}): SwimOptions {
   return {
     ...profiles.lan,
@@ -80,7 +80,7 @@ interface Alarm {
   readonly timer: SwimTimer;
 }
 
-/** A membership layer in virtual time, with its timers. */
+/** Runs a membership layer and its timers in virtual time. */
 export class Engine {
   readonly swim: Swim;
   nowMs = 0;
@@ -154,7 +154,9 @@ export class Engine {
   }
 }
 
-/** A started membership layer with these live members: `b` at 10.0.0.2, `c` at 10.0.0.3, … */
+/**
+ * Starts a membership layer with these live members: `b` at 10.0.0.2, `c` at 10.0.0.3, and so on.
+ */
 export function engineWith(
   others: readonly string[],
   options: Partial<SwimOptions> = {},
@@ -218,7 +220,7 @@ export function nodeOf(
   };
 }
 
-/** The sent packets with decoded parts. */
+/** Returns the packets among the outputs, with their parts decoded. */
 export function packetsIn(outputs: readonly SwimOutput[]): Sent[] {
   return outputs
     .filter((output) => output.type === 'packet')

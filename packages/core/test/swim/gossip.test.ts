@@ -12,7 +12,7 @@ import {
 
 const gossipOnly = { probeIntervalMs: 0, pushPullIntervalMs: 0 } as const;
 
-/** The size of a packet, compound included. */
+/** Returns the size of a packet, including the compound framing. */
 function packetBytes(output: SwimOutput): number {
   if (output.type !== 'packet') return 0;
   const lengths = output.parts.reduce((sum, part) => sum + part.length, 0);
@@ -20,7 +20,7 @@ function packetBytes(output: SwimOutput): number {
 }
 
 describe('a gossip round', () => {
-  test('goes to as many members as configured, each with what is queued', () => {
+  test('sends the queued messages to the configured number of members', () => {
     const engine = engineWith(['b', 'c', 'd', 'e'], gossipOnly);
 
     const sent = packetsIn(engine.runUntil(200));
@@ -33,7 +33,7 @@ describe('a gossip round', () => {
     }
   });
 
-  test('stops when the queue is empty, with each message sent as often as its limit', () => {
+  test('stops when the queue is empty, after each message has reached its retransmit limit', () => {
     const engine = engineWith(['b'], gossipOnly);
 
     const sent = packetsIn(engine.runUntil(10_000));
@@ -115,7 +115,7 @@ describe('a gossip round', () => {
     expect(sent.map(({ to }) => living.has(to.host))).toEqual([true, true, true, false]);
   });
 
-  test('has no checksum for a member that does not understand it', () => {
+  test('omits the checksum for a member that does not support it', () => {
     const engine = engineWith([], gossipOnly);
     engine.receive(aliveOf('old', 2, { versions: { ...versions, protocolMax: 4 } }));
 
@@ -137,8 +137,8 @@ describe('a gossip round', () => {
   });
 });
 
-describe('alone', () => {
-  test('a node sends nothing, and its first peer gets all messages', () => {
+describe('a node that is alone', () => {
+  test('sends nothing, and its first peer gets all queued messages', () => {
     let asked = 0;
     const broadcasts = () => {
       asked += 1;
@@ -182,7 +182,7 @@ describe('Serf messages', () => {
     expect(asked.at(-1)).toEqual([3, 1_400 - 29 - 2]);
   });
 
-  test('that are too many for one compound are sent in several packets', () => {
+  test('are split across packets if there are too many for one compound', () => {
     let queued = Array.from({ length: 400 }, () => bytes('x'));
     const broadcasts = () => queued.splice(0);
     const engine = engineWith(['b'], { ...gossipOnly, packetBudgetBytes: 4_000 }, { broadcasts });

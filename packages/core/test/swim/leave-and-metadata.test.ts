@@ -14,7 +14,7 @@ const token = 9;
 const gossipOnly = { probeIntervalMs: 0, pushPullIntervalMs: 0 } as const;
 
 describe('leaving', () => {
-  test('is broadcast, and completes when the message has been sent often enough', () => {
+  test('is broadcast, and completes when the message reaches its retransmit limit', () => {
     const engine = engineWith(['b'], gossipOnly);
 
     const outputs = engine.feed({ type: 'leave', token, timeoutMs: 5_000 });

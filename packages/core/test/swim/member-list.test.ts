@@ -40,7 +40,7 @@ describe('the list', () => {
     expect(namesAt(list, 2)).toEqual(['a', 'b']);
   });
 
-  test('follows a member that moves', () => {
+  test('tracks a member that moves to a new address', () => {
     const list = new MemberList(seeded(1));
     const member = memberOf('a', 2);
     list.add(member);

@@ -44,7 +44,7 @@ test('only the newest values are kept, but all are counted', () => {
   ]);
 });
 
-test('labels that other members choose are bounded', () => {
+test('the number of labels that other members can create is bounded', () => {
   const metrics = new Metrics(table);
   for (let index = 0; index < 5_000; index += 1) {
     metrics.add('a.events');

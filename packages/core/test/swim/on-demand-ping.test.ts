@@ -14,7 +14,7 @@ describe('a ping for the Serf layer', () => {
     return message?.type === 'ping' ? message.sequence : Number.NaN;
   };
 
-  test('reports the round trip', () => {
+  test('reports the round-trip time', () => {
     const engine = quietEngineWith(['b']);
     const sequence = sequenceIn(engine.feed(ping));
     engine.nowMs = 17;
@@ -24,7 +24,7 @@ describe('a ping for the Serf layer', () => {
     ]);
   });
 
-  test('reports no round trip on timeout, and ignores a late ack', () => {
+  test('reports no round-trip time on timeout, and ignores a late ack', () => {
     const engine = quietEngineWith(['b']);
     const sequence = sequenceIn(engine.feed(ping));
     engine.nowMs = 500;
@@ -53,7 +53,7 @@ describe('a ping for the Serf layer', () => {
     expect(engine.feed(timeout)).toEqual([]);
   });
 
-  test('reports no round trip if the stream also fails', () => {
+  test('reports no round-trip time if the stream also fails', () => {
     const engine = quietEngineWith(['b']);
     const sequence = sequenceIn(engine.feed({ ...ping, stream: true }));
     const timeout = { type: 'timer', timer: { type: 'pingTimeout', sequence } } as const;
@@ -74,7 +74,7 @@ describe('a ping for the Serf layer', () => {
     expect(engine.receive(sent)).toEqual([{ type: 'pingResult', token: 3, rttMs: undefined }]);
   });
 
-  test('is refused with a result when there are too many', () => {
+  test('is rejected, but still gets a result, when too many are in flight', () => {
     const engine = quietEngineWith(['b']);
     for (let count = 0; count < 1_024; count += 1) engine.feed(ping);
 

@@ -62,7 +62,7 @@ describe('a probe', () => {
     });
   });
 
-  test('that is acked in time reports the round trip and improves the health score', () => {
+  test('that is acked in time reports the round-trip time and improves the health score', () => {
     const engine = withoutGossip(quietEngineWith(['b']));
     engine.receive(suspectOf('self', 1, 'b'));
     const { ping, untilMs } = nextPing(engine);
@@ -127,7 +127,7 @@ describe('when the target does not answer', () => {
     return { engine, ping, sentMs: untilMs, outputs };
   };
 
-  test('three other members are asked, and a stream is tried', () => {
+  test('three other members are asked to ping it, and TCP is tried', () => {
     const { engine, ping, sentMs, outputs } = silent();
     const target = engine.swim.member(ping.node);
 
@@ -225,7 +225,7 @@ describe('when the target does not answer', () => {
 });
 
 describe('indirect probes', () => {
-  test('use no stream if it is disabled or the target does not support it', () => {
+  test('do not use TCP if it is disabled or the target does not support it', () => {
     const disabled = quietEngineWith(['b'], { disableStreamProbes: true });
     const old = quietEngineWith([]);
     old.receive(aliveOf('b', 2, { versions: { ...versions, protocolMax: 2 } }));
@@ -236,7 +236,7 @@ describe('indirect probes', () => {
     }
   });
 
-  test('request no nack from an old member, whose silence costs one point', () => {
+  test('request no nack from an old member, and its silence adds one point to the health score', () => {
     const engine = quietEngineWith(['b']);
     engine.receive(aliveOf('c', 3, { versions: { ...versions, protocolMax: 3 } }));
     engine.receive(deadOf('b', 1, 'c'));

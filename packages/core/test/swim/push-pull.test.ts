@@ -205,7 +205,7 @@ test('an incrementally encoded state is unaffected by concurrent member changes'
   expect(new Set(nodes.map(({ state }) => state))).toEqual(new Set(['alive']));
 });
 
-test('an outbound stream gets the state at the time it connects', () => {
+test('an outbound stream is sent the state as of when it connects', () => {
   const engine = quietEngineWith(['b']);
 
   const outputs = engine.feed({ type: 'pushPullReady', exchange, join: true });

@@ -5,7 +5,7 @@ import { seeded } from './engine-under-test.js';
 
 const numbers = (count: number) => Array.from({ length: count }, (_, index) => index);
 
-test('the only element that fits is found in a list of any size', () => {
+test('the only matching element is found in a list of any size', () => {
   fc.assert(
     fc.property(fc.nat(500), fc.nat(500), fc.integer(), (place, others, seed) => {
       const list = numbers(place + others + 1);
@@ -15,7 +15,7 @@ test('the only element that fits is found in a list of any size', () => {
   );
 });
 
-test('each element that fits is chosen equally often', () => {
+test('each matching element is chosen equally often', () => {
   const times = new Map<number, number>();
   const random = seeded(3);
   for (let run = 0; run < 6_000; run += 1) {
@@ -28,7 +28,7 @@ test('each element that fits is chosen equally often', () => {
   for (const count of times.values()) expect(Math.abs(count - 2_400)).toBeLessThan(200);
 });
 
-test('chosen elements fit, are distinct, and not more than requested', () => {
+test('chosen elements match, are distinct, and do not exceed the requested count', () => {
   fc.assert(
     fc.property(fc.nat(60), fc.nat(5), fc.integer(), (length, count, seed) => {
       const chosen = choose(count, numbers(length), (each) => each % 2 === 0, seeded(seed));
@@ -40,7 +40,7 @@ test('chosen elements fit, are distinct, and not more than requested', () => {
   );
 });
 
-test('nothing is chosen if no element fits', () => {
+test('nothing is chosen if no element matches', () => {
   expect(choose(3, numbers(1_000), () => false, seeded(1))).toEqual([]);
   expect(choose(3, [], () => true, seeded(1))).toEqual([]);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { RateTable } from '../../src/swim/rate-table.js';
 
-test('each key is allowed once in an interval, independently of the others', () => {
+test('each key is allowed once per interval, independently of the others', () => {
   const table = new RateTable({ intervalMs: 1_000, limit: 10 });
 
   expect(table.allows('a', 0)).toBe(true);

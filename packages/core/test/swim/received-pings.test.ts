@@ -66,7 +66,7 @@ describe('a ping', () => {
     expect(packetsIn(outputs)[0]?.to).toEqual(to);
   });
 
-  test('gets an ack with a checksum only if its sender is known to understand it', () => {
+  test('gets an ack with a checksum only if its sender is known to support it', () => {
     const engine = quietEngineWith(['b']);
     engine.receive(aliveOf('old', 3, { versions: { ...versions, protocolMax: 4 } }));
     const checksumFor = (last: number, sourceNode: string) =>

@@ -23,7 +23,7 @@ const request: IndirectPing = {
   sourceNode: 'b',
 };
 
-/** A membership layer without loops and queued gossip. */
+/** Creates a membership layer with its loops disabled and no queued gossip. */
 function relayWith(options = {}, hooks = {}): Engine {
   const engine = quietEngineWith(['b', 'c'], { probeIntervalMs: 1_000, ...options }, hooks);
   const probe = { ...request, type: 'ping', node: '', sourceNode: '' } as const;
@@ -31,7 +31,7 @@ function relayWith(options = {}, hooks = {}): Engine {
   return engine;
 }
 
-/** Returns the sequence number of the relay's own ping. */
+/** Feeds an indirect ping request and returns the sequence number of the relay's own ping. */
 function relayed(engine: Engine, changes: Partial<IndirectPing> = {}): number {
   const [sent] = packetsIn(engine.receive({ ...request, ...changes }, endpoint(2)));
   const [ping] = sent?.messages ?? [];

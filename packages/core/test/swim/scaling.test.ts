@@ -34,7 +34,7 @@ describe('the minimum suspicion timeout', () => {
     [100, 2_000],
     [500, 2_698],
     [1_000, 3_000],
-  ])('of %i members takes %i thousandths of multiplier times interval', (members, factor) => {
+  ])('for %i members is %i thousandths of the multiplier times the interval', (members, factor) => {
     expect(suspicionMinMs(1, members, 1_000)).toBe(factor);
   });
 
@@ -70,7 +70,7 @@ describe('the interval between push/pulls', () => {
     [128, 3],
     [129, 4],
     [256, 4],
-  ])('of %i members is %i intervals', (members, times) => {
+  ])('for %i members is %i base intervals', (members, times) => {
     expect(pushPullDelayMs(30_000, members)).toBe(30_000 * times);
   });
 });

@@ -29,7 +29,7 @@ describe('the time that a suspect has left', () => {
 });
 
 describe('a suspicion', () => {
-  test('counts each accuser once, and not the first', () => {
+  test('counts each accuser once, excluding the original one', () => {
     const suspicion = new Suspicion(bounds, 'first', 0);
 
     expect(suspicion.confirm('first')).toBe(false);

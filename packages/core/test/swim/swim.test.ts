@@ -224,7 +224,7 @@ describe('two members at one address', () => {
   });
 });
 
-test('an input without outputs allocates no list', () => {
+test('an input without outputs does not allocate a list', () => {
   const engine = quietEngineWith(['b']);
   const stale = aliveOf('b', 2);
 

@@ -86,7 +86,7 @@ export const pushPullState: fc.Arbitrary<PushPullState> = fc.record({
   userState: bytes(2_000),
 });
 
-/** Without a prototype, like decoded tags. */
+/** The tags have no prototype, like decoded ones. */
 const tags: fc.Arbitrary<Tags> = fc.dictionary(text, text, { maxKeys: 5, noNullPrototype: false });
 
 const group = fc.record({

@@ -5,7 +5,7 @@ import { decodeTags } from '../../src/wire/tags.js';
 import { encodeVersions } from '../../src/wire/versions.js';
 import { type DecodedVector, toHex } from './vectors.js';
 
-/* Decoded messages in the form of the recordings, for comparison. */
+/* Converts decoded messages to the format of the recordings, for comparison. */
 
 type Described = Pick<DecodedVector, 'type'> & Record<string, unknown>;
 
@@ -229,7 +229,7 @@ export function describePushPull(state: PushPullState): Record<string, unknown> 
   };
 }
 
-/** A recording without duplicate and explanatory fields. */
+/** Strips the duplicate and explanatory fields from a recording. */
 export function asDescribed(vector: unknown): unknown {
   if (Array.isArray(vector)) return vector.map(asDescribed);
   if (vector === null || typeof vector !== 'object') return vector;

@@ -43,7 +43,7 @@ describe('addresses as text', () => {
     expect(toHex(addressBytes(text, form))).toBe(hex);
   });
 
-  test('text and bytes are converted in both directions', () => {
+  test('addresses convert between text and bytes in both directions', () => {
     fc.assert(
       fc.property(fc.oneof(fc.ipV4(), fc.ipV6()), (text) => {
         const bytes = addressBytes(text, 'short');
@@ -55,7 +55,7 @@ describe('addresses as text', () => {
     );
   });
 
-  test('every address that Node accepts is accepted, and no other text', () => {
+  test('accepts exactly the addresses that Node.js accepts', () => {
     const almost = fc.stringMatching(/^[0-9a-f:.]{0,20}$/);
     fc.assert(
       fc.property(fc.oneof(almost, fc.ipV6(), fc.ipV4Extended()), (text) => {
@@ -68,7 +68,7 @@ describe('addresses as text', () => {
   });
 });
 
-test('an address of another length has no endpoint', () => {
+test('an address of any other length has no endpoint', () => {
   expect(endpointOf(fromHex('7f000001'), 7946)).toEqual({ host: '127.0.0.1', port: 7946 });
   expect(endpointOf(fromHex(mapped), 7946)).toEqual({ host: '127.0.0.1', port: 7946 });
   for (const length of [0, 3, 5, 15, 17]) {
@@ -76,7 +76,7 @@ test('an address of another length has no endpoint', () => {
   }
 });
 
-test('endpoints are written in the usual form', () => {
+test('endpoints are formatted as host:port', () => {
   expect(formatEndpoint({ host: '127.0.0.1', port: 7946 })).toBe('127.0.0.1:7946');
   expect(formatEndpoint({ host: '::1', port: 7946 })).toBe('[::1]:7946');
 });

@@ -4,7 +4,7 @@ import { Keyring, KeyringError } from '../../src/wire/keyring.js';
 const key = (byte: number, length = 16) => new Uint8Array(length).fill(byte);
 
 describe('a keyring', () => {
-  test('has its primary first, then the others, without duplicates', () => {
+  test('lists its primary key first, then the others, without duplicates', () => {
     const ring = new Keyring([key(1), key(2), key(3), key(1)], key(2));
 
     expect(ring.keys).toEqual([key(2), key(1), key(3)]);

@@ -129,9 +129,9 @@ test('a truncated message is not complete', () => {
   }
 });
 
-test('what crashed a real agent is refused, unless the codec cannot see it', () => {
+test('inputs that crashed a real agent are rejected, unless the codec cannot detect them', () => {
   const harmless = new Set([
-    'm274', // an alive about the receiver
+    'm274', // an alive message about the receiver
     'm275',
     'm389', // a key query without payload
     'm402',
@@ -144,7 +144,7 @@ test('what crashed a real agent is refused, unless the codec cannot see it', () 
   }
 });
 
-test('an error reply is due exactly where a real agent sent one, or crashed before it could', () => {
+test('an error reply is sent in exactly the cases where a real agent sent one, or crashed before it could', () => {
   const diedInstead = new Set(['m516', 'm522', 'm544']);
   // The newest version limits the expanded size of a compressed message; 0.9.4 does not.
   const limited = new Set(['m523']);
@@ -198,7 +198,7 @@ test('complete parts of a compound are returned despite a corrupt one', () => {
   expect(found?.outcome).toMatchObject({ taken: ['ping'], refused: ['BAD_COMPOUND'] });
 });
 
-test('decoding stops before the end of a packet with 65,000 messages', () => {
+test('decoding stops early on a packet with 65,000 messages', () => {
   const [found] = where(({ what }) => what.startsWith('compound of 255 x 255'));
 
   expect(found?.outcome.taken).toEqual([]);

@@ -74,7 +74,7 @@ describe('the decoded form', () => {
     expect(encodeMessage(ping)).toEqual(fromHex('0082a44e6f6465a0a55365714e6f07'));
   });
 
-  test('of a push/pull has invalid members as unknown ones', () => {
+  test('of a push/pull gives invalid members the state unknown', () => {
     const nodes = (body: string) => decodePushPull(fromHex(`81a54e6f64657301${body}`)).nodes;
 
     expect(nodes('82a44e616d65a2c328a5537461746500')).toMatchObject([
@@ -91,7 +91,7 @@ describe('the decoded form', () => {
     ]);
   });
 
-  test('of a state has no names that are not UTF-8', () => {
+  test('of a state omits names that are not valid UTF-8', () => {
     const hex =
       '0282ac5374617475734c54696d657382a2c32805a16107ab4c6566744d656d6265727392a2c328a162';
 
@@ -101,7 +101,7 @@ describe('the decoded form', () => {
     });
   });
 
-  test('of a query with an infinite timeout has a very long one', () => {
+  test('of a query with an infinite timeout has a very long timeout instead', () => {
     const query = decodeSerfMessage(fromHex('0481a754696d656f7574cf7fffffffffffffff'));
 
     expect(query).toMatchObject({ timeout: Number.MAX_SAFE_INTEGER });

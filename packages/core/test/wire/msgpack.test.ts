@@ -32,7 +32,7 @@ describe('encoding', () => {
     [2 ** 32 - 1, 'ceffffffff'],
     [2 ** 32, 'cf0000000100000000'],
     [Number.MAX_SAFE_INTEGER, 'cf001fffffffffffff'],
-  ])('the unsigned %s has its shortest form', (value, hex) => {
+  ])('the unsigned integer %s is written in its shortest form', (value, hex) => {
     expect(written((writer) => writer.uint(value))).toBe(hex);
   });
 
@@ -49,7 +49,7 @@ describe('encoding', () => {
     [-129, 'd1ff7f'],
     [-32_769, 'd2ffff7fff'],
     [-(2 ** 31) - 1, 'd3ffffffff7fffffff'],
-  ])('the signed %s has the width that Go uses', (value, hex) => {
+  ])('the signed integer %s is written with the same width as in Go', (value, hex) => {
     expect(written((writer) => writer.int(value))).toBe(hex);
   });
 
@@ -78,7 +78,7 @@ describe('encoding', () => {
     expect(written((writer) => writer.float64(1.5))).toBe('cb3ff8000000000000');
   });
 
-  test('text that is not ASCII has the length of its UTF-8 bytes', () => {
+  test('the length of non-ASCII text is its UTF-8 byte count', () => {
     expect(written((writer) => writer.text('é'))).toBe('a2c3a9');
     expect(written((writer) => writer.text('ü'.repeat(16)))).toBe(`da0020${'c3bc'.repeat(16)}`);
   });
@@ -119,7 +119,7 @@ describe('decoding', () => {
     expect(reader(hex).float()).toBe(5);
   });
 
-  test('integers outside ±2^53 are not exact, and refused where that matters', () => {
+  test('integers outside ±2^53 lose precision, and are rejected where that matters', () => {
     expect(reader('cf8000000000000005').integer()).toBe(2 ** 63);
     expect(reader('d38000000000000000').integer()).toBe(-(2 ** 63));
     expect(reader('cf001fffffffffffff').integer()).toBe(Number.MAX_SAFE_INTEGER);
@@ -144,7 +144,7 @@ describe('decoding', () => {
     expect(codeOf(() => reader('91cd0100').bytes())).toBe('OUT_OF_RANGE');
   });
 
-  test('nil is the zero value of every kind', () => {
+  test('nil reads as the zero value of any type', () => {
     const nil = () => reader('c0');
 
     expect(nil().uint(9)).toBe(0);
@@ -187,7 +187,7 @@ describe('decoding', () => {
     expect(codeOf(() => reader('dbffffffff61').text())).toBe('TRUNCATED');
   });
 
-  test('fields are found in any order, with any kind of text as key', () => {
+  test('fields are found in any order, with any string type as the key', () => {
     const fields = new FieldNames('A', 'B');
     const map = reader('84a14201c4014102d9014303a14204');
 
@@ -201,7 +201,7 @@ describe('decoding', () => {
     ]);
   });
 
-  test('any value can be skipped, however deep', () => {
+  test('any value can be skipped, however deeply nested', () => {
     const value =
       '84a16193c0c3cb3ff8000000000000a162d70102030405060708 09a163c403010203a164d9016105';
     const skipping = reader(value);
@@ -212,7 +212,7 @@ describe('decoding', () => {
     expect(codeOf(() => reader(`${'91'.repeat(50_000)}c0`).skip())).toBeUndefined();
   });
 
-  test('bytes from a Buffer are a plain Uint8Array', () => {
+  test('bytes read from a Buffer are returned as a plain Uint8Array', () => {
     const fromBuffer = new MsgpackReader(Buffer.from('a3010203', 'hex'));
 
     expect(Object.getPrototypeOf(fromBuffer.bytes())).toBe(Uint8Array.prototype);

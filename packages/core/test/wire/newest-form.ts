@@ -8,7 +8,7 @@ import { MsgpackWriter } from '../../src/wire/msgpack-writer.js';
 
 const signedFields = new Set(['Timeout', 'UserStateLen', 'Nodes', 'State', 'Status']);
 
-/** Converts a message of 0.9.4 to the form of the newest version. */
+/** Converts a message from 0.9.4 to the encoding of the latest version. */
 export function inNewestForm(part: Uint8Array): Uint8Array {
   const out = new MsgpackWriter();
   let at = 1;

@@ -10,7 +10,10 @@ import { fromHex, toHex } from './vectors.js';
 
 const maxBytes = 2 ** 20;
 
-/** The objects that a scanner returns for chunks that end at `cuts`. */
+/**
+ * Splits `bytes` at the offsets in `cuts`, feeds the chunks to a scanner and returns the objects
+ * that it finds.
+ */
 function scan(bytes: Uint8Array, cuts: readonly number[]): string[] {
   const scanner = new ObjectScanner(maxBytes);
   const objects: string[] = [];
@@ -67,7 +70,7 @@ const everyKind = [
 ];
 
 describe('an object scanner', () => {
-  test.each(everyKind)('finds the same end of %s as the reader', (hex) => {
+  test.each(everyKind)('agrees with the reader on where %s ends', (hex) => {
     const bytes = fromHex(`${hex}07`);
     const reader = new MsgpackReader(bytes);
     reader.skip();
@@ -76,7 +79,7 @@ describe('an object scanner', () => {
     expect(scan(bytes, [])).toEqual([hex, '07']);
   });
 
-  test('returns the same objects for any chunks', () => {
+  test('returns the same objects however the input is chunked', () => {
     const objects = fc.array(fc.constantFrom(...everyKind), { maxLength: 40 });
     fc.assert(
       fc.property(objects, fc.array(fc.nat(300)), (hexes, cuts) => {
@@ -85,7 +88,7 @@ describe('an object scanner', () => {
     );
   });
 
-  test('takes one byte at a time', () => {
+  test('accepts input one byte at a time', () => {
     const all = everyKind.join('');
 
     expect(

@@ -20,7 +20,7 @@ const codeOf = (work: () => unknown) => {
     return (error as { code: string }).code;
   }
 };
-/** A message whose type is never unpacked. */
+/** Builds a user message, which the packet decoder never unpacks further. */
 function user(length: number): Uint8Array<ArrayBuffer> {
   const message = new Uint8Array(1 + length).fill(0x61);
   message[0] = 8;
@@ -41,7 +41,7 @@ const anySeal: fc.Arbitrary<PacketSeal> = fc.record({
   verifyOutgoing: fc.constant(true),
 });
 
-test('a packet contains the parts and the label that it was created from', () => {
+test('a packet round-trips its parts and its label', () => {
   const part = fc
     .uint8Array({ minLength: 1, maxLength: 400 })
     .map((bytes) => Uint8Array.of(8, ...bytes));
@@ -62,7 +62,7 @@ test('a packet contains the parts and the label that it was created from', () =>
   );
 });
 
-test('the announced overhead is the largest one', () => {
+test('the reported overhead is the maximum overhead', () => {
   fc.assert(
     fc.property(anySeal, fc.boolean(), (seal, checksum) => {
       const part = crypto.getRandomValues(user(100));

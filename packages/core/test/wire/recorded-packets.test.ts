@@ -17,7 +17,7 @@ import {
 
 const named = (vectors: readonly PacketVector[]) =>
   vectors.map((vector) => [vector.id, vector] as const);
-/** Some recordings have Lamport times above 2^53, which tserf refuses. */
+/** Whether a recording has a Lamport time above 2^53, which tserf rejects. */
 const isBeyondSafeTime = ({ decoded }: PacketVector) =>
   JSON.stringify(decoded).includes('"LTime":"');
 const isReadable = (vector: PacketVector) => !isBeyondSafeTime(vector);
@@ -27,7 +27,7 @@ const readable = packets.filter(isReadable);
 const open = (vector: PacketVector, label = '') =>
   openPacket(fromHex(vector.hex), sealFor(vector.key, label));
 
-/** A part that was decoded and re-encoded, including the Serf layer. */
+/** Decodes and re-encodes a part, including the Serf layer. */
 function rewritten(part: Uint8Array): Uint8Array {
   const message = decodeMessage(part);
   return encodeMessage(message.type === 'user' ? rewrittenUser(message) : message);
@@ -40,7 +40,10 @@ function rewrittenUser(message: UserMessage): GossipMessage {
   return { type: 'user', body: encodeSerfMessage({ ...serf, inner }) };
 }
 
-/** Agents forward messages unchanged, and some recordings were crafted by hand. */
+/**
+ * Re-encodes a part only if Serf encoded it. Some recordings were crafted by hand, and agents
+ * forward messages unchanged.
+ */
 const rewrittenIfFromSerf = (part: Uint8Array) => (hasSortedKeys(part) ? rewritten(part) : part);
 
 describe.each([

@@ -28,14 +28,14 @@ type Side = NonNullable<StreamVector['c2s']> & { readonly name: string; readonly
 /** A frame's type byte and its length. */
 const frameHeaderBytes = 1 + frameLengthBytes;
 
-/** The directions of all streams. */
+/** Returns both directions of each stream. */
 const sidesOf = (vectors: readonly StreamVector[]): Side[] =>
   vectors.flatMap(({ id, c2s, s2c }) => [
     ...(c2s ? [{ ...c2s, name: `${id} out`, dialed: true }] : []),
     ...(s2c ? [{ ...s2c, name: `${id} back`, dialed: false }] : []),
   ]);
 const ofAgents = streams.filter((vector) => !vector.made);
-/** Some recordings have Lamport times above 2^53, which tserf refuses. */
+/** Whether all Lamport times in a recording are below 2^53. tserf rejects larger ones. */
 const isSafe = ({ decoded }: Side) =>
   !/"\w*LTime":"/.test(JSON.stringify(decoded.user_state ?? {}));
 const oldSides = sidesOf(ofAgents).filter(isSafe);
@@ -89,7 +89,7 @@ function write(message: StreamMessage): Uint8Array {
   }
 }
 
-/** The message of a stream without encryption and compression. */
+/** Returns a stream's message, decrypted and decompressed. */
 function plainOf(side: Side): Uint8Array {
   const bytes = fromHex(side.hex);
   const { keyring } = sealFor(side.key);
@@ -131,7 +131,7 @@ test.each(named(sidesOf(ofAgents).filter((side) => !isSafe(side))))(
   },
 );
 
-/** The recordings have numbers above 2^53 as text. */
+/** Replaces Lamport times above 2^53, which the recordings store as strings, with Infinity. */
 function withoutAbsurdTimes(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutAbsurdTimes);
   if (value === null || typeof value !== 'object') return value;
@@ -145,7 +145,7 @@ function withoutAbsurdTimes(value: unknown): unknown {
   );
 }
 
-test('a stream is decoded in the same way for any chunks', () => {
+test('a stream decodes the same way however it is chunked', () => {
   for (const side of sidesOf(newestStreams)) {
     expect(read(side, 1)).toEqual(read(side, 1_000_000));
   }

@@ -35,7 +35,7 @@ const seals = [true, false].flatMap((compression) =>
   ),
 );
 
-/** The result of a decoder for chunks of `size` bytes. */
+/** Feeds `bytes` to the decoder in `size`-byte chunks and returns the first message. */
 function feed(decoder: StreamDecoder, bytes: Uint8Array, size: number) {
   for (let at = 0; at < bytes.length; at += size) {
     const message = decoder.push(bytes.slice(at, at + size));
@@ -54,7 +54,7 @@ function failureOf(work: () => unknown): Pick<StreamDecodeError, 'code' | 'reply
   return undefined;
 }
 
-test('a push/pull is decoded with every combination of layers, in both directions, for any chunks', () => {
+test('a push/pull is decoded with every combination of layers, in both directions, for any chunk size', () => {
   fc.assert(
     fc.property(
       pushPullState,
@@ -88,14 +88,14 @@ test.each(seals)('a large message is decoded from its pieces: %#', (seal) => {
   expect(message?.type === 'user' && Buffer.compare(message.body, body)).toBe(0);
 });
 
-test('only the request has the label', () => {
+test('only the request carries the label', () => {
   const seal = { ...plainSeal, label: 'prod' };
 
   expect(toHex(sealStream(encodeMessage(ping), seal, 'dialed'))).toMatch(/^f40470726f64/);
   expect(toHex(sealStream(encodeMessage(ping), seal, 'accepted'))).toMatch(/^00/);
 });
 
-test('an answer with another label cannot be decrypted', () => {
+test('a response with a different label cannot be decrypted', () => {
   const seal = { ...encryptedSeal, label: 'one' };
   const answer = sealStream(
     encodeMessage({ type: 'ack', sequence: 7, payload: undefined }),
@@ -156,14 +156,14 @@ test('closing a stream reports whether anything had arrived', () => {
 describe('an error reply', () => {
   const request = encodeMessage(ping);
 
-  test('is never due on the dialing side', () => {
+  test('is never sent by the dialing side', () => {
     expect(failureOf(() => new StreamDecoder(encryptedSeal, 'dialing').push(request))).toEqual({
       code: 'NOT_ENCRYPTED',
       replyDue: false,
     });
   });
 
-  test('is due once, because a decoder stops at its first error', () => {
+  test('is sent only once, because a decoder stops at its first error', () => {
     const decoder = new StreamDecoder(encryptedSeal, 'accepting');
 
     expect(failureOf(() => decoder.push(request))).toBeDefined();

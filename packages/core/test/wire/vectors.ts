@@ -24,7 +24,7 @@ export interface PacketVector {
 
 export interface StreamVector {
   readonly id: string;
-  /** Whether it was sent by hand and accepted by a real agent. */
+  /** Whether the message was crafted by hand and accepted by a real agent. */
   readonly made?: boolean;
   readonly c2s: Omit<PacketVector, 'id'> | null;
   readonly s2c: Omit<PacketVector, 'id'> | null;
@@ -76,7 +76,7 @@ export const made = load<
 export const malformed = load<MalformedVector>('malformed');
 export const lzw = load<LzwVector>('lzw');
 
-/** A plain Uint8Array, because comparisons distinguish it from a Buffer. */
+/** Decodes hex into a plain Uint8Array, because comparisons distinguish that from a Buffer. */
 export const fromHex = (hex: string): Uint8Array =>
   new Uint8Array(Buffer.from(hex.replaceAll(/\s/g, ''), 'hex'));
 export const toHex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
@@ -85,7 +85,7 @@ const fromBase64 = (text: string): Uint8Array => new Uint8Array(Buffer.from(text
 export const joinRepeated = (parts: readonly Repeated[]): Uint8Array =>
   fromHex(parts.map(({ hex, times }) => hex.repeat(times)).join(''));
 
-/** No compression, keys or label. */
+/** Packet settings without compression, keys or a label. */
 export const plainSeal: PacketSeal = {
   compression: false,
   keyring: undefined,
@@ -94,14 +94,14 @@ export const plainSeal: PacketSeal = {
   verifyOutgoing: true,
 };
 
-/** With the key of a recording. */
+/** Returns packet settings with the key of a recording. */
 export const sealFor = (key: string | null, label = ''): PacketSeal => ({
   ...plainSeal,
   label,
   keyring: key === null ? undefined : new Keyring([], fromBase64(key)),
 });
 
-/** The encrypted agent of the malformed recordings. */
+/** The packet settings of the encrypted agent in the recordings of malformed input. */
 export const encryptedSeal: PacketSeal = {
   ...plainSeal,
   keyring: new Keyring(

@@ -81,7 +81,7 @@ test('W11: an endless push/pull without encryption is refused at 40 MiB', () => 
   expect(sent).toBeLessThanOrEqual(41 * 1024 * 1024);
 });
 
-/** A packet of encryption version 0 (protocol/wire §8.2), which only old nodes send. */
+/** Builds a packet with encryption version 0 (protocol/wire §8.2), which only old nodes send. */
 function versionZero(plain: Uint8Array): Uint8Array {
   const nonce = new Uint8Array(12).fill(3);
   const cipher = createCipheriv('aes-128-gcm', key, nonce);

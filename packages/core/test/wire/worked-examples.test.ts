@@ -45,7 +45,7 @@ const examples = readdirSync(dir).flatMap((page): Example[] => {
 
 const ofKind = (...kinds: string[]) => examples.filter(({ kind }) => kinds.includes(kind));
 
-/** The key and the label of the encrypted examples. */
+/** Returns packet settings with the key and label of the encrypted examples. */
 const sealOf = (kind: string): PacketSeal => ({
   ...plainSeal,
   label: kind.includes('labeled') ? 'lab1' : '',
@@ -63,7 +63,7 @@ function rewritten(part: Uint8Array): Uint8Array {
   );
 }
 
-test.each(ofKind('packet'))('$title: the packet is encoded as it was decoded', ({ bytes }) => {
+test.each(ofKind('packet'))('$title: the packet re-encodes to the same bytes', ({ bytes }) => {
   const { parts } = openPacket(bytes, plainSeal);
 
   expect(toHex(sealPacket(parts.map(rewritten), bytes[0] === 12, plainSeal))).toBe(toHex(bytes));
@@ -89,7 +89,7 @@ test.each(ofKind('stream', 'reply', 'stream encrypted', 'stream encrypted labele
 );
 
 test.each(ofKind('serf', 'filter', 'tags', 'coordinate'))(
-  '$title: the $kind is encoded as it was decoded',
+  '$title: the $kind re-encodes to the same bytes',
   ({ kind, bytes }) => {
     const rewrite: Record<string, (bytes: Uint8Array) => Uint8Array> = {
       serf: (message) => encodeSerfMessage(decodeSerfMessage(message)),

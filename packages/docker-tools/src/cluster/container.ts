@@ -29,8 +29,8 @@ const ownInit = /(^|\/)(tini|dumb-init|init)$/;
 export async function needsInit(docker: Docker, image: string): Promise<boolean | undefined> {
   try {
     const { Entrypoint } = (await docker.getImage(image).inspect()).Config;
-    // An image without an entrypoint has no agent. An init process would mask the engine's error
-    // about that.
+    // An image without an entrypoint can't run an agent. An init process would mask the engine's
+    // error message for that.
     const [program] = [Entrypoint ?? []].flat();
     return program !== undefined && !ownInit.test(program);
   } catch (error) {

@@ -91,7 +91,10 @@ function isListedAlive(views: Views, observers: readonly string[], member: strin
   return observers.some((observer) => views.get(observer)?.get(member)?.status === 'alive');
 }
 
-/** Without a join, the others would learn a new address only at the next periodic push/pull. */
+/**
+ * Makes a node rejoin to announce its new address. Otherwise, the others would learn it only at the
+ * next periodic push/pull.
+ */
 async function announceAddress(docker: Docker, node: ClusterNode, views: Views): Promise<void> {
   const stale = staleObservers(views, node.name);
   if (stale.length === 0 || isListedAlive(views, stale, node.name)) return;

@@ -83,7 +83,7 @@ export async function remove(
       await doStep(steps, step, name, task);
       removed.push(name);
     } catch (error) {
-      // 404 means that it has already been removed.
+      // 404 means that the resource has already been removed.
       if (statusOf(error) !== 404) left.push({ name, reason: toOperationError(error).message });
     }
   };

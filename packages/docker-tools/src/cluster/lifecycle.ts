@@ -16,7 +16,7 @@ export interface StartOptions extends OperationOptions {
   readonly concurrency?: number | undefined;
 }
 
-/** The engine's throughput doesn't improve with higher concurrency. */
+/** The default concurrency. Higher values don't improve the engine's throughput. */
 export const defaultConcurrency = 4;
 
 /** Starts stopped containers and unpauses paused ones. Rejects with `OperationError`. */

@@ -8,13 +8,13 @@ import { readSecrets, tokenVariable } from './secrets.js';
 
 export const pollMs = 300;
 
-/** Keeps a hung agent from blocking the caller. */
+/** Timeout for a command, so that a hung agent can't block the caller. */
 const responseTimeoutMs = 15_000;
 
 /** The number of containers to poll concurrently. */
 export const pollConcurrency = 4;
 
-/** Several times the size of the largest cluster's member list. */
+/** Maximum output size, which is several times the size of the largest cluster's member list. */
 const maxOutputBytes = 16 * 1_024 * 1_024;
 
 /** One agent's member list, keyed by name. Addresses have the form `host:port`. */
@@ -106,8 +106,9 @@ async function authEnvironment(
 }
 
 /**
- * Returns the number of nodes that a cluster should have. Its agents remember members whose
- * containers were removed without a graceful leave. Rejects with the engine's error.
+ * Returns the number of nodes that a cluster should have. This can exceed the number of containers,
+ * because agents remember members whose containers were removed without a graceful leave. Rejects
+ * with the engine's error.
  */
 export async function expectedNodes(
   docker: Docker,

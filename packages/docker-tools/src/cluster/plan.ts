@@ -95,7 +95,10 @@ async function checkVolume(docker: Docker, cluster: string): Promise<void> {
   });
 }
 
-/** Agents need name resolution and inter-container traffic to find each other. */
+/**
+ * Checks that the network provides name resolution and allows inter-container traffic, which agents
+ * need to find each other.
+ */
 async function checkNetwork(docker: Docker, name: string): Promise<void> {
   const network = await findNetwork(docker, name);
   if (network === undefined) {
@@ -122,7 +125,10 @@ async function checkNetwork(docker: Docker, name: string): Promise<void> {
 /** Each subnet reserves its network, gateway and broadcast addresses. */
 const takenAddresses = 3;
 
-/** The engine would only fail after some of the containers had been created. */
+/**
+ * Checks that the subnet has enough addresses. The engine would only fail after some of the
+ * containers had been created.
+ */
 function checkRoom(subnet: string, nodes: number): void {
   const room = Math.max(0, 2 ** (32 - Number(subnet.split('/')[1])) - takenAddresses);
   if (room >= nodes) return;

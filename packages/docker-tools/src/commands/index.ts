@@ -101,5 +101,5 @@ function asksForHelp(args: readonly string[]): boolean {
 }
 
 const help = /^--?h(elp)?$/;
-/** Matches help flags and the flags that `docker image build` doesn't have. */
+/** Matches help flags, and the flags that only tserf's `image build` command has. */
 const ownBuild = /^--?(tserf$|plugins(=|$)|base(=|$)|h(elp)?$)/;

@@ -133,7 +133,7 @@ function typesOf({ protocol, gossip }: CapturedPacket): readonly string[] {
   return gossip.length > 0 ? gossip.map(({ type }) => type) : [protocol];
 }
 
-/** The most frequent types come first. */
+/** Formats the counts as a table, with the most frequent types first. */
 function countTable(counts: ReadonlyMap<string, number>): string {
   const rows = [...counts].sort(([, a], [, b]) => b - a);
   return formatTable(['MESSAGE', 'COUNT'], rows);

@@ -5,7 +5,7 @@ import type { FirewallFinding } from './finding.js';
 
 const defaultRpcPort = '7373';
 
-/** An agent that is listening responds immediately. */
+/** The timeout can be short, because an agent that is listening responds immediately. */
 const responseTimeoutMs = 2_000;
 
 type Facts = Pick<Docker.ContainerInspectInfo, 'Name' | 'Args'> & {

@@ -52,7 +52,7 @@ function acceptsAll({ chain, text }: Rule): boolean {
   return chain === 'DOCKER-USER' && withoutComment(text) === '-j ACCEPT';
 }
 
-/** Containers of one network should reach each other if, and only if, icc is on. */
+/** Checks that containers in one network can reach each other if and only if ICC is enabled. */
 function auditInside(table: RuleTable, bridge: Bridge): FirewallFinding[] {
   const { network, allowsTraffic } = bridge;
   const unexpected = verdicts(table, bridge, bridge).find(

@@ -8,12 +8,12 @@ export type AddressKind = 'ipv4' | 'ipv6';
 
 const programs = { ipv4: 'iptables-save', ipv6: 'ip6tables-save' } as const;
 
-/** Some machines have tens of thousands of rules. */
+/** Maximum output size. Some machines have tens of thousands of rules. */
 const maxBuffer = 64 * 1_024 * 1_024;
 
 /** A table's rules, plus any warning from `iptables-save`. */
 export interface RulesRead extends RuleTable {
-  /** For example, that legacy iptables rules exist, which also apply but aren't listed. */
+  /** A warning, such as that legacy iptables rules exist, which also apply but aren't listed. */
   readonly warning: string | undefined;
 }
 

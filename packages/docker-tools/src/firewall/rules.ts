@@ -132,7 +132,10 @@ function matches(
   }
 }
 
-/** Returns `undefined` for notations that only iptables supports, such as non-contiguous masks. */
+/**
+ * Whether the address is in the network. Returns `undefined` for notations that only iptables
+ * supports, such as non-contiguous masks.
+ */
 function isIn(network: string, address: string): boolean | undefined {
   try {
     return new Networks([network]).includes(address);
@@ -141,7 +144,10 @@ function isIn(network: string, address: string): boolean | undefined {
   }
 }
 
-/** `br+` matches all names that start with `br`. */
+/**
+ * Whether an interface name matches a pattern. For example, `br+` matches all names that start with
+ * `br`.
+ */
 function isInterface(pattern: string, name: string): boolean {
   return pattern.endsWith('+') ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
 }

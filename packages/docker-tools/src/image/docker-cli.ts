@@ -17,7 +17,7 @@ export interface TransferOptions {
  */
 export type PullPolicy = 'missing' | 'never' | 'always';
 
-/** More than enough output to contain the reason for a failure. */
+/** How much output is kept. This is more than enough to contain the reason for a failure. */
 const keptCharacters = 4_096;
 
 /**

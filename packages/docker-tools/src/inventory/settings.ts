@@ -39,7 +39,9 @@ export interface ClusterSettings {
   readonly publishAddress?: string | undefined;
 }
 
-/** With three seeds, all nodes find each other even if some of them start late. */
+/**
+ * Maximum number of seeds. With three, all nodes find each other even if some of them start late.
+ */
 export const maxSeeds = 3;
 
 /** Returns a name such as `lab-003`, which serves as the member, container and host name. */

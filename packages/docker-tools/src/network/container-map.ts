@@ -21,7 +21,7 @@ export interface MapRow {
 }
 
 export interface MapOptions {
-  /** Only the containers of this cluster. */
+  /** Only lists the containers of this cluster. */
   readonly cluster?: string | undefined;
   /** Includes containers that tserf didn't create. */
   readonly isAll?: boolean;

@@ -86,8 +86,8 @@ function isInvisible(error: unknown): boolean {
 }
 
 /**
- * Returns an empty string for entries such as `bonding_masters`, which are files rather than
- * directories.
+ * Reads a sysfs value. Returns an empty string for entries such as `bonding_masters`, which are
+ * files rather than directories.
  */
 async function readValue(path: string): Promise<string> {
   try {

@@ -88,7 +88,7 @@ function isNetwork(text: string): boolean {
   }
 }
 
-/** Two subnets overlap if one contains the other. */
+/** Whether two subnets overlap, which is the case if one contains the other. */
 function overlap(one: string, other: string): boolean {
   const includes = (subnet: string, another: string) =>
     new Networks([subnet]).includes(another.split('/')[0] ?? '');

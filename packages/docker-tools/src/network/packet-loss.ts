@@ -59,7 +59,10 @@ async function pidOf(docker: Docker, { containerId }: ClusterNode): Promise<numb
   return Pid !== 0 && (await isProcessOf(Pid, containerId)) ? Pid : undefined;
 }
 
-/** Packets are dropped on input, because dropping them on output would give the sender an error. */
+/**
+ * Builds the packet loss rules. Packets are dropped on input, because dropping them on output would
+ * give the sender an error.
+ */
 function lossRules(from: readonly ClusterNode[], percent: number): readonly string[] {
   const chance = percent < 100 ? ` -m statistic --mode random --probability ${percent / 100}` : '';
   return from.flatMap(({ address }) =>

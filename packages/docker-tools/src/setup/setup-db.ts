@@ -5,7 +5,7 @@ import type { MapRow } from '../network/container-map.js';
 export interface SetupRow {
   /** Starts at 1. */
   readonly index: number;
-  /** The first twelve digits. */
+  /** The first twelve digits of the container ID. */
   readonly containerId: string;
   readonly address: string | undefined;
   /** The host side of the container's veth pair. */

@@ -56,7 +56,7 @@ test.each([
   ['failed', 3],
   ['alive', 3],
   ['left', 1],
-])('a missing member that is %s gives an expected size of %i', async (status, expected) => {
+])('a missing member that is %s results in an expected size of %i', async (status, expected) => {
   const docker = engineSeeing({ 'lab-001': 'alive', 'lab-003': status, guest: 'alive' });
   const settings = { image: 'serf' };
   const cluster = { name: 'lab', settings, nodes: [node], network: undefined, volume: undefined };

@@ -35,7 +35,7 @@ test('connects to the given socket regardless of DOCKER_HOST', async () => {
   });
 });
 
-test('refuses an engine that is too old', async () => {
+test('rejects an engine that is too old', async () => {
   const host = await engineOf({ Version: '17.03', ApiVersion: '1.27' });
 
   await expect(connectEngine({ host })).rejects.toMatchObject({
@@ -45,7 +45,7 @@ test('refuses an engine that is too old', async () => {
 });
 
 test.each(['docker.example', 'http://127.0.0.1:2375', 'tcp://'])(
-  'refuses the address %s',
+  'rejects the address %s',
   async (host) => {
     await expect(connectEngine({ host })).rejects.toMatchObject({ code: 'INVALID' });
   },

@@ -51,7 +51,7 @@ test.each([
   [{ allowsTraffic: false }, 2, ['icc-off']],
   [{ allowsTraffic: false }, 1, []],
   [{}, 2, []],
-])('finds a network with %j and %d containers', (settings, containers, ids) => {
+])('reports a network with %j and %d containers', (settings, containers, ids) => {
   const network = { name: 'net-a', allowsTraffic: true, isMasqueraded: true, ...settings };
 
   const found = auditNetwork(network, containers);

@@ -73,6 +73,6 @@ test.each([
   [{ Privileged: true }, 'privileged', 'medium'],
   [{ NetworkMode: 'default' }, 'default-network', 'low'],
   [{ NetworkMode: 'bridge' }, 'default-network', 'low'],
-])('finds a container with %j', (settings, id, severity) => {
+])('reports a container with %j', (settings, id, severity) => {
   expect(audit({}, settings)).toEqual([[id, severity, expect.stringMatching(/^web: /)]]);
 });

@@ -166,7 +166,7 @@ test.each([
   expect(audit(changed)).toEqual([finding]);
 });
 
-test('finds an open policy', () => {
+test('reports an open default policy', () => {
   expect(audit(rules, 'ACCEPT')).toEqual([
     'forwards-all: the FORWARD policy is ACCEPT, so this machine forwards packets for anyone',
   ]);
@@ -190,7 +190,7 @@ test('a packet does not return from a chain that it entered with -g', () => {
   expect(audit(jump('-g'))).toEqual([]);
 });
 
-test('names all networks that one rule opens', () => {
+test('lists all networks that a single rule opens', () => {
   const table = parseRules(
     ':FORWARD DROP [0:0]\n[0:0] -A FORWARD -i br-a -j ACCEPT\n[0:0] -A FORWARD -i br-b -o br-c -j DROP\n',
   );
@@ -201,7 +201,7 @@ test('names all networks that one rule opens', () => {
   ]);
 });
 
-test("notices that Docker's rules are gone", () => {
+test("detects that Docker's rules are missing", () => {
   expect(audit('')).toEqual([
     expect.stringContaining('missing-rules: net-a: no rule mentions br-a'),
     expect.stringContaining('missing-rules: net-b: no rule mentions br-b'),

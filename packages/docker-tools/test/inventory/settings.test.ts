@@ -15,7 +15,7 @@ test.each([
   ['lab', 0],
   ['lab', 251],
   ['lab', 1.5],
-])('refuses the name "%s" with %d nodes', (name, nodes) => {
+])('rejects the name "%s" with %d nodes', (name, nodes) => {
   expect(() => checkCluster(name, nodes)).toThrow(/^invalid (cluster name|number)/);
 });
 
@@ -73,7 +73,7 @@ test.each([
   [{ nodePrefix: 'my web' }, /^invalid node name prefix: "my web"/],
   [{ seeds: 4 }, /^invalid number of seeds: 4/],
   [{ publishAddress: 'localhost' }, /^invalid address for published ports: "localhost"/],
-])('refuses the settings %j', (settings, message) => {
+])('rejects the settings %j', (settings, message) => {
   expect(() => checkSettings({ image: 'serf', ...settings })).toThrow(message);
 });
 

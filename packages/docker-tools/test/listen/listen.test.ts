@@ -108,7 +108,7 @@ test('rejects input that is not a capture, and frames of impossible length', () 
   expect(() => new CaptureReader().read(damaged)).toThrow('corrupt capture');
 });
 
-test('survives arbitrary bytes in a frame or gossip packet', () => {
+test('handles arbitrary bytes in a frame or gossip packet without crashing', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       readPacket(bytes);

@@ -15,7 +15,7 @@ function membersOutput(): Buffer {
   return Buffer.concat([head, output]);
 }
 
-/** The only container of a cluster that has lost its network. */
+/** Creates a fake engine with a one-container cluster whose network is gone. */
 const engine = () =>
   fakeEngine({
     'GET /containers/json': [

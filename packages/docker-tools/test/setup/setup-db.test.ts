@@ -58,6 +58,6 @@ DC-# DC-id        DC-privIP   DC-veth     Node-id
 test.each([
   ['', 'not a setup.db: no line starts with "DC-#"'],
   [text.replace('1    7093', '1    x7093'), 'setup.db, line 7: expected DC-#, DC-id'],
-])('refuses %j', (wrong, message) => {
+])('rejects %j', (wrong, message) => {
   expect(() => parseSetupDb(wrong)).toThrow(message);
 });

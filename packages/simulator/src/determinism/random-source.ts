@@ -17,7 +17,7 @@ export class RandomSource {
     }
   }
 
-  /** Uniform in [0, 1), in steps of 2^−32. */
+  /** Returns a uniform number in [0, 1), in steps of 2^−32. */
   readonly next = (): number => xoshiro128(this.#state) / 0x1_0000_0000;
 
   /** Derives an independent generator. The same label always yields the same sequence. */

@@ -30,7 +30,7 @@ export class TraceHash {
     if (!this.#isOn) return;
     const { length } = bytes;
     this.word(length);
-    // Four bytes at a time, because most of the hashed data are packets.
+    // Hash four bytes at a time, because most of the input is packet data.
     let at = 0;
     for (; at + 4 <= length; at += 4) {
       const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
@@ -46,7 +46,7 @@ export class TraceHash {
     for (let at = 0; at < text.length; at += 1) this.word(text.charCodeAt(at));
   }
 
-  /** 16 hexadecimal digits. */
+  /** Returns the hash as 16 hexadecimal digits. */
   digest(): string {
     return [this.#high, this.#low]
       .map((lane) => (lane >>> 0).toString(16).padStart(8, '0'))

@@ -7,7 +7,7 @@ import { nodeNames } from '../scenario/scenario.js';
 /** A cluster to simulate. */
 export interface Plan {
   readonly nodes: number;
-  /** How many of the nodes join later, all at the same time. Must be less than `nodes`. */
+  /** Number of nodes that join later, all at the same time. Must be less than `nodes`. */
   readonly join: number;
   readonly profile: ProfileName;
   /** The packet loss rate, from 0 to 1. */

@@ -68,8 +68,8 @@ function maxNodes(memoryMb: number, join: number): number {
 }
 
 /**
- * macOS counts its file cache as used, and so reports almost nothing as available. Without /proc,
- * Linux reports 0.
+ * Estimates the available memory. macOS counts its file cache as used, and so reports almost
+ * nothing as available. Without /proc, Linux reports 0.
  */
 function availableBytes(): number {
   const reported = process.availableMemory();

@@ -39,7 +39,7 @@ export class Application {
     return this.#events;
   }
 
-  /** Call this before feeding a query. */
+  /** Records an outgoing query. Call this before feeding it to the node. */
   asked(request: RequestId, name: string): void {
     this.requests.asked(request, name, this.#parts.nowMs());
   }

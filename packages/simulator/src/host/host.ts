@@ -195,7 +195,8 @@ export class Host {
   }
 
   /**
-   * Pauses the process. Returns a function that resumes it, unless another fault still pauses it.
+   * Pauses the process and returns a function that lifts this pause. The process resumes once no
+   * other fault is pausing it.
    */
   pause(first: 'packets' | 'timers' = 'packets'): () => void {
     const generation = this.#generation;

@@ -27,7 +27,7 @@ export class Requests {
   readonly #queries = new Map<RequestId, OpenQuery>();
   readonly keys: KeyOutcome[] = [];
 
-  /** Call this before feeding a query. */
+  /** Records an outgoing query. Call this before feeding it to the node. */
   asked(request: RequestId, name: string, nowMs: number): void {
     this.#queries.set(request, {
       name,

@@ -25,7 +25,7 @@ export interface Checked {
   };
 }
 
-/** What a node last knew about a member. */
+/** A node's last known state of a member. */
 interface Held {
   readonly incarnation: number;
   readonly isGone: boolean;
@@ -35,7 +35,7 @@ interface Held {
 interface Ledger {
   readonly generation: number;
   readonly held: Map<string, Held>;
-  /** If the count is lower after the next step, some members were removed. */
+  /** The number of members. If it is lower after the next step, some members were removed. */
   memberCount: number;
   /**
    * Arrival times of the indirect pings within the last probe timeout. Each accounts for two
@@ -58,7 +58,10 @@ export class StepChecks {
   readonly #ledgers = new Map<Checked, Ledger>();
   #steps = 0;
 
-  /** With `isOn` false, it only catches errors and counts steps. */
+  /**
+   * If `isOn` is false, the checks are skipped, but errors are still caught and steps are still
+   * counted.
+   */
   constructor(time: VirtualTime, isOn = true) {
     this.#time = time;
     this.#isOn = isOn;
@@ -93,7 +96,7 @@ export class StepChecks {
     for (const output of outputs) this.#checkOutput(host, ledger, output);
   }
 
-  /** A sent packet must be within the budget, framing included. */
+  /** Checks that a sent packet, including its framing, is within the budget. */
   packet(host: Checked, sealedBytes: number, parts: number): void {
     const budgetBytes = host.options.swim.packetBudgetBytes;
     if (sealedBytes <= budgetBytes + checksumBytes) return;
@@ -109,7 +112,10 @@ export class StepChecks {
     this.violations.push({ rule, atMs: this.#time.nowMs, node: host?.name, detail });
   }
 
-  /** A restarted process may know less, so steps are only compared within one generation. */
+  /**
+   * Returns the ledger of the host's current process. A restarted process may know less, so steps
+   * are only compared within one generation.
+   */
   #ledgerOf(host: Checked): Ledger {
     const known = this.#ledgers.get(host);
     if (known?.generation === host.generation) return known;
@@ -123,7 +129,10 @@ export class StepChecks {
     return fresh;
   }
 
-  /** Any step that finishes a probe round may start a new cycle, which removes members. */
+  /**
+   * Drops reaped members from the ledger. Any step that finishes a probe round may start a new
+   * cycle, which removes members.
+   */
   #forgetReaped(host: Checked, ledger: Ledger): void {
     const { membership } = host.node;
     const before = ledger.memberCount;
@@ -154,7 +163,7 @@ export class StepChecks {
     }
   }
 
-  /** Queues are pruned by timers. */
+  /** Checks the queue lengths after a timer, since that is when queues are pruned. */
   #afterTimer(host: Checked, kind: SerfTimer['type']): void {
     const { membership } = host.node;
     const limit = host.options.swim.broadcastQueueLimit;

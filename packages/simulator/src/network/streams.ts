@@ -16,7 +16,7 @@ import {
 import type { VirtualTime } from '../determinism/virtual-time.js';
 import type { Network } from './network.js';
 
-/** A host as seen by its environment. */
+/** The interface of a host that the network uses. */
 export interface Machine {
   readonly name: string;
   readonly endpoint: Endpoint;
@@ -95,8 +95,8 @@ export class Streams {
   }
 
   /**
-   * Dials for a push/pull. `finished` is called once, with whether the state of the other side was
-   * merged.
+   * Dials for a push/pull. `finished` is called once, and is passed whether the other side's state
+   * was merged.
    */
   pushPull(
     host: Machine,
@@ -139,7 +139,7 @@ export class Streams {
     });
   }
 
-  /** A node has merged or refused the state from an exchange. */
+  /** Called when a node has merged or rejected the state from an exchange. */
   merged(id: ExchangeId, refusal: string | undefined): void {
     this.#exchanges.get(id)?.merged(refusal);
   }
@@ -278,7 +278,9 @@ export class Streams {
   }
 }
 
-/** A connection's source port differs from the port that the dialer listens on. */
+/**
+ * Returns a source port for a connection, which differs from the port that the dialer listens on.
+ */
 function ephemeralPort(exchange: ExchangeId): number {
   return 32_768 + (exchange % 28_000);
 }

@@ -2,10 +2,10 @@ import type { MemberStatus, SerfMember, Tags } from '@tserf/core/pure';
 import type { Host } from '../host/host.js';
 
 /**
- * The first difference between the views of the running nodes, or between a view and the truth;
- * `undefined` if there is none. Every node must list each running node as alive, with its real
- * address, tags and incarnation. Stopped nodes must be failed or left, with the same status
- * everywhere. All nodes must have delivered the same events.
+ * Returns the first difference between the views of the running nodes, or between a view and the
+ * actual state, or `undefined` if there is none. Every node must list each running node as alive,
+ * with its real address, tags and incarnation. Stopped nodes must be failed or left, with the same
+ * status everywhere. All nodes must have delivered the same events.
  */
 export function firstDisagreement(hosts: Iterable<Host>): string | undefined {
   const all = [...hosts];
@@ -29,7 +29,10 @@ export function firstDisagreement(hosts: Iterable<Host>): string | undefined {
   return undefined;
 }
 
-/** An event that one running node has delivered must reach all others, by gossip or push/pull. */
+/**
+ * Finds an event that some running nodes have delivered and others haven't. Every event must reach
+ * all nodes, by gossip or push/pull.
+ */
 function missingEvent(running: readonly Host[]): string | undefined {
   const all = new Set(running.flatMap((host) => [...host.application.delivered]));
   for (const host of running) {

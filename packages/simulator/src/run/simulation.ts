@@ -68,7 +68,7 @@ export class Simulation implements World {
   readonly #listeners: Listeners;
   readonly #faults = new Faults(this);
   readonly #hosts = new Map<string, Host>();
-  /** By IP address. All hosts have the same port. */
+  /** The hosts by IP address. All hosts use the same port. */
   readonly #byAddress = new Map<string, Host>();
   readonly #events: Observation[] = [];
   readonly #deliveries: Delivery[] = [];
@@ -169,7 +169,7 @@ export class Simulation implements World {
     return this.host(name).endpoint;
   }
 
-  /** All seeds except for the node itself. */
+  /** Returns the names of all seeds except the node itself. */
   #seedNames(self: string): string[] {
     const { nodes, seeds = 3 } = this.#scenario;
     return nodeNames(Math.min(nodes, seeds)).filter((name) => name !== self);

@@ -240,7 +240,10 @@ function query({ random, names, untilMs }: Draw): Step[] {
   ];
 }
 
-/** Only installs or lists keys, which is harmless for nodes that miss the operation. */
+/**
+ * Generates a key operation. It only installs or lists keys, which is harmless for nodes that miss
+ * the operation.
+ */
 function newKey({ random, names, untilMs }: Draw): Step[] {
   return [
     {

@@ -12,8 +12,8 @@ import type {
 import type { NetworkModel, Nodes } from '../network/network.js';
 
 /**
- * A cluster, its network, and the faults that happen. Times are virtual milliseconds from the
- * start.
+ * Describes a cluster, its network and the faults to inject. Times are in virtual milliseconds from
+ * the start.
  */
 export interface Scenario {
   readonly name: string;
@@ -26,7 +26,7 @@ export interface Scenario {
   readonly serf?: Partial<Omit<SerfOptions, 'swim' | 'tags' | 'seeds'>>;
   readonly tags?: Tags;
   /**
-   * Whether every other node spreads new messages only on gossip ticks, as Serf does. Default:
+   * Whether every second node spreads new messages only on gossip ticks, as Serf does. Default:
    * false.
    */
   readonly mixedWithSerf?: boolean;
@@ -41,8 +41,8 @@ export interface Scenario {
   /** Whether nodes keep retrying missing seeds. Default: true. */
   readonly returnToSeeds?: boolean;
   /**
-   * Whether nodes keep snapshots. A restarted node then keeps its clocks and joins its last members
-   * instead of the seeds. Default: false.
+   * Whether nodes keep snapshots. A restarted node then keeps its clocks and rejoins the members
+   * that it last knew instead of the seeds. Default: false.
    */
   readonly snapshots?: boolean;
   /** The nodes start at random times within this period. Default: 2,000. */
@@ -104,8 +104,8 @@ export type Fault = Tagged<
     forceLeave: { node: string; target: string; prune?: boolean };
     setTags: { node: string; tags: Tags };
     /**
-     * Sends a user event. Events with the same name, payload and Lamport time are the same event,
-     * so each needs its own name.
+     * Sends a user event. Events with the same name, payload and Lamport time are deduplicated, so
+     * give each one a unique name.
      */
     event: { node: string; name: string };
     /** Sends a query. Every node immediately responds with its name. */

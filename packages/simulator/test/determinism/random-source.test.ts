@@ -11,7 +11,7 @@ test('equal seeds give equal numbers, different seeds different ones', () => {
   expect(draws(new RandomSource(7), 20)).not.toEqual(draws(new RandomSource(8), 20));
 });
 
-test('the generator gives the published numbers of xoshiro128**', () => {
+test('the generator matches the published xoshiro128** test vector', () => {
   const state = Uint32Array.of(1, 2, 3, 4);
 
   const numbers = [1, 2, 3, 4].map(() => xoshiro128(state));

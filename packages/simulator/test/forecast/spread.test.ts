@@ -7,7 +7,7 @@ test('reports when 50, 99 and 100 percent were reached', () => {
   expect(spreadOf(delays, 100)).toMatchObject({ missed: 0, p50Ms: 50, p99Ms: 99, allMs: 100 });
 });
 
-test('there is no time for a share that was not reached', () => {
+test('a percentile that was never reached has no time', () => {
   expect(spreadOf([3, 1], 4)).toMatchObject({
     missed: 2,
     p50Ms: 3,
@@ -16,7 +16,7 @@ test('there is no time for a share that was not reached', () => {
   });
 });
 
-test('the curve rises to the share that was reached', () => {
+test('the curve rises to the fraction that was reached', () => {
   const { curve } = spreadOf([5, 10], 4);
 
   expect(curve.stepMs * curve.shares.length).toBeCloseTo(10);

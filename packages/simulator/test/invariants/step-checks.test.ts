@@ -35,7 +35,7 @@ const options = {
   },
 };
 
-/** A host with the given members, and a function that feeds it an input. */
+/** Creates a host with the given members, and a function that feeds it an input. */
 function stage() {
   const entries = new Map<string, Member>();
   const outstandingTimers = new Map<string, number>();

@@ -16,7 +16,7 @@ function sendMany(network: Network, count: number): number[][] {
   return Array.from({ length: count }, () => network.datagram());
 }
 
-test('a calm network delivers each datagram once, never faster than its latency', () => {
+test('a healthy network delivers each datagram once, never faster than its latency', () => {
   const arrivals = sendMany(networkWith({ latencyMs: 2, jitterMs: 1 }), 2_000);
 
   expect(arrivals.every((delays) => delays.length === 1)).toBe(true);

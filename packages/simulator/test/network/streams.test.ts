@@ -8,7 +8,7 @@ import { Streams } from '../../src/network/streams.js';
 
 const address = { host: '10.0.0.2', port: 7946 };
 
-/** Two minimal hosts, of which the first dials the second for a push/pull. */
+/** Creates two minimal hosts and starts a push/pull from the first to the second. */
 function dialOnce(target: Partial<Host> | undefined, network: (own: Network) => void = () => {}) {
   const time = new VirtualTime();
   const lines = new Network({ ...healthyNetwork, latencyMs: 5, jitterMs: 0 }, new RandomSource(1));
@@ -34,7 +34,7 @@ test('a dial takes a round trip', () => {
   expect(dialOnce({})[0]).toBe('pushPullReady at 10');
 });
 
-test('a stopped process refuses after a round trip', () => {
+test('a stopped process refuses the connection after a round trip', () => {
   expect(dialOnce({ isUp: false })).toEqual(['failed at 10']);
 });
 

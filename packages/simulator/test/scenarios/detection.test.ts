@@ -21,9 +21,9 @@ test('a crashed node is marked as failed by all members within the suspicion tim
     });
   });
 
-  // A failed probe takes 1 s, and the shortest suspicion of 20 members 4 s × log10(20) = 5.2 s
-  // (protocol/membership §24). With 19 nodes that probe, the first probe and the two confirmations
-  // take a few rounds.
+  // A failed probe takes 1 s, and the shortest suspicion with 20 members lasts 4 s × log10(20) =
+  // 5.2 s (protocol/membership §24). With 19 nodes probing, the first probe and the two
+  // confirmations take a few rounds.
   expect(Math.min(...delays)).toBeGreaterThan(6_200);
   expect(median(delays)).toBeLessThan(10_000);
   expect(Math.max(...delays)).toBeLessThan(33_000);
@@ -87,7 +87,7 @@ test('a node with repeated stalls causes no failures', () => {
   }
 });
 
-test('indirect probes keep two nodes alive that cannot reach each other', () => {
+test('indirect probes keep two nodes alive even though they cannot reach each other', () => {
   for (const seed of seedsFrom(1, 10)) {
     const scenario: Scenario = {
       name: 'an asymmetric cut',
@@ -103,7 +103,7 @@ test('indirect probes keep two nodes alive that cannot reach each other', () => 
   }
 });
 
-test('a node whose packets reach nobody fails, and comes back when the cut is repaired', () => {
+test('a node whose outgoing packets are all lost is marked as failed, and recovers when the cut is repaired', () => {
   const scenario: Scenario = {
     name: 'a mute node',
     nodes: 8,

@@ -18,7 +18,10 @@ const slowProfile = {
   gossipToTheDeadMs: 120_000,
 } as const;
 
-/** Six nodes, of which three are separated after 10 s, with one seed on each side. */
+/**
+ * Builds a scenario with six nodes, three of which are partitioned off after 10 s. Each side has
+ * one seed.
+ */
 function halves(cutMs: number, more: Partial<Scenario> & { steps?: readonly Step[] } = {}) {
   const half = ['n2', 'n4', 'n6'];
   return {
@@ -78,7 +81,7 @@ describe('the cluster heals without an operator after a partition', () => {
   });
 });
 
-test('a pruned dead member stays removed while others join and a separated one returns', () => {
+test('a pruned dead member stays removed while others join and a partitioned one returns', () => {
   for (const seed of seedsFrom(1, 5)) {
     const result = play(
       {
@@ -102,7 +105,8 @@ test('a pruned dead member stays removed while others join and a separated one r
     const viewers = [...result.views].filter(([, members]) =>
       members.some(({ name }) => name === 'n5'),
     );
-    // The separated node missed the prune, and lists the dead member until its own timeout.
+    // The partitioned node missed the prune, and lists the dead member until its own timeout
+    // expires.
     expect(viewers.map(([name]) => name).filter((name) => name !== 'n6')).toEqual([]);
     const reapedMs = Math.min(...eventsOf(result, 'member-reap', 'n5').map(({ atMs }) => atMs));
     const revived = eventsOf(result, 'member-join', 'n5').filter(({ atMs }) => atMs > reapedMs);

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { nodeNames, type Result, type Scenario, type Step } from '../../src/index.js';
 import { play, seedsFrom } from '../runs.js';
 
-/** The events that each running node delivered, in order. */
+/** Returns the events that each running node delivered, in order. */
 function eventsByNode(result: Result): Map<string, string[]> {
   const byNode = new Map(nodeNames(result.scenario.nodes).map((name) => [name, [] as string[]]));
   for (const { node, name } of result.deliveries) byNode.get(node)?.push(name);
@@ -41,7 +41,7 @@ test('gossip alone delivers every event to all members of a small cluster', () =
   }
 });
 
-test('events from each side of a partition are delivered on the other one afterward', () => {
+test('events from each side of a partition are delivered on the other side once it heals', () => {
   for (const seed of seedsFrom(1, 3)) {
     const half = nodeNames(10).slice(0, 5);
     const result = play(
@@ -96,8 +96,8 @@ test('relays deliver responses that the direct path loses, and none is reported 
 });
 
 /**
- * Gossip may miss a node, as in Serf, so each step is sent twice, as an operator does when a member
- * is missing.
+ * Builds the steps of a key rotation. As in Serf, gossip may miss a node, so each step is sent
+ * twice, just as an operator would retry it.
  */
 const rotation = (node: string, atMs: number): Step[] =>
   [

@@ -34,7 +34,10 @@ test('a container that crashes and restarts immediately at a new address is aliv
   }
 });
 
-/** `n5` stops and restarts 20 s later. The time to agreement is measured from its start. */
+/**
+ * Builds a scenario in which `n5` stops and restarts 20 s later. The time to convergence is
+ * measured from the restart.
+ */
 function returning(goes: Step, address: 'same' | 'new' = 'new'): Scenario {
   return {
     name: `back on ${address} address`,

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { nodeNames, type Scenario, type Step } from '../../src/index.js';
 import { play, seedsFrom } from '../runs.js';
 
-/** The deliveries of all nodes, with duplicates. */
+/** Returns the deliveries of all nodes, including duplicates. */
 const deliveries = (result: ReturnType<typeof play>) =>
   result.deliveries.map(({ node, name }) => `${node} ${name}`);
 
@@ -47,9 +47,9 @@ test('after all nodes fail, they find each other through their snapshots, withou
       returnToSeeds: false,
       steps: [
         { atMs: 10_000, do: 'event', node: 'n1', name: 'before' },
-        // One after another, so that the last nodes see the others fail.
+        // The nodes crash one after another, so that the last ones see the others fail.
         ...names.map((node, index): Step => ({ atMs: 30_000 + index * 20_000, do: 'crash', node })),
-        // The first node that starts finds no other one.
+        // The first node to start finds no other node running.
         ...names.map((node, index): Step => ({ atMs: 250_000 + index * 3_000, do: 'start', node })),
         { atMs: 300_000, do: 'event', node: 'n8', name: 'after' },
       ],
@@ -61,7 +61,7 @@ test('after all nodes fail, they find each other through their snapshots, withou
   }
 });
 
-test('half a cluster is found by the other half, which restarted at other addresses from snapshots', () => {
+test('half a cluster restarts from snapshots at new addresses and finds the other half', () => {
   const half = ['n2', 'n4', 'n6'];
   for (const seed of seedsFrom(1, 5)) {
     const scenario: Scenario = {

@@ -119,7 +119,7 @@ test.each([16, 40, 100])(
   },
 );
 
-test('nodes that can receive nothing for 300 ms get an event soon afterward', () => {
+test('nodes that cannot receive for 300 ms get an event soon afterward', () => {
   const deaf = ['n3', 'n11', 'n27', 'n38'];
   const steps = Array.from({ length: 30 }, (_, index) =>
     deaf.map(
@@ -145,32 +145,35 @@ test('nodes that can receive nothing for 300 ms get an event soon afterward', ()
 test.each([
   [100, 500],
   [1_000, 3_000],
-])('%i events a second all arrive, and do not hold up changed tags', (perSecond, events) => {
-  const tagsMs = firstMs + 1_000;
-  const steps: Step[] = [{ atMs: tagsMs, do: 'setTags', node: 'n5', tags: { role: 'web' } }];
+])(
+  'at %i events a second, all of them arrive and tag changes are not delayed',
+  (perSecond, events) => {
+    const tagsMs = firstMs + 1_000;
+    const steps: Step[] = [{ atMs: tagsMs, do: 'setTags', node: 'n5', tags: { role: 'web' } }];
 
-  const scenario: Scenario = {
-    name: 'a flood of events',
-    nodes: 16,
-    steps: [
-      ...steps,
-      ...Array.from(
-        { length: events },
-        (_, index): Step => ({
-          atMs: firstMs + (1_000 * index) / perSecond,
-          do: 'event',
-          node: 'n1',
-          name: `event-${index}`,
-        }),
-      ),
-    ],
-    runMs: firstMs + 8_000,
-    settleMs: 0,
-  };
-  const result = play(scenario, 1);
+    const scenario: Scenario = {
+      name: 'a flood of events',
+      nodes: 16,
+      steps: [
+        ...steps,
+        ...Array.from(
+          { length: events },
+          (_, index): Step => ({
+            atMs: firstMs + (1_000 * index) / perSecond,
+            do: 'event',
+            node: 'n1',
+            name: `event-${index}`,
+          }),
+        ),
+      ],
+      runMs: firstMs + 8_000,
+      settleMs: 0,
+    };
+    const result = play(scenario, 1);
 
-  expect(result.deliveries).toHaveLength(16 * events);
-  const updates = eventsOf(result, 'member-update', 'n5').map(({ atMs }) => atMs - tagsMs);
-  expect(updates).toHaveLength(16);
-  expect(Math.max(...updates)).toBeLessThan(100);
-});
+    expect(result.deliveries).toHaveLength(16 * events);
+    const updates = eventsOf(result, 'member-update', 'n5').map(({ atMs }) => atMs - tagsMs);
+    expect(updates).toHaveLength(16);
+    expect(Math.max(...updates)).toBeLessThan(100);
+  },
+);

@@ -21,7 +21,7 @@ test('100 nodes lose half of all packets for 30 s, and no live member fails', ()
   expect(eventsOf(result, 'member-failed')).toEqual([]);
 });
 
-test('100 nodes with a tenth restarting each minute get all events, and memory does not grow', () => {
+test('100 nodes, 10% of which restart each minute, get all events without memory growth', () => {
   const names = nodeNames(100);
   const random = new RandomSource(1);
   const firstMs = 60_000;
@@ -50,7 +50,7 @@ test('100 nodes with a tenth restarting each minute get all events, and memory d
   expect(heapMiB()).toBeLessThan(1.1 * heapBefore);
 });
 
-/** The heap usage after garbage collection. */
+/** Returns the heap usage after garbage collection. */
 function heapMiB(): number {
   setFlagsFromString('--expose-gc');
   const collectGarbage: () => void = runInNewContext('gc');
@@ -59,8 +59,8 @@ function heapMiB(): number {
 }
 
 /**
- * How often running members are reported as failed because some members receive nothing for 10 s at
- * a time.
+ * Counts how often healthy members are reported as failed while some other members receive nothing
+ * for 10 s at a time.
  */
 function falseFailures(swim: Scenario['swim'], seed: number): number {
   const nodes = 60;
@@ -81,7 +81,7 @@ function falseFailures(swim: Scenario['swim'], seed: number): number {
     { name: 'slow members', nodes, steps, runMs: 150_000, settleMs: 0, ...(swim && { swim }) },
     seed,
   );
-  // A slow member may fail.
+  // Failures of the slow members themselves are legitimate.
   return eventsOf(result, 'member-failed').filter(({ member }) => !slow.includes(member)).length;
 }
 

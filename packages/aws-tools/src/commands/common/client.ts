@@ -63,7 +63,10 @@ async function connect({ flags, io }: CommandContext<typeof awsFlags>) {
   return { tools, aws, inRegion };
 }
 
-/** An unset variable in a script must not silently select a different region, group or key. */
+/**
+ * Rejects empty flag values, so that an unset variable in a script can't silently select a
+ * different region, group or key.
+ */
 function refuseEmptyFlags(flags: Readonly<Record<string, unknown>>): void {
   for (const [name, value] of Object.entries(flags)) {
     if ([value].flat().includes('')) throw new OperationError('INVALID', `-${name} is empty`);

@@ -1,11 +1,11 @@
 import { bool, type FlagTable, integer, text } from '@tserf/command';
 
-/** For commands that list VPC resources or look them up by name. */
+/** A flag for commands that list VPC resources or look them up by name. */
 export const vpcFlag = {
   vpc: text('ID', 'Only search this VPC. Default: all VPCs in the region.'),
 } satisfies FlagTable;
 
-/** For commands that create a resource that "tserf aws down" can remove. */
+/** A flag for commands that create a resource that "tserf aws down" can remove. */
 export const newClusterFlag = {
   cluster: text(
     'NAME',
@@ -13,12 +13,12 @@ export const newClusterFlag = {
   ),
 } satisfies FlagTable;
 
-/** For commands that modify a single resource. */
+/** A flag for commands that modify a single resource. */
 export const dryRunFlag = {
   'dry-run': bool('Check whether AWS would accept the request, without changing anything.', false),
 } satisfies FlagTable;
 
-/** For commands that connect over SSH. */
+/** Flags for commands that connect over SSH. */
 export const sshFlags = {
   user: text(
     'NAME',

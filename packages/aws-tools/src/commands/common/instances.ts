@@ -2,12 +2,12 @@ import type { CommandContext } from '@tserf/command';
 import { type FlagTable, formatTable, pairs, text } from '@tserf/command';
 import type { Instance, Selection } from '../../index.js';
 
-/** For commands that operate on either individual instances or a whole cluster. */
+/** A flag for commands that operate on either individual instances or a whole cluster. */
 export const clusterFlag = {
   cluster: text('NAME', 'Select all instances in this cluster.'),
 } satisfies FlagTable;
 
-/** For commands that list instances. */
+/** Flags for commands that list instances. */
 export const filterFlags = {
   cluster: text('NAME', 'Only list instances in this cluster.'),
   tag: pairs('KEY=VALUE', 'Only list instances with this tag.'),

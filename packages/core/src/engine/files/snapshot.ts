@@ -140,7 +140,7 @@ export class Snapshot {
   #writeCoordinate(): void {
     this.#coordinateMs = performance.now();
     const coordinate = this.#node?.coordinate(this.#self);
-    // Every node starts at the origin, so that isn't worth saving.
+    // Every node starts at the origin, so that coordinate isn't worth saving.
     if (coordinate !== undefined && coordinate !== origin)
       this.#writer.write(this.#recorder.coordinate(coordinate));
   }

@@ -42,8 +42,8 @@ export class AcceptedStreams {
   readonly #exchanges: Exchanges;
   readonly #accepted = new Set<Connection>();
   /**
-   * Bytes received for each incomplete request, oldest first. Anyone can send these without a key,
-   * so they must not be able to crowd out real members.
+   * Bytes received for each incomplete request, oldest first. Anyone can send an incomplete request
+   * without a key, so these must not be able to crowd out real members.
    */
   readonly #incomplete = new Map<Connection, number>();
   #acceptedExchanges = 0;

@@ -40,7 +40,7 @@ export interface UserStream {
 }
 
 /**
- * Caps the deadline, which the receiver chose, so that it can't tie up a stream or the queue for
+ * Caps the deadline. The receiver chooses it, and could otherwise tie up a stream or the queue for
  * hours.
  */
 const maxUserStreamMs = 60_000;

@@ -112,7 +112,8 @@ export class Exchanges {
 }
 
 /**
- * Up to this many nodes, encoding, decoding and merging a state each take less than a millisecond.
+ * For a state with up to this many nodes, encoding, decoding and merging each take less than a
+ * millisecond.
  */
 const smallState = 500;
 

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { engineProgram } from './engine-program.js';
 
-/** Smaller than the default. This saves 20 MB under load with no measurable slowdown. */
+/** This is below V8's default, which saves 20 MB under load with no measurable slowdown. */
 const maxYoungGenerationSizeMb = 12;
 
 let prepared: Worker | undefined;
@@ -26,8 +26,8 @@ export function prepareThread(): void {
   prepared = thread;
   // The process may exit without ever starting an engine.
   thread.unref();
-  // If this thread fails before it is used, the engine starts a new one and reports that one's
-  // error.
+  // If this thread fails before it is used, the engine starts a new thread and reports any error
+  // from that one instead.
   thread.on('error', () => {
     if (prepared === thread) prepared = undefined;
   });

@@ -9,7 +9,8 @@ import { LostPeers } from './lost-peers.js';
 import { type Presence, Seeds } from './seeds.js';
 
 /**
- * Enough for more than half of a very large cluster, while using less memory than its member list.
+ * Maximum number of lost peers to track. This covers more than half of a very large cluster, and
+ * uses less memory than its member list.
  */
 const lostPeerLimit = 8_192;
 
@@ -99,8 +100,8 @@ export class Healing {
   }
 
   /**
-   * Contacts those of a seed's addresses that have no live member. `endpoints` is `undefined` if
-   * the lookup failed.
+   * Contacts each of a seed's addresses at which no live member is known. `endpoints` is
+   * `undefined` if the lookup failed.
    */
   seedFound(address: string, endpoints: readonly Endpoint[] | undefined): void {
     const { nowMs, options, emit } = this.#context;

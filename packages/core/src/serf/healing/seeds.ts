@@ -19,7 +19,7 @@ export interface Presence {
   has(endpoint: Endpoint): boolean;
 }
 
-/** More seeds than this indicate a configuration error. */
+/** Maximum number of seeds. A longer list indicates a configuration error. */
 const seedLimit = 256;
 
 /**

@@ -51,7 +51,7 @@ export class NameConflicts {
     this.#parts = parts;
   }
 
-  /** The membership layer saw one name at two addresses. */
+  /** Called when the membership layer sees the same name at two addresses. */
   found({ existing, other }: Extract<SwimNotice, { type: 'conflict' }>): void {
     const { self, nowMs, options, emit } = this.#context;
     const rival = endpointOf(other.address, other.port);
@@ -79,7 +79,7 @@ export class NameConflicts {
     this.#parts.replies.respond(query, encodeSerfMessage({ type: 'conflictResponse', member }));
   }
 
-  /** The ping to the rival was answered, or timed out. */
+  /** Called when the ping to the rival is answered or times out. */
   rivalPinged(answered: boolean): void {
     const { emit } = this.#context;
     const vote = this.#vote;
@@ -146,8 +146,8 @@ export class ConflictVote implements QuerySink {
   }
 
   /**
-   * With no responses at all, the node keeps its name. In Serf, a cluster of just the two rivals
-   * loses both (protocol/serf §24, 10).
+   * Whether this node won the vote. With no responses at all, it keeps its name. In Serf, both
+   * rivals shut down if they are the only members (protocol/serf §24, 10).
    */
   get isWon(): boolean {
     return this.responses === 0 || this.matching >= Math.floor(this.responses / 2) + 1;

@@ -72,7 +72,7 @@ function readFilter(bytes: Uint8Array): QueryFilter | DecodeError {
   }
 }
 
-/** A missing tag counts as an empty string. */
+/** Returns a tag's value, or an empty string if the tag is missing. */
 function tagValue(tags: Tags, tag: string): string {
   if (tag === tserfTag.name) return tserfTag.value;
   return Object.hasOwn(tags, tag) ? (tags[tag] ?? '') : '';

@@ -13,7 +13,7 @@ export const programPrefix = '_serf_tserf_';
 /** Checks which members are reachable. Members only send an ack. */
 export const pingQuery = '_serf_ping';
 
-/** Asks for the address of a member whose name two nodes claim. */
+/** Asks members for the address that they have on record for a name that two nodes claim. */
 export const conflictQuery = '_serf_conflict';
 
 export const keyQueries: Readonly<Record<KeyOperation, string>> = {
@@ -27,5 +27,5 @@ export const keyOperations: ReadonlyMap<string, KeyOperation> = new Map(
   Object.entries(keyQueries).map(([operation, name]) => [name, operation as KeyOperation]),
 );
 
-/** Larger responses to internal queries are rejected. Serf's always fit in a packet. */
+/** Maximum size of a response to an internal query. Serf's responses always fit in a packet. */
 export const maxInternalResponseBytes = 65_507;

@@ -8,7 +8,10 @@ import type { ReceivedQuery, Replies, ReplyTo } from './replies.js';
 
 /** At this many keys, listings are truncated and crash Serf 0.9.4 agents. */
 const manyKeys = 20;
-/** The keyring is limited because an undecryptable packet is tried against every key. */
+/**
+ * Maximum number of keys. The limit is needed because every key is tried on a packet that can't be
+ * decrypted.
+ */
 const keyLimit = 256;
 /** Serf's estimate of the bytes per key in a listing. The real size is larger. */
 const bytesPerListedKey = 25;
@@ -159,7 +162,8 @@ function responseOf(result: boolean, message = ''): KeyResponse {
 }
 
 /**
- * Serf ignores the type byte of the request; an empty request crashes it (protocol/serf §24, 6).
+ * Decodes the key in a request. Serf ignores the request's type byte, and crashes on an empty
+ * request (protocol/serf §24, 6).
  */
 function requestedKey(payload: Uint8Array | undefined): Uint8Array | undefined {
   if (payload === undefined || payload.length === 0) return undefined;

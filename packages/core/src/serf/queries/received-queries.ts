@@ -141,7 +141,7 @@ export class ReceivedQueries {
     this.#context.emit({ type: 'event', event });
   }
 
-  /** Internal queries are about the cluster itself (protocol/serf §15). */
+  /** Answers an internal query, which concerns the cluster itself (protocol/serf §15). */
   #answer(query: ReceivedQuery): void {
     const { name, sourceNode } = query;
     const operation = keyOperations.get(name);
@@ -189,8 +189,8 @@ export class ReceivedQueries {
 }
 
 /**
- * A key change without a payload crashes every Serf 0.9.4 agent that receives it (protocol/serf
- * §15.1). No real agent sends one, so it is never rebroadcast.
+ * Whether the query is a key change without a payload, which crashes every Serf 0.9.4 agent that
+ * receives it (protocol/serf §15.1). No real agent sends one, so it is never rebroadcast.
  */
 function crashesOldAgents({ name, payload }: QueryMessage): boolean {
   const operation = keyOperations.get(name);

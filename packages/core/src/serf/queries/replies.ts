@@ -51,7 +51,10 @@ interface Reply {
 /** The bit in a response's `flags` that marks it as an ack. */
 const ackFlag = 1;
 
-/** A larger response does not fit into a datagram together with its framing. */
+/**
+ * Maximum size of a response in a packet. A larger one wouldn't fit in a datagram together with its
+ * framing.
+ */
 const packetLimitBytes = 60_000;
 
 /**
@@ -63,7 +66,7 @@ const jitterAboveMembers = 50;
 /** The maximum delay grows by this much per member. */
 const delayMsPerMember = 0.1;
 
-/** Maximum number of delayed replies. Any more are sent immediately. */
+/** Maximum number of delayed replies. Additional replies are sent immediately. */
 const delayedLimit = 1_024;
 
 /** The first memberlist protocol version that supports relaying (protocol/serf §14.8). */

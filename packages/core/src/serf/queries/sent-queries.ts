@@ -36,8 +36,8 @@ export interface SentQueriesParts {
 /** Maximum number of concurrent outgoing queries. */
 const runningLimit = 1_024;
 /**
- * Members that this node doesn't know yet may also respond, so it accepts up to twice the member
- * count.
+ * Members that this node doesn't know yet may also respond, so the number of responses is capped at
+ * twice the member count.
  */
 const responsesPerMember = 2;
 const minResponseLimit = 64;
@@ -222,8 +222,8 @@ export class SentQueries {
   }
 
   /**
-   * The default grows with the cluster size, as does the time that gossip needs to spread
-   * (protocol/serf §14.1).
+   * Returns the query's timeout. The default grows with the cluster size, as does the time that
+   * gossip needs to spread (protocol/serf §14.1).
    */
   #timeoutMs(requestedMs: number): number {
     if (requestedMs !== 0 && Number.isFinite(requestedMs)) {
@@ -348,7 +348,10 @@ export class SentQueries {
     if (query.missing?.size === 0) this.#end(query, true);
   }
 
-  /** The query stays in the maps until its deadline, so that late duplicates are recognized. */
+  /**
+   * Finishes a query. It stays in the maps until its deadline, so that late duplicates are
+   * recognized.
+   */
   #end(query: RunningQuery, early: boolean): void {
     if (query.isFinished) return;
     query.isFinished = true;

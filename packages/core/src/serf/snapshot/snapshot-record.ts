@@ -11,7 +11,7 @@ export type SnapshotRecord =
   | { readonly type: 'not-alive'; readonly name: string }
   | { readonly type: ClockName; readonly time: number }
   | { readonly type: 'leave' }
-  /** A failed peer that this node still looks for. Serf reads the line as a comment. */
+  /** A failed peer that this node still tries to reach. Serf reads the line as a comment. */
   | { readonly type: 'failed'; readonly peer: KnownPeer }
   /** This node's coordinate. Serf reads the line as a comment. */
   | { readonly type: 'coordinate'; readonly coordinate: Coordinate };
@@ -83,7 +83,7 @@ export function decodeSnapshotLine(line: string): SnapshotRecord | NoRecord {
   }
 }
 
-/** Unrecognized comments are skipped, as are corrupt records of our own. */
+/** Decodes a comment line. Unrecognized comments are skipped, as are corrupt tserf records. */
 function decodeComment(line: string): SnapshotRecord | 'comment' {
   if (line.startsWith(failedPrefix)) {
     const record = decodePeer('failed', line.slice(failedPrefix.length));

@@ -58,7 +58,7 @@ export class SnapshotRecorder {
     return [{ type: 'coordinate', coordinate }];
   }
 
-  /** This node is about to leave. */
+  /** Returns the records to write when this node is about to leave. */
   leave(): readonly SnapshotRecord[] {
     if (this.#hasLeft) return none;
     this.#hasLeft = true;

@@ -101,7 +101,10 @@ export class SnapshotState {
   }
 }
 
-/** The latest record of a peer replaces earlier ones and moves to the end. */
+/**
+ * Stores a peer's latest record, which replaces any earlier one and moves the peer to the end of
+ * the map.
+ */
 function keep(peers: Map<string, KnownPeer>, peer: KnownPeer, limit: number): void {
   peers.delete(peer.name);
   peers.set(peer.name, peer);

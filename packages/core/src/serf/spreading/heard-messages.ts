@@ -1,6 +1,9 @@
 import type { Endpoint } from '../../wire/endpoint.js';
 
-/** Repairs happen 25 ms after a burst, so this leaves plenty of margin for slow members. */
+/**
+ * How long senders are remembered. Repairs happen 25 ms after a burst, so this leaves plenty of
+ * margin for slow members.
+ */
 const memoryMs = 1_000;
 
 /**
@@ -54,7 +57,7 @@ function includes(senders: readonly Endpoint[], { host, port }: Endpoint): boole
  */
 function keyOf(message: Uint8Array): number {
   let hash = 0x811c9dc5;
-  // Three times as fast as an iterator.
+  // An indexed loop is three times as fast as an iterator.
   for (let index = 0; index < message.length; index += 1)
     hash = Math.imul(hash ^ (message[index] as number), 0x01000193);
   return (hash ^ (hash >>> 15)) & 0x3fff_ffff;

@@ -20,7 +20,7 @@ const gatherMs = 2;
 /** Maximum number of packets per target in one burst. */
 const packetsPerBurst = 8;
 
-/** By this time, all feeders should have sent the message as well. */
+/** How long after a burst all feeders should have sent the same message to this node. */
 const silenceMs = 25;
 
 /** If the retransmit limit is below this, some transmissions are reserved for the gossip ticks. */
@@ -64,7 +64,7 @@ export class Spreader {
   #lastBurstMs = Number.NEGATIVE_INFINITY;
   /** When the next burst is due; undefined while none is scheduled. */
   #dueMs: number | undefined;
-  /** Bursts whose feeders were not checked yet, oldest first. */
+  /** Bursts whose feeders haven't been checked yet, oldest first. */
   #unchecked: Burst[] = [];
   /** Feeders that were missing a message in recent checks and have sent nothing since. */
   readonly #silent = new Map<string, Member>();
@@ -220,7 +220,7 @@ export class Spreader {
       queue.sent(broadcast, targets.length, swim.memberCount);
     this.#unchecked.push({ atMs: nowMs, messages: sent });
     this.#context.schedule({ type: 'silence' }, silenceMs);
-    // Schedule the rest of a flood.
+    // Schedule another burst for the remaining messages.
     if (sent.length < messages.length) this.flush();
   }
 

@@ -41,7 +41,7 @@ test("the file has Serf's format and is readable only by its owner", async () =>
   expect(lines).toEqual([]);
 });
 
-test('an existing file keeps its mode, and a link stays a link', async () => {
+test('an existing file keeps its mode, and a symlink is preserved', async () => {
   const path = join(dir, 'keyring');
   const link = join(dir, 'link');
   await writeFile(path, '[]');
@@ -121,7 +121,7 @@ test('a failed write during shutdown logs that a restart will use old keys', asy
   expect(lines.at(-1)).toMatch(/a restart will use old ones$/);
 });
 
-test('a file that cannot be written causes a warning before any change', async () => {
+test('an unwritable file logs a warning before any key is changed', async () => {
   const writable = writerOf(join(dir, 'keyring'));
   const unwritable = writerOf(join(dir, 'missing', 'keyring'));
 

@@ -59,7 +59,7 @@ test('closing writes the remaining records', async () => {
   expect(disk.isClosed).toBe(true);
 });
 
-test('a file that is too long is replaced by the current state', async () => {
+test('a file that grows too large is compacted to the current state', async () => {
   const { disk, writer } = writing();
   disk.text = `${'#'.repeat(131_100)}\n`;
   writer.write([alive('a'), clock(1), clock(2)]);
@@ -70,7 +70,7 @@ test('a file that is too long is replaced by the current state', async () => {
   expect(writer.counters.compactions).toBe(1);
 });
 
-test('after a full disk the whole file is written again, without an incomplete line (weakness 15)', async () => {
+test('after the disk was full, the whole file is rewritten without a partial line (weakness 15)', async () => {
   const { disk, log, writer } = writing();
   writer.write([alive('a')]);
   await vi.advanceTimersByTimeAsync(200);
@@ -92,7 +92,7 @@ test('after a full disk the whole file is written again, without an incomplete l
   ]);
 });
 
-test('writes to a broken disk are retried with exponential backoff and rarely logged', async () => {
+test('writes to a broken disk are retried with exponential backoff, and the errors are rate-limited in the log', async () => {
   const { disk, log, writer } = writing();
   disk.broken = diskFull();
 
@@ -101,7 +101,7 @@ test('writes to a broken disk are retried with exponential backoff and rarely lo
     await vi.advanceTimersByTimeAsync(1_000);
   }
 
-  // 1 + 2 + 4 + 8 + 16 seconds apart, then every 30.
+  // The retries are 1, 2, 4, 8 and 16 seconds apart, and then 30 seconds.
   expect(disk.attempts).toBeGreaterThan(15);
   expect(disk.attempts).toBeLessThan(30);
   expect(log.length).toBeLessThanOrEqual(2);
@@ -123,7 +123,7 @@ test('while a disk hangs, memory use is limited, and the whole state is written 
   expect(disk.text).toBe('alive: a 10.0.0.1:7946\nclock: 1000\n');
 });
 
-test('records that arrive while the file is replaced are appended', async () => {
+test('records that arrive while the file is being replaced are appended afterward', async () => {
   const { disk, writer } = writing();
   disk.broken = diskFull();
   writer.write([clock(1)]);

@@ -29,7 +29,10 @@ export const stateOf = (text: string): PushPullState => ({
 export const ours = stateOf('ours');
 export const theirs = stateOf('theirs');
 
-/** Streams over a fake core, which sends a state and accepts or refuses the received one. */
+/**
+ * Sets up streams on a fake core, which sends a state and either accepts or rejects the one it
+ * receives.
+ */
 export function setUp(
   options: { seal?: PacketSeal; state?: PushPullState | undefined; refusal?: string } = {},
 ) {

@@ -231,7 +231,7 @@ test('a stream that ends before its request is complete is closed', async () => 
 test.each([
   ['many silent streams', acceptedLimit, 0],
   ['large incomplete requests', 4, 16 * 1_024 ** 2],
-])('%s do not keep a member out: the oldest is closed', async (_, count, bytes) => {
+])('%s cannot lock out a member, because the oldest is closed', async (_, count, bytes) => {
   const { metrics, inputs, accepted } = setUp();
   const large = () => requestOf(encodePushPull({ ...theirs, userState: new Uint8Array(bytes) }));
   const chunks = bytes === 0 ? [] : [large().subarray(0, bytes)];
@@ -246,7 +246,7 @@ test.each([
   expect(metrics.total('dropped_streams')).toBe(1);
 });
 
-test('the 128th push/pull in progress is closed', async () => {
+test('the 128th concurrent push/pull is closed', async () => {
   const { inputs, accepted } = setUp();
   const stuck = Array.from({ length: exchangeLimit + 1 }, () => {
     const connection = new FakeConnection(requestOf(encodePushPull(theirs)));
@@ -288,7 +288,9 @@ test.each([
   }
 });
 
-/** Starts like a query, whose buffer must stay usable for other members. */
+/**
+ * A large message with the type byte of a query, whose buffer must stay usable for other members.
+ */
 const large = new Uint8Array(200_000).fill(4);
 const toRemote = { to: remote, node: 'n9', deadlineMs: 9_000 };
 
@@ -333,7 +335,7 @@ test('a message that cannot be delivered is logged and counted', async () => {
   ]);
 });
 
-test('64 user messages are sent at the same time, 16 of them to one address, and the others wait', async () => {
+test('at most 64 user messages are sent concurrently (16 per address), and the rest are queued', async () => {
   const { dialed, world, metrics } = setUp();
   const ends: (() => void)[] = [];
   const slow = new FakeConnection();

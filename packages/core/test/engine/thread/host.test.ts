@@ -64,7 +64,7 @@ test.each([
   15_000,
 );
 
-test('a busy application gets a limited number of batches until it has handled them', async () => {
+test('a busy application is sent only a limited number of batches until it acknowledges them', async () => {
   const batches: (readonly EngineNotice[])[] = [];
   const closed = vi.fn();
   const server = new EngineServer({ post: (batch) => batches.push(batch), close: closed });

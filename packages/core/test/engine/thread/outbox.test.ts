@@ -26,7 +26,7 @@ const event = (name: string): EngineNotice => ({
 const log = (text: string): EngineNotice => ({ type: 'log', level: 'INFO', text });
 const done: EngineNotice = { type: 'done', request: 1, result: { type: 'ok' } };
 
-test('members come before events about them, and results last', () => {
+test('member changes precede the events about them, and results come last', () => {
   const outbox = new Outbox();
 
   for (const notice of [done, log('x'), event('a'), changed('a', 'alive')]) outbox.add(notice);
@@ -36,7 +36,7 @@ test('members come before events about them, and results last', () => {
   expect(outbox.take()).toEqual([]);
 });
 
-test('a member that changes often while the application is busy needs one entry', () => {
+test('repeated changes to a member are coalesced while the application is busy', () => {
   const outbox = new Outbox();
 
   for (let change = 0; change < 1_000_000; change += 1) outbox.add(changed('a', 'failed'));
@@ -47,7 +47,7 @@ test('a member that changes often while the application is busy needs one entry'
   expect(outbox.take()).toEqual([changed('b', 'alive'), changed('a', 'alive')]);
 });
 
-test('events and log lines are limited: the oldest are dropped and counted; results never are', () => {
+test('the oldest events and log lines are dropped and counted on overflow, but results are never dropped', () => {
   const outbox = new Outbox({ events: 3, logs: 2 });
 
   outbox.add(done);

@@ -3,7 +3,10 @@ import type { RestoredState } from '../../../src/serf/snapshot/restored-state.js
 import { Network, type NodeUnderTest } from '../nodes-under-test.js';
 
 const hour = 3_600_000;
-/** Hours of virtual time would take too long with probes, so the test reports failures itself. */
+/**
+ * Short timeouts. Simulating hours with probes would take too long, so the tests report failures
+ * directly.
+ */
 const shortMemory = { reconnectTimeoutMs: 60_000, tombstoneTimeoutMs: 60_000 };
 
 function pair(): { network: Network; alpha: NodeUnderTest; beta: NodeUnderTest } {

@@ -15,7 +15,7 @@ test('peers are pinged in every round if there are more of them than members', (
   expect(names(1, () => 0.4).sort()).toEqual(['a', 'b', 'c']);
 });
 
-test('one of many members seldom pings a peer', () => {
+test('in a large cluster, each member rarely pings a given peer', () => {
   const lost = new LostPeers(10);
   lost.add(peer('a'));
 
@@ -23,11 +23,11 @@ test('one of many members seldom pings a peer', () => {
   expect(lost.choose(100, () => 0.005)).toEqual([peer('a')]);
 });
 
-test('without lost peers there is no ping', () => {
+test('no pings are sent if there are no lost peers', () => {
   expect(new LostPeers(10).choose(1, () => 0)).toEqual([]);
 });
 
-test('a node that lost nearly all others pings a few in each round', () => {
+test('a node that lost nearly all other members pings several in each round', () => {
   const lost = new LostPeers(100);
   for (let index = 0; index < 100; index += 1) lost.add(peer(`n${index}`));
 

@@ -5,7 +5,7 @@ const at = (number: number) => ({ host: `10.0.0.${number}`, port: 7_946 });
 const half = () => 0.5;
 const minute = 60_000;
 
-/** Members at the addresses with these numbers. */
+/** Returns a view with live members at the given numbered addresses. */
 const present = (...numbers: readonly number[]): Presence => ({
   members: numbers.length,
   has: ({ host }) => numbers.some((number) => at(number).host === host),
@@ -38,7 +38,7 @@ test('a missing seed is retried indefinitely, with exponential backoff', () => {
   expect(contactsMs.at(-1)).toBeGreaterThan(23 * 60 * minute);
 });
 
-test('a seed whose name has new addresses is contacted there', () => {
+test('a seed whose name resolves to new addresses is contacted at those addresses', () => {
   const seeds = new Seeds(['a'], half);
   const mine = present(1, 9);
   seeds.due(mine, 0);
@@ -70,7 +70,7 @@ test('a name that cannot be resolved does not affect other seeds, and is looked 
   expect(seeds.due(alone, minute)).toContain('dead');
 });
 
-test('a seed is not looked up again during a lookup', () => {
+test('a seed is not looked up again while a lookup is in progress', () => {
   const seeds = new Seeds(['slow'], half);
 
   expect(seeds.due(present(9), 0)).toEqual(['slow']);

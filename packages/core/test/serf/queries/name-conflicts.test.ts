@@ -8,7 +8,9 @@ import { Network, type NodeUnderTest } from '../nodes-under-test.js';
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
-/** A cluster of three with "beta", and another node with the name "beta". */
+/**
+ * Creates a three-node cluster that includes "beta", plus a second node that is also named "beta".
+ */
 function withRival(changes: Partial<SerfOptions> = {}) {
   const network = new Network();
   const [alpha, beta, gamma] = network.cluster('alpha', 'beta', 'gamma');
@@ -21,7 +23,7 @@ const hasLost = (node: NodeUnderTest) => node.outputs.some(({ type }) => type ==
 const votes = (node: NodeUnderTest) =>
   node.outputs.filter((each) => each.type === 'report' && each.code === 'conflictVote');
 
-test('a new node with a known name loses the vote, and the known one stays', () => {
+test('a new node with an existing name loses the vote, and the existing node keeps the name', () => {
   const { network, alpha, beta, rival } = withRival();
 
   network.join(rival, alpha);
@@ -33,7 +35,7 @@ test('a new node with a known name loses the vote, and the known one stays', () 
   expect(alpha.node.member('beta')?.port).toBe(beta.endpoint.port);
 });
 
-test('two rivals without other members both stay (weakness 10)', () => {
+test('two rivals with no other members both keep running (weakness 10)', () => {
   const network = new Network();
   const one = network.start('beta', {}, 7_001);
   const other = network.start('beta', {}, 7_002);

@@ -9,7 +9,7 @@ import { Network } from '../nodes-under-test.js';
 const key = (byte: number, length = 32) => new Uint8Array(length).fill(byte);
 const text = (byte: number) => encodeKeyText(key(byte));
 
-/** A node with keys, and its responses to other members' key queries. */
+/** Creates a node with these keys, plus helpers that send it key queries from another member. */
 function holder(...keys: Uint8Array[]) {
   return holderOf(keys, false);
 }
@@ -21,7 +21,7 @@ function holderOf(keys: readonly Uint8Array[], persistsKeys: boolean) {
   const under = network.start('n');
   let id = 0;
 
-  /** The outputs of a key query from another node. */
+  /** Feeds a key query from another node and returns the outputs. */
   const receive = (name: string, payload: Uint8Array | undefined): SerfOutput[] => {
     id += 1;
     return under.receive({
@@ -40,7 +40,7 @@ function holderOf(keys: readonly Uint8Array[], persistsKeys: boolean) {
     } satisfies QueryMessage);
   };
   const request = (of: Uint8Array) => encodeSerfMessage({ type: 'keyRequest', key: of });
-  /** The response to it; `undefined` for none. */
+  /** Feeds a key query and returns the response, or `undefined` if there is none. */
   const answer = (name: string, payload: Uint8Array | undefined): KeyResponse | undefined => {
     const [bytes] = answerBytes(receive(name, payload));
     if (bytes === undefined) return undefined;
@@ -51,7 +51,7 @@ function holderOf(keys: readonly Uint8Array[], persistsKeys: boolean) {
   return { under, receive, answer, request };
 }
 
-/** The payloads of the sent query responses. */
+/** Returns the payloads of the query responses that were sent. */
 function answerBytes(outputs: readonly SerfOutput[]): Uint8Array[] {
   return outputs.flatMap((output) => {
     if (output.type !== 'packet' || output.to.host !== '10.9.9.9') return [];
@@ -94,7 +94,7 @@ describe('a node that is asked to', () => {
     expect(kept(2, full)).toMatchObject([{ result: false, message: full }]);
     expect(kept(1, undefined)).toMatchObject([{ result: true, message: '' }]);
     expect(kept(1, undefined)).toEqual([]);
-    // Refused changes and lists do not wait for the keyring file.
+    // Rejected changes and listings do not wait for the keyring file.
     expect(answerBytes(receive('use-key', request(key(9))))).toHaveLength(1);
     expect(
       answerBytes(
@@ -126,7 +126,7 @@ describe('a node that is asked to', () => {
     expect(keysAfter(receive('use-key', request(key(3))))).toEqual([[key(3), key(1), key(2)]]);
   });
 
-  test('remove a key removes it, and confirms it for an unknown key too', () => {
+  test('remove a key removes it, and also reports success for an unknown key', () => {
     const { receive, answer, request } = holder(key(1), key(2));
 
     expect(keysAfter(receive('remove-key', request(key(2))))).toEqual([[key(1)]]);

@@ -7,7 +7,7 @@ import { encodeFilter, type QueryFilter } from '../../../src/wire/serf-codec.js'
 import type { QueryMessage } from '../../../src/wire/serf-messages.js';
 import { contextUnderTest } from '../nodes-under-test.js';
 
-/** The received queries of a node, and what happens to them. */
+/** Creates the handler for a node's received queries, and records its outputs. */
 function queries(tags: Tags = { role: 'web' }) {
   const { context, outputs } = contextUnderTest();
   const acked: number[] = [];
@@ -118,7 +118,7 @@ test('internal queries are not delivered to the application', () => {
   expect(internal).toEqual(['_serf_list-keys', '_serf_conflict']);
 });
 
-test('queries before the minimum are dropped silently', () => {
+test('queries below the minimum Lamport time are dropped silently', () => {
   const { known, take, asked, context } = queries();
   known.seen.ignoreBefore(5);
 
@@ -205,7 +205,7 @@ describe('filters', () => {
     },
   );
 
-  test('an expression that takes exponential time elsewhere is fast', () => {
+  test('an expression that takes exponential time in a backtracking engine matches quickly', () => {
     const { take, asked } = queries({ role: 'a'.repeat(500) });
     const startedMs = performance.now();
 

@@ -6,7 +6,7 @@ import { elsewhere, Network, type NodeUnderTest } from '../nodes-under-test.js';
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
-/** A cluster of three nodes that know each other. */
+/** Starts three nodes and joins them into a cluster. */
 function three(): {
   network: Network;
   alpha: NodeUnderTest;
@@ -99,14 +99,14 @@ test('a response to a reserved tserf query only goes to the member that the quer
 });
 
 describe('relays', () => {
-  test('send copies of acks and responses, which count once', () => {
+  test('send copies of acks and responses, which are counted only once', () => {
     const { network, alpha, beta, gamma } = three();
     for (const node of [alpha, beta, gamma]) node.answer = bytes('yes');
 
     alpha.ask('who', { relayFactor: 2, timeoutMs: 20_000 });
     network.runFor(25_000);
 
-    // Each of the other two uses the third as relay, for its ack and its response.
+    // Each of the other two nodes relays its ack and its response through the third.
     expect(carried(network, 'relay')).toHaveLength(4);
     expect(alpha.ended()).toMatchObject({ acks: 3, responses: 3 });
     expect(alpha.node.counters).toMatchObject({

@@ -4,7 +4,7 @@ import { Network, type NodeUnderTest } from '../nodes-under-test.js';
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
-/** A cluster of three nodes that know each other. */
+/** Starts three nodes and joins them into a cluster. */
 function three(): {
   network: Network;
   alpha: NodeUnderTest;
@@ -325,7 +325,7 @@ describe('a direct query', () => {
     expect(gamma.acks()).toEqual(['alpha', 'beta', 'gamma']);
   });
 
-  test('needs the names of its receivers', () => {
+  test('requires the names of its recipients', () => {
     const { alpha } = three();
 
     expect(alpha.ask('who', direct)).toContainEqual({

@@ -108,7 +108,7 @@ test('beyond its limits a snapshot drops the oldest peers', () => {
   expect(state.restored('self').peers.map(({ name }) => name)).toEqual(['b', 'c', 'y']);
 });
 
-test('a compacted snapshot has the same state as the long one', () => {
+test('a compacted snapshot has the same state as the original', () => {
   const name = fc.constantFrom('a', 'b', 'c d', 'e');
   const peer = fc.record({
     name,

@@ -5,7 +5,7 @@ import { SnapshotRecorder } from '../../../src/serf/snapshot/snapshot-recorder.j
 import { SnapshotState } from '../../../src/serf/snapshot/snapshot-state.js';
 import { Network } from '../nodes-under-test.js';
 
-/** A recorder whose records are applied and collected. */
+/** Creates a recorder whose records are applied and collected. */
 function recording(rejoinAfterLeave = false) {
   const state = new SnapshotState({ rejoinAfterLeave, aliveLimit: 100, failedLimit: 100 });
   const recorder = new SnapshotRecorder('alpha', state);
@@ -31,7 +31,7 @@ function recording(rejoinAfterLeave = false) {
   };
 }
 
-test('members and clocks are recorded in Serf’s lines, and everything else in comments', () => {
+test('members and clocks are recorded in Serf’s line format, and everything else as comments', () => {
   const { lines, event, clocks } = recording();
 
   event('member-join', 'alpha');

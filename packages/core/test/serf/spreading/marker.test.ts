@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { hasMarker, withMarker } from '../../../src/serf/spreading/marker.js';
 import { decodeTags, encodeTags } from '../../../src/wire/tags.js';
 
-test('the marker leaves the tags as they are', () => {
+test('the marker does not change the decoded tags', () => {
   const meta = withMarker(encodeTags({ role: 'web' }, 5));
 
   expect(hasMarker(meta)).toBe(true);

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { positionsOf, Rings, ringCount } from '../../../src/serf/spreading/rings.js';
 import type { Member } from '../../../src/swim/member.js';
 
-/** Without tags; the last byte is the marker. */
+/** Metadata with no tags. The last byte is the marker. */
 const forwards = Uint8Array.of(0xff, 0x80, 1);
 
 function memberOf(name: string, isForwarder = true): Member {

@@ -28,7 +28,7 @@ test('an event reaches all members within milliseconds, without extra transmissi
   expect(network.carried.length).toBeGreaterThan(3 * names.length);
 });
 
-test('members that cannot receive for a moment get the event on a later tick', () => {
+test('members that are briefly unable to receive get the event on a later tick', () => {
   const { network, nodes } = cluster();
   const deaf = nodes[7] as NodeUnderTest;
   deaf.isUp = false;
@@ -41,7 +41,7 @@ test('members that cannot receive for a moment get the event on a later tick', (
   expect(deaf.userEvents).toHaveLength(1);
 });
 
-test('a flood shares packets, and nothing is lost', () => {
+test('a flood of events is batched into packets, and none is lost', () => {
   const { network, nodes } = cluster();
   const before = nodes[1]?.outputs.length ?? 0;
 

@@ -32,7 +32,10 @@ export interface PacketRate {
   readonly received: number;
 }
 
-/** Omits columns that are empty for all nodes. `rates` is keyed by node name. */
+/**
+ * Formats the status table, omitting columns that are empty for all nodes. `rates` is keyed by node
+ * name.
+ */
 export function statusTable(
   nodes: readonly NodeStatus[],
   rates: ReadonlyMap<string, PacketRate> = new Map(),

@@ -6,7 +6,7 @@ import type { PlannedStep, UpOptions } from '../../index.js';
 import type { EngineSession } from './engine.js';
 import { readGivenFile } from './given-file.js';
 
-/** For commands that make changes. */
+/** A flag for commands that make changes. */
 export const dryRunFlag = {
   'dry-run': bool(
     'Validate the command and show the planned steps without changing anything.',
@@ -14,7 +14,7 @@ export const dryRunFlag = {
   ),
 } satisfies FlagTable;
 
-/** For commands that create containers. */
+/** Flags for commands that create containers. */
 export const creationFlags = {
   timeout: duration(
     'DURATION',

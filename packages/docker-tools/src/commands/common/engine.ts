@@ -21,7 +21,7 @@ export const engineFlags = {
 type Tools = typeof import('../../index.js');
 type Engine = Awaited<ReturnType<Tools['connectEngine']>>;
 
-/** Kept short, because a user who interrupts a command twice doesn't want to wait. */
+/** This timeout is short, because a user who interrupts a command twice doesn't want to wait. */
 const listTimeoutMs = 2_000;
 
 /** The context passed to a command that talks to an engine. */
