@@ -25,7 +25,7 @@ const needs = {
   'load-balancer': { programs: ['haproxy', 'nginx'], ownAddresses: true },
 };
 
-/** The packages whose names differ from their executables. */
+/** Maps an executable to its package, where the two names differ. */
 const packages = {
   'redis-server': { apt: 'redis', brew: 'redis' },
   'redis-cli': { apt: 'redis', brew: 'redis' },

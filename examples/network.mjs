@@ -36,7 +36,7 @@ export async function hasLoopbackNetwork(network) {
   return error === undefined;
 }
 
-/** 10.0.0.5:8080 becomes 127.1.0.5:8080. */
+/** Gives each machine its own loopback address: 10.0.0.5:8080 becomes 127.1.0.5:8080. */
 function ownAddresses(prefix) {
   const toLocal = (text) => text.replaceAll('10.0.0.', prefix);
   return {
@@ -49,7 +49,8 @@ function ownAddresses(prefix) {
 }
 
 /**
- * 10.0.0.5:8080 becomes a port of 127.0.0.1. An address without a port stands for its gossip port.
+ * Maps each address, such as 10.0.0.5:8080, to a port on 127.0.0.1. An address without a port
+ * refers to the machine's gossip port.
  */
 function sharedAddress(first) {
   const endpoints = [];

@@ -19,7 +19,10 @@ export function deadReferences(file, text) {
   return found.map((reference) => `${file}: ${reference} does not exist`);
 }
 
-/** A reference may wrap onto the next line of a comment. */
+/**
+ * Yields the references to protocol pages in a text. A reference may wrap onto the next line of a
+ * comment.
+ */
 function* protocolItems(text) {
   const references = /\bprotocol\/([a-z-]+)((?:,?[\s*/]+(?:§\d+(?:\.\d+)*|[MWS]\d+\b))+)/g;
   for (const [, page, items] of text.matchAll(references)) {

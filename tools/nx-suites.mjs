@@ -3,8 +3,8 @@
 import { suites } from './suites.mjs';
 
 /**
- * A suite that reruns other suites' files has no directory, so it needs a unique root and depends
- * on all of `test/`.
+ * Builds a suite's project. A suite that reruns other suites' files has no directory, so it needs a
+ * unique root and depends on all of `test/`.
  */
 function projectOf({ name, include }) {
   const project = {

@@ -11,8 +11,8 @@ import { fileURLToPath } from 'node:url';
 export const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 /**
- * The real path of the temporary directory for tests. The macOS default is too long for Unix socket
- * paths, which are limited to 103 bytes.
+ * Returns the real path of the temporary directory for tests. The macOS default is too long for
+ * Unix socket paths, which are limited to 103 bytes.
  */
 export function testTempDir() {
   const isTooLong = process.platform !== 'win32' && tmpdir().length > 45;

@@ -27,7 +27,7 @@ for (const notice of notices) console.log(notice);
 const total = { passed: 0, skipped: 0, nightly: 0, slow: 0, failures: [] };
 const processGroups = new Set();
 const tempDir = mkdtempSync(join(testTempDir(), 'tserf-test-'));
-// Some tests access it as another user.
+// Some tests access this directory as another user.
 chmodSync(tempDir, 0o755);
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.once(signal, async () => {

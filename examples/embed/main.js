@@ -29,4 +29,4 @@ for await (const line of input) {
     for await (const { from, text } of query.responses()) console.log(`${from} has ${text}`);
   } else await cluster.event('said', `${node} says ${line}`);
 }
-await cluster.close(); // Otherwise, the other members see a failure.
+await cluster.close(); // Leave gracefully, or the other members will report this one as failed.

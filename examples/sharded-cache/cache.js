@@ -8,8 +8,8 @@ export const tags = { role: 'cache' };
 const replicas = 2;
 
 /**
- * How long a dead machine can delay a read until it is declared failed. A dead process refuses the
- * connection immediately.
+ * How long an unreachable machine can delay a read before the cluster declares it failed. If only
+ * the process has died, the connection is refused immediately.
  */
 const timeoutMs = 1_000;
 

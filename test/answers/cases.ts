@@ -18,10 +18,10 @@ export interface Case {
 
 type Args = readonly string[];
 
-/** Cases whose output must be identical. */
+/** Creates cases whose output must be identical. */
 export const exactly = (...lines: readonly Args[]): Case[] => lines.map((args) => ({ args }));
 
-/** Invalid command lines for which tserf has its own error messages. */
+/** Creates cases for invalid command lines, for which tserf has its own error messages. */
 const explained = (...lines: readonly Args[]): Case[] =>
   lines.map((args) => ({ args, form: 'code' }));
 

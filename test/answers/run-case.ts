@@ -8,7 +8,7 @@ export interface Target {
   readonly rpc: string;
 }
 
-/** A case with its title, which is also its key in the recordings. */
+/** Pairs a case with its title, which is also its key in the recordings. */
 export function titled(one: Case): [title: string, one: Case] {
   const words = one.args.map((word) =>
     word.length > 60 ? `${word.slice(0, 10)}… (${word.length})` : word,

@@ -302,7 +302,7 @@ test('networks, images and scaling groups are listed', async () => {
   expect(instances.match(/^i-\w+ +us-east-1a +InService +yes$/gm)).toHaveLength(2);
 });
 
-/** The emulator permanently rejects some requests. */
+/** Runs the CLI without retries, because the emulator always rejects some requests. */
 const cli = (...args: readonly string[]): Promise<Finished> =>
   emulator.run(...args, '-max-attempts=1');
 
@@ -314,7 +314,7 @@ async function show(group: string, name: string) {
   return JSON.parse((await cli(group, 'show', name, '-format=json')).stdout);
 }
 
-/** The ID of a group's rule for a protocol. */
+/** Returns the ID of a group's rule for a protocol. */
 async function ruleOf(name: string, protocol: string): Promise<string> {
   const { rules } = await show('sg', name);
   return rules.find((rule: Record<string, unknown>) => rule['protocol'] === protocol).id;

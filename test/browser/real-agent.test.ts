@@ -116,7 +116,7 @@ test('the link from "tserf dashboard" grants send access, and its token is remov
 });
 
 test.skipIf(process.platform === 'darwin')(
-  'each link has an origin of its own, and a token that does not give the key',
+  'each link has its own origin, and a token that does not reveal the key',
   async () => {
     const { agent } = await startAgent('one', { rpc_anonymous: 'read' });
 
@@ -130,7 +130,7 @@ test.skipIf(process.platform === 'darwin')(
   },
 );
 
-test('a page of another origin can neither read, nor send, nor frame', async () => {
+test('a page from another origin cannot read data, send commands or frame the dashboard', async () => {
   const { url, port } = await startAgent('victim');
   const body = (name: string) => `'{"name":"${name}"}'`;
   const post = (name: string) =>

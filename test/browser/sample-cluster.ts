@@ -11,7 +11,7 @@ export interface Sample {
 export const sampleTime = Date.UTC(2026, 10, 23, 15, 4, 30);
 export const minutesAgo = (minutes: number) => sampleTime - minutes * 60_000;
 
-/** A deterministic, random-looking number between 0 and 1. */
+/** Returns a deterministic, random-looking number between 0 and 1. */
 const scatter = (index: number) => (index * 0.618) % 1;
 
 const deploy = {
@@ -27,8 +27,8 @@ const output = 'shop 2.8.1 listening on :8080\nError: relation "discounts" does 
 const refused = 'connection refused by 127.0.0.1:5432';
 
 /**
- * A cluster in which web-7 has failed, postgres is down on db-2, one rollout is running and another
- * has failed.
+ * Builds a cluster in which web-7 has failed, postgres is down on db-2, one rollout is running and
+ * another has failed.
  */
 export function sampleCluster(size = 24): Sample {
   const roles = { lb: 2, web: size - 16, api: 5, db: 3, cache: 3, worker: 3 };
@@ -68,8 +68,8 @@ export function sampleCluster(size = 24): Sample {
 }
 
 /**
- * The same cluster with the shop rollout paused, the api rollout canceled, and two api nodes out of
- * date.
+ * Builds the sample cluster with the shop rollout paused, the api rollout canceled, and two api
+ * nodes out of date.
  */
 export function pausedCluster(): Sample {
   const sample = sampleCluster();

@@ -5,7 +5,7 @@ import { statusOf } from './sample-status.ts';
 
 // Variations of the sample cluster with no rollout in progress.
 
-/** A healthy cluster, apart from the per-node overrides in `changes`. */
+/** Builds a healthy cluster, apart from the per-node overrides in `changes`. */
 export function clusterWith(
   changes: Readonly<Record<string, Partial<Node>>>,
   records: readonly NodeRecord[] = [],
@@ -19,14 +19,14 @@ export function clusterWith(
   return { ...sample, state: { ...sample.state, ...status, resources } };
 }
 
-/** A node whose service check has been failing for `minutes`. */
+/** Builds the overrides for a node whose service check has been failing for `minutes`. */
 export const failing = (name: string, reason: string, minutes: number): Partial<Node> => ({
   problems: [{ kind: 'service', name, reason, since: minutesAgo(minutes) }],
 });
 
 /**
- * No node serves postgres, web-7 has failed, and a rollout of api failed and was rolled back. Only
- * the first affects users.
+ * Builds a cluster with three faults: no node serves postgres, web-7 has failed, and a rollout of
+ * api failed and was rolled back. Only the first affects users.
  */
 export function threeFaults(rollbackMinutes = 12): Sample {
   const reason = 'exit status 2: /var/run/postgresql:5432 - no response';
@@ -53,8 +53,8 @@ export function threeFaults(rollbackMinutes = 12): Sample {
 }
 
 /**
- * web-2 is in maintenance, web-3 is drained, web-7 has shut down, shop fails on web-5, and the disk
- * of web-1 is almost full.
+ * Builds a cluster in which web-2 is in maintenance, web-3 is drained, web-7 has shut down, shop is
+ * failing on web-5, and web-1's disk is almost full.
  */
 export function plannedWork(): Sample {
   const reason = 'the disk of / is 94 % full; the threshold is 90 %';
@@ -81,7 +81,7 @@ export function plannedWork(): Sample {
   );
 }
 
-/** Three agents without plugins, as after `npm start`. */
+/** Builds a cluster of three agents without plugins, like the one that `npm start` runs. */
 export function withoutServices(): Sample {
   const sample = sampleCluster();
   const nodes = sample.state.nodes

@@ -1,7 +1,7 @@
 import { clusterStatus, type KnownNode, type NodeRecord } from '@tserf/agent/plugin';
 import type { Check, Node, Service, State } from '@tserf/dashboard/api';
 
-/** The service of each role. */
+/** Maps each role to its service. */
 const serviceNames: Readonly<Record<string, string>> = {
   lb: 'haproxy',
   web: 'shop',
@@ -39,7 +39,7 @@ export function statusOf(
   };
 }
 
-/** The check results reported by a service's live nodes. */
+/** Returns the check results reported by a service's live nodes. */
 export function checksOf({ name, nodes }: Service, at: number): (Check & { node: string })[] {
   return nodes
     .filter(({ state }) => state !== 'offline')

@@ -43,7 +43,7 @@ test('of three faults, only the outage is red, and it comes first', async () => 
   await expectTab(page).toEqual(['postgres is down · Overview · tserf', 'icon-critical.svg']);
 });
 
-test('a dead machine is red only if it was the last one of a service', async () => {
+test('a dead machine is red only if it was the last one running a service', async () => {
   const dead = { status: 'failed', since: minutesAgo(4) } as const;
   const { page, agent } = await open('overview', clusterWith({ 'lb-2': dead }));
 

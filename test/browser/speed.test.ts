@@ -109,7 +109,10 @@ type TraceEvent = {
   tdur?: number;
 };
 
-/** The tasks of the thread that runs the page, which must call `console.timeStamp()`. */
+/**
+ * Traces the tasks of the page's thread while `work` runs. The page must call
+ * `console.timeStamp()`.
+ */
 async function tasksDuring(page: Page, work: () => Promise<void>): Promise<Task[]> {
   const browser = page.context().browser() as Browser;
   await browser.startTracing(page, {
@@ -133,8 +136,8 @@ async function tasksDuring(page: Page, work: () => Promise<void>): Promise<Task[
 }
 
 /**
- * The browser can paint between any two tasks, so a frame costs its rendering plus the longest task
- * before it.
+ * Returns the duration of the slowest frame. The browser can paint between any two tasks, so a
+ * frame costs its rendering time plus the longest task before it.
  */
 function longestFrameMs(tasks: readonly Task[]): number {
   let longestMs = 0;

@@ -211,7 +211,7 @@ test('a hidden tab does not keep the agent busy', async () => {
   }
 });
 
-test('hostile names, tags and output stay text in every view, and in commands', async () => {
+test('hostile names, tags and output are treated as plain text in every view and in commands', async () => {
   const hostile = `-"'><img src=x onerror=alert(1)>$(echo run)\\#?&%/${'W'.repeat(80)}`;
   const json = JSON.stringify(sampleCluster())
     .replace(

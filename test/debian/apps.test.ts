@@ -93,7 +93,7 @@ describe('a hostile release from a key that may only deploy', () => {
     sh('tserf deploy -identity=ci shop hostile ./release');
   });
 
-  test('would succeed with every attack if it ran as root', () => {
+  test('every attack would succeed if it ran as root', () => {
     const succeeded = sh(`cd release; OTHER_PID=${pidOf('other')} sh attack`);
 
     expect(succeeded.split('\n')).toHaveLength(attack.match(/^attempt /gm)?.length ?? 0);
@@ -103,7 +103,7 @@ describe('a hostile release from a key that may only deploy', () => {
     expect(sh(`cat ${shop}/shared/${command}`)).toBe('tserf-app-shop\nwrite to the release');
   });
 
-  test.each(['run', 'health'])("succeeds with no attack in '%s'", (command) => {
+  test.each(['run', 'health'])("every attack fails in '%s'", (command) => {
     expect(sh(`cat ${shop}/shared/${command}`)).toBe('tserf-app-shop');
   });
 

@@ -131,7 +131,7 @@ END
     });
   });
 
-  test('cannot become root by a setuid executable, or write to /usr', () => {
+  test('cannot become root through a setuid executable, or write to /usr', () => {
     inside(one, 'install -m 4755 /usr/bin/id /opt/id; install -d -o tserf /usr/local/open');
 
     expect(asHandler('/opt/id -un')).toBe('tserf\nstatus 0');

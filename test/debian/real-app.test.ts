@@ -185,7 +185,7 @@ async function setUpCi(): Promise<void> {
   );
 }
 
-/** Runs the commands with the CI job's environment variables. */
+/** Wraps commands so that they run with the CI job's environment variables. */
 function asCi(commands: string): string {
   return `. ./secrets; export TSERF_RPC_ADDR=ssh://ci@${siteName}\n${commands}`;
 }
@@ -209,7 +209,7 @@ async function untilServing(version: string, servers: readonly Machine[]): Promi
   );
 }
 
-/** Number of gunicorn starts on each of the first three servers. */
+/** Counts the gunicorn starts on each of the first three servers. */
 function countStarts(): Promise<number[]> {
   const count = "journalctl -u tserf-app-run@notes | grep -c 'Starting gunicorn'";
   return Promise.all(webServers.map(async (server) => Number(await site.run(server, count))));

@@ -119,7 +119,7 @@ export class Site {
   }
 }
 
-/** The shell blocks of a section of a page. */
+/** Returns the shell blocks in a section of a page. */
 export function stepsOf(page: string, heading: string): Step[] {
   const blocks = blocksOf(page).filter((block) => block.heading === heading);
   const steps = blocks.flatMap(({ language, text }, index) => {
@@ -132,8 +132,8 @@ export function stepsOf(page: string, heading: string): Step[] {
 }
 
 /**
- * Uses the first free subnet, so that several sites can run concurrently. Returns its first three
- * octets.
+ * Creates a network on the first free subnet, so that several sites can run concurrently. Returns
+ * the subnet's first three octets.
  */
 function createNetwork(name: string): string {
   for (let third = 1; ; third++) {

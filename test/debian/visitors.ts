@@ -23,14 +23,14 @@ export class Visitors {
   #isDown = false;
   #isStopped = false;
 
-  /** `ca` is the CA certificate in PEM format. */
+  /** @param ca The CA certificate in PEM format. */
   constructor(address: string, ca: string) {
     this.#address = address;
     this.#ca = ca;
     this.#finished = this.#run();
   }
 
-  /** Requests that overlap with `outage` may fail. */
+  /** Runs `outage`, and ignores failures of the requests that overlap with it. */
   async excuse(outage: () => Promise<void>): Promise<void> {
     this.#isDown = true;
     for (const visit of this.#pending.keys()) visit.isExcused = true;

@@ -9,7 +9,7 @@ import { buildNodeImage, buildSerfImage, nodeImage, serfImage } from '../harness
 import { eventually } from '../harness/eventually.ts';
 import { killAll, run } from '../harness/processes.ts';
 
-/** Unique, because other clusters may share this engine. */
+/** The name is unique, because other clusters may share this engine. */
 const name = `clusters-${process.pid}`;
 const [one = '', two = '', three = ''] = ['001', '002', '003'].map((number) => `${name}-${number}`);
 /** A network that tserf has not created. */
@@ -85,7 +85,7 @@ describe('up', () => {
     );
     expect(made.code, made.stderr).toBe(0);
     const { nodes, steps } = JSON.parse(made.stdout);
-    // A network, a volume, two steps for each node, and the join.
+    // The steps are the network, the volume, two for each node, and the join.
     expect(steps.at(-1)).toMatchObject({ name: 'join', subject: name, index: 7, total: 7 });
     const published: { address: string; port: number; protocol: string }[] = nodes[0].published;
     expect(published.map(({ port, protocol }) => `${port}/${protocol}`).sort()).toEqual([
@@ -116,7 +116,7 @@ describe('up', () => {
     expect(refused.code).toBe(5);
 
     docker('network', 'rm', ownNetwork);
-    // Room for one container.
+    // This subnet has room for only one container.
     docker('network', 'create', '--subnet=172.31.251.0/30', ownNetwork);
     const full = await cli(...up);
     expect(full.stderr).toMatch(/^Error: the subnet has no free addresses left$/m);
@@ -340,7 +340,7 @@ async function succeed(...args: readonly string[]): Promise<string> {
 
 const readJson = (line: string) => JSON.parse(line);
 
-/** The firewall rules in a container's network namespace. */
+/** Returns the firewall rules in a container's network namespace. */
 function rulesOf(container: string): string {
   const pid = docker('inspect', '-f', '{{.State.Pid}}', container);
   const command = ['-t', pid, '-n', 'iptables-save', '-t', 'filter'];

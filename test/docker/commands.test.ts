@@ -12,7 +12,7 @@ import { play, type Reading } from '../harness/page-player.ts';
 import { killAll, run } from '../harness/processes.ts';
 
 const generous = { withinMs: 120_000 };
-/** Unique, because other clusters may share this engine. */
+/** The name is unique, because other clusters may share this engine. */
 const name = `test-${process.pid}`;
 const nodes = ['001', '002', '003'].map((number) => `${name}-${number}`);
 
@@ -369,7 +369,7 @@ test.each(readings)('$page works as printed', async (reading) => {
   }
 });
 
-/** A proxy to the engine that the test can shut down. */
+/** Starts a proxy to the engine that the test can shut down. */
 async function startGateway() {
   const sockets = new Set<Socket>();
   const server = createServer((client) => {
@@ -386,7 +386,7 @@ async function startGateway() {
   return { port, close };
 }
 
-/** The host end of a container's veth pair, as `ip` shows it from both sides. */
+/** Finds the host end of a container's veth pair by running `ip` on both sides. */
 function vethOf(container: string): string | undefined {
   const pid = docker('inspect', '-f', '{{.State.Pid}}', container);
   const links = (...args: readonly string[]) => {
@@ -399,7 +399,7 @@ function vethOf(container: string): string | undefined {
   return links().find(({ ifindex }: { ifindex: number }) => ifindex === inner.link_index)?.ifname;
 }
 
-/** Everything that a cluster could leave behind. */
+/** Lists everything that a cluster could leave behind. */
 function everything() {
   return {
     containers: docker('ps', '-aq'),

@@ -95,7 +95,7 @@ function specFor(version: string, content: AcceptedSpec['content']): AcceptedSpe
   return { ...testSpec({ resource: app, version, content }), content };
 }
 
-/** The spec that a deploy without -checksum resolves to. */
+/** Returns the spec that a deploy without -checksum resolves to. */
 async function resolved(version: string): Promise<AcceptedSpec> {
   return specFor(version, { digest: await open().lookUp(version, signal), isFromTag: true });
 }
@@ -168,7 +168,7 @@ test('rejects a manually started container, and anything that is not a pinned im
     expect(await resource.refuses(specFor('1.0', content))).toMatch('runs in a container');
 });
 
-test('a target refuses a digest that the tag does not lead to, unless an operator has chosen it', async () => {
+test('a target refuses a digest that does not match the tag, unless an operator chose it', async () => {
   const { content } = await resolved('1.0');
   const forged = specFor('1.2', content);
 

@@ -198,8 +198,8 @@ function write(files: Readonly<Record<string, string>>): void {
 }
 
 /**
- * Names of the objects that these tests created. The arguments must make Docker print one name per
- * line.
+ * Lists the names of the objects that these tests created. The arguments must make Docker print one
+ * name per line.
  */
 function made(...list: readonly string[]): string[] {
   return docker(...list)

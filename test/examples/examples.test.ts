@@ -57,8 +57,8 @@ function start(name: string, disk: string): Running {
 }
 
 /**
- * Matches these lines in order. A `…` line matches any number of lines. Standalone numbers may
- * differ, except for 0, so that "0 failed" is enforced.
+ * Builds a pattern that matches these lines in order. A `…` line matches any number of lines.
+ * Standalone numbers may differ, except for 0, so that "0 failed" is enforced.
  */
 function asPattern(output: string): RegExp {
   const lines = output
@@ -78,7 +78,7 @@ async function expectNothingLeft(disk: string): Promise<void> {
   await eventually(() => expect(processesIn(disk)).toEqual([]), { withinMs: 10_000 });
 }
 
-/** The processes whose working directory is in `disk`, even if it has been deleted. */
+/** Lists the processes whose working directory is in `disk`, even if it has been deleted. */
 function processesIn(disk: string): string[] {
   return readdirSync('/proc').filter((pid) => {
     try {

@@ -23,7 +23,9 @@ export const tserf: CommandLine = {
   before: [join(root, 'packages', 'cli', 'bin', 'tserf.js')],
 };
 
-/** The Serf binary to compare against: `SERF_UNDER_TEST`, or the newest one on this machine. */
+/**
+ * Returns the Serf binary to compare against: `SERF_UNDER_TEST`, or the newest one on this machine.
+ */
 export function serfUnderTest(): CommandLine {
   const path = process.env['SERF_UNDER_TEST'] ?? serfBinaries.findLast((each) => each.path)?.path;
   if (!path) throw new Error(`this test needs Serf: ${serfBinaries[0].remedy}`);
@@ -59,8 +61,8 @@ export interface ListedMember {
 }
 
 /**
- * Separate for each test file, so that an agent without `data_dir` doesn't remember the members of
- * an earlier cluster that used the same node name.
+ * Each test file has its own state directory, so that an agent without `data_dir` doesn't remember
+ * the members of an earlier cluster that used the same node name.
  */
 const stateDir = join(tmpdir(), `tserf-state-${process.pid}`);
 
@@ -122,7 +124,7 @@ export class Agent {
     return (JSON.parse(answer.stdout) as { members: ListedMember[] | null }).members ?? [];
   }
 
-  /** The status of each member that this agent lists, sorted by name. */
+  /** Returns the status of each member that this agent lists, sorted by name. */
   async statuses(by?: CommandLine): Promise<Record<string, string>> {
     const members = await this.members(by);
     return Object.fromEntries(
@@ -133,8 +135,8 @@ export class Agent {
   }
 
   /**
-   * Retries on timeout, because the `local` profile's one-second connection timeout can be too
-   * short on a busy machine.
+   * Joins other agents. Retries on timeout, because the `local` profile's one-second connection
+   * timeout can be too short on a busy machine.
    */
   async join(...others: readonly Agent[]): Promise<Finished> {
     const addresses = others.map(({ gossip }) => gossip);
@@ -170,7 +172,7 @@ export class Agent {
   }
 }
 
-/** The last lines of each agent's output, for failure messages. */
+/** Returns the last lines of each agent's output, for failure messages. */
 export function recentOutput(agents: readonly Agent[], lines = 25): string {
   return agents
     .map(({ node, gossip, process }) => {

@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers';
 
 /** A fault to inject into matching requests. */
 export interface Fault {
-  /** Such as `RunInstances`, or `RunInstances?DryRun` for its dry run. */
+  /** The action to match, such as `RunInstances`, or `RunInstances?DryRun` for its dry run. */
   readonly action: string;
   /** Number of requests to affect. Default: all. */
   readonly times?: number;
@@ -18,7 +18,7 @@ export interface Fault {
 
 /** A request recorded by the proxy. */
 export interface RecordedRequest {
-  /** Such as `ec2:RunInstances`. */
+  /** The service and action, such as `ec2:RunInstances`. */
   readonly action: string;
   readonly parameters: URLSearchParams;
 }

@@ -28,7 +28,7 @@ export async function buildRelease(packages: string): Promise<void> {
   writeFileSync(stamp, '');
 }
 
-/** `options` are passed to `docker run`. */
+/** Starts a server. `options` are passed to `docker run`. */
 export function startServer(
   name: string,
   options: readonly string[],
@@ -86,7 +86,7 @@ export function sendToRootScript(server: string, request: string): string {
   return docker('exec', '--user=tserf', server, '/usr/lib/tserf/node', '--eval', client, request);
 }
 
-/** The shell blocks of a section of docs/guides/service.md. */
+/** Returns the shell blocks in a section of docs/guides/service.md. */
 export function serviceGuide(heading: string): string[] {
   const blocks = blocksOf('docs/guides/service.md').filter(
     (block) => block.heading === heading && block.language === 'sh',

@@ -22,7 +22,7 @@ export class DeploySite {
 
   private constructor() {}
 
-  /** Only targets are configured with the app. */
+  /** Starts an agent. Only targets are configured with the app. */
   async startAgent(role: 'coordinator' | 'target', settings: AgentSettings): Promise<Agent> {
     const dir = join(this.#dir, role);
     const config = join(this.#dir, `${role}.json`);

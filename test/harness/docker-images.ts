@@ -26,7 +26,9 @@ export const shellImage = 'tserf-test/shell';
 /** HashiCorp's Serf. */
 export const serfImage = 'tserf-test/serf';
 
-/** `docker` is the command line used to reach the Docker Engine. */
+/**
+ * Builds the stand-in Node.js image. `docker` is the command line used to reach the Docker Engine.
+ */
 export function buildNodeImage(name = nodeImage, docker: readonly string[] = ['docker']): void {
   const executables = { '/usr/local/bin/node': process.execPath, '/sbin/tini': '/usr/bin/tini' };
   importImage(name, executables, [], docker);
@@ -114,9 +116,7 @@ function importImage(
   }
 }
 
-/**
- * The paths from which an executable loads its shared libraries. Empty if it is statically linked.
- */
+/** Returns the paths of an executable's shared libraries, or none if it is statically linked. */
 function libraries(executable: string): readonly string[] {
   const { stdout } = spawnSync('ldd', [executable], { encoding: 'utf8' });
   return stdout.split('\n').flatMap((line) => /(\/\S+) \(0x/.exec(line)?.[1] ?? []);

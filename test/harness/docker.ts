@@ -32,7 +32,7 @@ export function inside(container: string, command: string): string {
   return docker('exec', container, 'sh', '-c', command);
 }
 
-/** The members known to the agent in a container, each as `name status`. */
+/** Lists the members known to the agent in a container, each as `name status`. */
 export function membersOf(container: string): string[] {
   const program = docker('inspect', '-f', '{{.Path}}', container) === 'serf' ? 'serf' : 'tserf';
   const { members } = JSON.parse(docker('exec', container, program, 'members', '-format=json'));

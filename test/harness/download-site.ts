@@ -13,7 +13,7 @@ export class DownloadSite {
   readonly packageUrls: string[] = [];
   readonly #server: Server;
 
-  /** Writes its files into `dir`. */
+  /** Starts the site, keeping its files in `dir`. */
   static async start(dir: string): Promise<DownloadSite> {
     packNode(dir);
     const server = createServer();

@@ -7,7 +7,7 @@ export type QueryRecord = Extract<EventRecord, { type: 'query' }>;
 export class EventRecorder {
   readonly agent: Agent;
   readonly client: Client;
-  /** `name payload-in-hex`, in order of arrival. */
+  /** The received events as `name payload-in-hex`, in order of arrival. */
   readonly events: string[] = [];
   readonly queries: string[] = [];
   /** Returns the response to a query, or undefined to send none. */

@@ -23,7 +23,10 @@ async function next<T>(records: AsyncIterator<T>, matches: (record: T) => boolea
   }
 }
 
-/** An iterator that leaves the stream open between reads; `for await` closes it. */
+/**
+ * Returns an iterator that leaves the stream open between reads, unlike `for await`, which closes
+ * it.
+ */
 const readerOf = <T>(stream: RecordStream<T>) => stream[Symbol.asyncIterator]();
 
 /** Tests the success and failure paths of every client command against tserf or Serf agents. */

@@ -50,7 +50,8 @@ export class FaultyPeer {
   }
 
   /**
-   * Sends the faulty reply to `command`, or as soon as a client connects if `command` is undefined.
+   * Starts a peer that sends the faulty reply in response to `command`. If `command` is undefined,
+   * it sends the reply as soon as a client connects.
    */
   static async start(command: string | undefined, faultyReply: FaultyReply): Promise<FaultyPeer> {
     const server = createServer({ noDelay: true });
@@ -98,7 +99,7 @@ export function answer(seq: number, error: string, body?: unknown): Uint8Array {
   return body === undefined ? header : Buffer.concat([header, encode(body)]);
 }
 
-/** The body of a valid reply to `command`; undefined if the reply has none. */
+/** Returns the body of a valid reply to `command`, or undefined if the reply has none. */
 export function validReply(command: string): unknown {
   return replies[command];
 }

@@ -44,7 +44,7 @@ export class Lab {
   readonly #there: string;
   readonly #started: Running[] = [];
 
-  /** `dir` must be empty. The caller deletes it. */
+  /** Starts the machines. `dir` must be empty, and the caller must delete it afterward. */
   static async start(dir: string): Promise<Lab> {
     mkdirSync(join(dir, 'lab'));
     const script = `exec 3<&0; ${makeMachines}`;

@@ -6,7 +6,10 @@ import { run } from './processes.ts';
 import { type Exchange, SimulatedMembers } from './simulated-members.ts';
 import { simulatedTarget } from './simulated-target.ts';
 
-/** Members joined at this many different times, so their rollout histories differ. */
+/**
+ * The number of different times at which members joined, which gives them different rollout
+ * histories.
+ */
 const generations = 20;
 
 const earlierRollouts = 100;
@@ -80,7 +83,7 @@ export function largestMessageBytes({ exchanges }: Measurement): number {
   return exchanges.reduce((most, each) => Math.max(most, each.requestBytes, each.replyBytes), 0);
 }
 
-/** Number of history entries that the members sent. */
+/** Counts the history entries that the members sent. */
 export function transferredEntries({ exchanges }: Measurement): number {
   return exchanges.flatMap(({ name, output }) => (name === 'historyEntries' ? output : [])).length;
 }

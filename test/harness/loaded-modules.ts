@@ -9,7 +9,7 @@ export function listingModules(line: CommandLine): CommandLine {
   return { ...line, before: ['--import', lister.href, ...line.before] };
 }
 
-/** The files that the main thread of a process has loaded. */
+/** Lists the files that a process's main thread has loaded. */
 export async function loadedModules(running: Running): Promise<string[]> {
   running.signal('SIGUSR2');
   const [, list = ''] = await running.printed(/^modules: (.*)\n/m);
@@ -25,7 +25,7 @@ const markers = {
   signing: 'function parseTrust(',
 };
 
-/** How many copies of each part these files contain. */
+/** Counts how many copies of each part these files contain. */
 export function countCopies(files: readonly string[]): Record<keyof typeof markers, number> {
   const texts = files.map((file) => readFileSync(file, 'utf8'));
   // The engine worker's source embeds its own copy of the core, which the main thread doesn't

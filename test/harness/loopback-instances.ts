@@ -53,7 +53,7 @@ export class LoopbackInstances {
   }
 }
 
-/** The text of the first element with this name. */
+/** Returns the text of the first element with this name. */
 function textOf(name: string, xml: string): string {
   const value = new RegExp(`<${name}>([^<]*)<`).exec(xml)?.[1];
   if (value === undefined) throw new Error(`no ${name} in ${xml}`);

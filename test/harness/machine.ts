@@ -31,7 +31,10 @@ export class Machine {
   /** The host PID of the machine's init process. */
   readonly #pid: string;
 
-  /** Creates the directory `name` in `parent`, which the caller deletes. */
+  /**
+   * Starts a machine in the new directory `name` under `parent`. The caller must delete `parent`
+   * afterward.
+   */
   static async start(name: string, parent: string): Promise<Machine> {
     const dir = join(parent, name);
     cpSync(join(root, 'examples'), join(dir, 'examples'), { recursive: true });

@@ -56,8 +56,8 @@ export async function startMoto(): Promise<Moto> {
 }
 
 /**
- * Environment variables that make the emulator load our images and reject unknown names. Writes
- * into `dir`.
+ * Writes the emulator's settings to `dir`, and returns the environment variables that make it load
+ * our images and reject unknown names.
  */
 export function motoSettings(dir: string): Readonly<Record<string, string>> {
   const file = join(dir, 'images.json');
@@ -88,7 +88,10 @@ async function call(
   return text;
 }
 
-/** `home` is a directory without any AWS configuration. */
+/**
+ * Returns the environment variables that point a process at the emulator. `home` must be a
+ * directory without any AWS configuration.
+ */
 export function awsEnvironment(url: string, home: string): Readonly<Record<string, string>> {
   return {
     HOME: home,

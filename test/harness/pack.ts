@@ -16,7 +16,8 @@ export const published: readonly Published[] = readdirSync(join(root, 'packages'
 });
 
 /**
- * A package and its workspace dependencies, whose current versions may not be in the registry yet.
+ * Returns a package and its workspace dependencies, whose current versions may not be in the
+ * registry yet.
  */
 export function withDependencies(name: string): Published[] {
   const all = new Set(published.filter((each) => each.name === name));
@@ -52,7 +53,7 @@ export async function pack(
   destination: string,
 ): Promise<Map<string, string>> {
   const output = await npm('pack', ...dirs, '--json', `--pack-destination=${destination}`);
-  // An array or an object, depending on the version of npm.
+  // The output is an array or an object, depending on the npm version.
   const entries = Object.values<{ name: string; filename: string }>(JSON.parse(output));
   return new Map(entries.map(({ name, filename }) => [name, join(destination, filename)]));
 }

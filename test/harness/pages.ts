@@ -35,7 +35,7 @@ export const pages: readonly string[] = [
   ),
 ];
 
-/** The code blocks of a page, in order, without diagrams. */
+/** Returns a page's code blocks in order, excluding diagrams. */
 export function blocksOf(page: string): readonly Block[] {
   const text = readFileSync(join(root, page), 'utf8');
   const fenced = /^```(.*)\n([\s\S]*?)^```$/gm;
@@ -57,7 +57,7 @@ export function blocksOf(page: string): readonly Block[] {
 /** Compose, Swarm and Kubernetes files, which their own suites cover. */
 const orchestratorFile = /\b(compose|stack|kustomization)\.yaml$|\bmanifests\b/;
 
-/** Absolute paths of the agent configurations in `examples/`. */
+/** Returns the absolute paths of the agent configurations in `examples/`. */
 export function exampleConfigs(): readonly string[] {
   return readdirSync(join(root, 'examples'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.yaml') && !orchestratorFile.test(name))

@@ -95,8 +95,8 @@ export class Running {
 }
 
 /**
- * The scheduler state of each thread, and the kernel function in which it waits. Empty without
- * /proc.
+ * Returns each thread's scheduler state and the kernel function that it is waiting in. Returns
+ * nothing if there is no /proc.
  */
 function threadsOf(pid: number): { state: string; waitsIn: string }[] {
   try {

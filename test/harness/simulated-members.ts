@@ -57,7 +57,7 @@ export interface Exchange {
 
 export interface SimulatedMember {
   readonly name: string;
-  /** Notifies the agent if the tags have changed. */
+  /** Sets the tags, and notifies the agent if they have changed. */
   setTags(tags: Tags): void;
 }
 
@@ -81,7 +81,7 @@ export class SimulatedMembers {
   readonly #sockets: UdpSocket[] = [];
   #hasJoined = false;
 
-  /** Resolves once the member list has been sent to the agent. */
+  /** Joins the simulated members to an agent. Resolves once the member list has been sent. */
   static async join(
     agent: Agent,
     names: readonly string[],

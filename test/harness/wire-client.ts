@@ -25,7 +25,7 @@ export class WireClient {
       .then(() => this.#take(hungUp));
   }
 
-  /** `address` is `host:port`. */
+  /** Connects to `address`, given as `host:port`. */
   static async connect(address: string): Promise<WireClient> {
     const port = Number(address.slice(address.lastIndexOf(':') + 1));
     const socket = connect({ port, host: '127.0.0.1', noDelay: true });
@@ -112,7 +112,7 @@ export class WireClient {
     }
   }
 
-  /** Sends a request and waits for the `count` objects of its reply. */
+  /** Sends a request and waits for its reply, which consists of `count` objects. */
   async ask(
     command: string,
     seq: number | bigint,

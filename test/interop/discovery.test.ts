@@ -9,7 +9,7 @@ const serf = serfUnderTest();
 afterEach(killAll);
 
 test('tserf and Serf discover each other by mDNS, but not agents of another cluster', async () => {
-  // Unique, since other agents on this machine can receive the mDNS queries.
+  // The name is unique, because other agents on this machine can receive the mDNS queries.
   const cluster = `interop-${randomUUID()}`;
   const flags = ['-iface=lo', `-discover=${cluster}`];
   const theirs = await Agent.start(serf, { node: 'theirs', flags });

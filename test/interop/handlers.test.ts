@@ -17,7 +17,10 @@ import { type Finished, killAll } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
 
-/** Tags whose names or values change in the environment of handlers (protocol/agent §16). */
+/**
+ * Tags whose names or values are altered when they are passed to handlers as environment variables
+ * (protocol/agent §16).
+ */
 const tags = {
   role: 'web',
   'Data-Center': 'us east',
@@ -79,8 +82,8 @@ class TestCluster {
   }
 
   /**
-   * A handler that records its input and environment, except for the RPC address, which only tserf
-   * sets.
+   * Returns a handler that records its input and environment, except for the RPC address, which
+   * only tserf sets.
    */
   recorder(): string {
     const script = join(this.#dir, 'record.sh');
@@ -96,14 +99,14 @@ class TestCluster {
     return script;
   }
 
-  /** A handler that records member events in order. */
+  /** Returns a handler that records member events in order. */
   sequence(): string {
     return `sed "s/^/$SERF_EVENT /" >>${join(this.#dir, 'sequence')}`;
   }
 
   /**
-   * The events of one member, with its tags. Omits repeated events: Serf repeats a member's last
-   * update together with events of other members (protocol/serf §18).
+   * Returns one member's events, with its tags. Omits duplicates, because Serf repeats a member's
+   * last update along with other members' events (protocol/serf §18).
    */
   eventsOf(node: string): string[] {
     const events = readFileSync(join(this.#dir, 'sequence'), 'utf8')
@@ -155,8 +158,8 @@ class TestCluster {
   }
 
   /**
-   * The recorded handler runs, sorted and without duplicates. A run for several members is split
-   * into one for each, since agents can group member events differently.
+   * Returns the recorded handler runs, sorted and deduplicated. A run for several members is split
+   * into one per member, because agents can group member events differently.
    */
   handlerRuns(): string[] {
     const runs = readdirSync(this.#dir)
@@ -175,7 +178,7 @@ class TestCluster {
     );
   }
 
-  /** The log records about handler scripts, in order and without timestamps. */
+  /** Returns the log records about handler scripts, in order and without timestamps. */
   scriptLog(): string[] {
     const records = this.#log.map((record) => record.replace(/^\S+ \S+ /, ''));
     return records.filter((record) => {
@@ -194,7 +197,7 @@ class TestCluster {
 }
 
 /**
- * Splits a run for several members into one for each, and sorts the tags, which Serf lists in
+ * Splits a run for several members into one per member, and sorts the tags, which Serf lists in
  * random order.
  */
 function splitByMember(run: string): string[] {
@@ -322,7 +325,7 @@ test('tserf logs the output and exit of handler scripts as Serf does', async () 
     );
   await outputs(1);
   for (const cluster of clusters) {
-    // Two events of the same name: the log lines of the second must follow those of the first.
+    // Send two events with the same name. The second one's log lines must follow the first one's.
     await cluster.runSerf('', 'event', '-coalesce=false', 'u', 'the payload');
     await cluster.runSerf('', 'event', '-coalesce=false', 'u');
   }

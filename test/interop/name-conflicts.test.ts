@@ -13,7 +13,7 @@ import { killAll } from '../harness/processes.ts';
 
 const serf = serfUnderTest();
 
-/** Address and status of a member, as listed by agent `by`. */
+/** Returns a member's address and status, as listed by the agent `by`. */
 async function seen(by: Agent, node: string): Promise<string | undefined> {
   const member = (await by.members()).find(({ name }) => name === node);
   return member && `${member.addr} ${member.status}`;
@@ -55,8 +55,8 @@ describe.each(plainAndEncrypted)('in a mixed $form cluster', ({ flags }) => {
   test('a killed tserf agent that immediately restarts on a new address keeps its name', async () => {
     const [lost] = ours(agents);
     const [seed] = theirs(agents);
-    // Starts before the kill, so that the others still list the old agent as alive when the new one
-    // joins.
+    // Start the new agent before killing the old one, so that the others still list the old one as
+    // alive when the new one joins.
     const again = await Agent.start(tserf, { node: lost.node, flags });
     await lost.kill();
     await again.join(seed);

@@ -15,7 +15,7 @@ const serf = serfUnderTest();
 const same = (setting: Setting, session: Session) => expectSameReplies(serf, setting, session);
 const bytes = (text: string) => Buffer.from(text);
 
-/** Nodes respond in any order. */
+/** Sorts the records, because nodes respond in any order. */
 const sorted = (received: readonly Received[]) =>
   received.toSorted((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
 
@@ -25,7 +25,7 @@ const sorted = (received: readonly Received[]) =>
  */
 const hasSender = (record: Received) => (record as { readonly From?: string }).From !== '';
 
-/** Serf answers a `stream` request a moment before the stream receives events. */
+/** Serf acknowledges a `stream` request slightly before the stream starts receiving events. */
 const streamDelayMs = 200;
 
 /** A rejected query has no records other than its reply. */
@@ -35,8 +35,8 @@ const isEndOfQuery = (record: Received) => {
 };
 
 /**
- * The reply to a query, its records in a fixed order, and the final record. A header precedes each
- * record.
+ * Reads a query's reply, its records (in a fixed order) and its final record. A header precedes
+ * each record.
  */
 async function queryResult(asker: WireClient): Promise<readonly Received[]> {
   const [answer, ...rest] = await asker.takeUntil(isEndOfQuery);

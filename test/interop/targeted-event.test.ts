@@ -51,7 +51,7 @@ test('a targeted event reaches only tserf members, while a query also reaches Se
   expect(asked.stdout).toContain('Total Acks: 2\n');
 });
 
-/** A handler that records everything except member events. */
+/** Returns the flags for a handler that records everything except member events. */
 function eventsTo(node: string): readonly string[] {
   const script = `echo $SERF_EVENT $SERF_USER_EVENT$SERF_QUERY_NAME $(cat) >>${join(dir, node)}`;
   return [`-event-handler=user,query=${script}`];

@@ -60,7 +60,7 @@ const command = `${imports}
     },
   });`;
 
-/** The files of a package with the plugin and a command. */
+/** Returns the files of a package that contains the plugin and a command. */
 function packageFiles(name: string, range: string): Record<string, string> {
   const manifest = {
     name,
@@ -79,7 +79,7 @@ function packageFiles(name: string, range: string): Record<string, string> {
   };
 }
 
-/** The files of a package that fails if it is loaded. */
+/** Returns the files of a package that throws if it is loaded. */
 function decoy(name: string): Record<string, string> {
   const manifest = { name, version: '0.1.0', exports: { '.': './a.mjs', './*': './a.mjs' } };
   return {
@@ -208,7 +208,7 @@ describe.each(nodes)('with %s', (node) => {
     await startAgent(packaged, configure({ use: './plugin.mjs' }, files));
   });
 
-  test('a tserf package that the installation lacks is never taken from above the installation', async () => {
+  test('a tserf package missing from the installation is never loaded from a parent directory', async () => {
     const shared = writeFiles(mkdtempSync(join(workshop, 'shared-')), decoy('@tserf/extra'));
     await copyInstalledPackages([join(root, 'packages/cli')], join(shared, 'tserf'));
     const files = { ...loneFiles, 'plugin.mjs': `import '@tserf/extra'; ${plugin}` };

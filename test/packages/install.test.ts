@@ -143,9 +143,9 @@ test('an agent-only installation has few third-party packages', async () => {
   const lock = readFileSync(join(home, 'node_modules', '.package-lock.json'), 'utf8');
   const names = Object.keys(JSON.parse(lock).packages);
   const others = names.filter((path) => !/node_modules\/(@tserf\/[^/]+|tserf)$/.test(path));
-  // Eight are for encrypting secrets (age-encryption and its dependencies). Three are croner,
-  // p-limit and its queue. Three are socks and its dependencies. Four are for reading releases and
-  // showing diffs (ignore, yauzl, pend and diff).
+  // Of these packages, eight encrypt secrets (age-encryption and its dependencies), three are
+  // croner, p-limit and its queue, three are socks and its dependencies, and four read releases and
+  // show diffs (ignore, yauzl, pend and diff).
   expect(others.length).toBeLessThanOrEqual(45);
 });
 

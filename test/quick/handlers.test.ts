@@ -115,7 +115,7 @@ test('an agent with hanging scripts answers queries, leaves, and kills the scrip
 
 const hasProc = existsSync(`/proc/${process.pid}`);
 
-/** Empty without /proc, as on macOS. */
+/** Lists a process's children. Returns none if there is no /proc, as on macOS. */
 function childrenOf(pid: number): number[] {
   if (!hasProc) return [];
   return readdirSync('/proc')
@@ -131,7 +131,10 @@ function isRunning(pid: number): boolean {
   }
 }
 
-/** The fields of /proc/PID/stat from the state on; `undefined` if the process does not exist. */
+/**
+ * Returns the fields of /proc/PID/stat, starting with the state, or `undefined` if the process does
+ * not exist.
+ */
 function statOf(pid: number): string[] | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');

@@ -35,7 +35,7 @@ test('an agent exits soon after leaving, even if a file read hangs', async () =>
 
   agent.process.signal('SIGINT');
 
-  // Older versions of Node can only be killed.
+  // On older versions of Node.js, the process can only be killed.
   const execve = execFileSync(tserf.command, ['-p', 'typeof process.execve'], { encoding: 'utf8' });
   expect(await agent.process.exited).toBe(execve.includes('function') ? 0 : 137);
 });

@@ -16,8 +16,8 @@ afterEach(() => fleet.tearDown());
 const accept = '-new-recipients=accept';
 
 /**
- * The app records its secrets on each start. If `TOKEN` contains the node's name, the app prints it
- * and is unhealthy.
+ * Starts a web server whose app records its secrets on each start. If `TOKEN` contains the node's
+ * name, the app prints it and is unhealthy.
  */
 function startWeb(name: string): Promise<void> {
   const notes = {
@@ -55,7 +55,7 @@ const deploy = () => fleet.run(balancer, 'deploy', 'notes', '1', fleet.writeRele
 
 const status = () => fleet.run(balancer, 'deploy', 'status');
 
-/** Excludes the app's own record. */
+/** Lists the files on these nodes that contain the text, excluding the app's own record. */
 function filesWith(text: string, ...names: readonly string[]): string[] {
   const args = ['-rlsF', '--exclude=starts', text, ...names.map((name) => fleet.path(name))];
   return spawnSync('grep', args, { encoding: 'utf8' }).stdout.split('\n').filter(Boolean);

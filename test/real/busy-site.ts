@@ -9,7 +9,7 @@ import { freePort } from '../harness/ports.ts';
 import { generous, type NodeSettings, Site } from './site.ts';
 import { get, Traffic } from './traffic.ts';
 
-/** In rollout order. */
+/** The web servers, in rollout order. */
 export const webs = ['web-1', 'web-2', 'web-3'] as const;
 export const coordinator = 'web-3';
 /** This node's agent also manages HAProxy. */
@@ -39,7 +39,7 @@ export const patient = { ...generous, everyMs: 250 };
  */
 export class BusySite extends Site {
   #traffic: Traffic | undefined;
-  /** Keyed by the path that a command requests. */
+  /** The held responses, keyed by the path that a command requests. */
   readonly #holds = new Map<string, ((response: ServerResponse) => void)[]>();
   /** The app's commands check in here and block until they get a response. */
   readonly #gate = createServer(({ url = '' }, response) => {
@@ -160,7 +160,7 @@ export class BusySite extends Site {
     }
   }
 
-  /** Starts with the coordinator's errors, which are rarely among its last log lines. */
+  /** Puts the coordinator's errors first, because they are rarely among its last log lines. */
   override report(result?: unknown): string {
     const errors = this.agent(coordinator).process.stdout.match(/.*\[ERR\] agent.*\n/g) ?? [];
     return errors.join('') + super.report(result);
@@ -207,7 +207,7 @@ export class BusySite extends Site {
     expect(this.traffic.failures, this.report()).toEqual([]);
   }
 
-  /** Unlike `tearDown`, this leaves other sites' processes running. */
+  /** Stops this site. Unlike `tearDown`, it leaves other sites' processes running. */
   async close(): Promise<void> {
     await this.#traffic?.stop();
     this.#gate.close().closeAllConnections();

@@ -100,7 +100,10 @@ async function redis(port: number, ...command: readonly string[]): Promise<strin
   return (await run('redis-cli', ['-p', String(port), ...command])).stdout.trim();
 }
 
-/** The port is free only once the old process has exited. */
+/**
+ * Returns a script that restarts twemproxy. It waits for the old process to exit, because the port
+ * is not free until then.
+ */
 function restartScript(statsPort: number): string {
   return `
 if test -e ${dir}/pid; then

@@ -51,7 +51,7 @@ class Bind {
     await this.#process?.exited;
   }
 
-  /** The records that a query returns, one per line. */
+  /** Runs a query and returns its records, one per line. */
   dig(name: string, type = 'A'): Promise<string[]> {
     return dig(this.port, name, type);
   }

@@ -22,7 +22,10 @@ export const drain = '3s';
 
 /** A load balancer and web servers that tests can break in realistic ways. */
 export class Fleet extends Site {
-  /** With the profile `local`, a busy machine makes members declare each other failed. */
+  /**
+   * Starts the balancer. It avoids the `local` profile, with which members on a busy machine
+   * declare each other failed.
+   */
   async startBalancer(settings: NodeSettings = {}): Promise<void> {
     const apps = { shop: undefined };
     await this.start([balancer], { profile: 'lan', tags: { role: 'lb' }, apps, ...settings });
@@ -54,7 +57,7 @@ export class Fleet extends Site {
     return join(this.dir, name, ...parts);
   }
 
-  /** Omit `script` to remove the hook. */
+  /** Sets a node's hook, or removes it if `script` is omitted. */
   setHook(name: string, script?: string): void {
     mkdirSync(this.path(name), { recursive: true });
     if (script === undefined) rmSync(this.path(name, 'hook'), { force: true });
@@ -112,7 +115,7 @@ export class Fleet extends Site {
     expect(done.code, done.stdout).toBe(0);
   }
 
-  /** A node's tags as seen by the balancer. */
+  /** Returns a node's tags as seen by the balancer. */
   async tagsOf(name: string): Promise<Readonly<Record<string, string>> | undefined> {
     return (await this.agent(balancer).members()).find((member) => member.name === name)?.tags;
   }
@@ -127,7 +130,7 @@ export class Fleet extends Site {
     });
   }
 
-  /** Omits debug lines, which would crowd out everything else. */
+  /** Builds the failure report without debug lines, which would crowd out everything else. */
   override report(result?: unknown): string {
     const logs = this.agents.map(({ node, process }) => {
       const lines = process.stdout.split('\n').filter((line) => !line.includes('[DEBUG'));

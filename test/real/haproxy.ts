@@ -46,7 +46,7 @@ export class Haproxy {
     this.#process = new Running('haproxy', ['-W', '-db', '-f', this.config]);
   }
 
-  /** The ports of the servers that are neither draining nor in maintenance. */
+  /** Returns the ports of the servers that are neither draining nor in maintenance. */
   async ports(): Promise<number[]> {
     const socket = connect(this.#socket);
     socket.write('show servers state web\n');

@@ -252,7 +252,7 @@ function socket(): string {
   return join(baseDir, 'haproxy.sock');
 }
 
-/** The example's configuration, with this test's ports and paths. */
+/** Returns the example's configuration, with this test's ports and paths. */
 function haproxyConfig(): string {
   return readFileSync(join(root, 'examples/load-balancer/haproxy.cfg'), 'utf8')
     .replace('10.0.0.5:8000', `127.0.0.1:${ports.haproxy}`)

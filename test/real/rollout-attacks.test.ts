@@ -75,7 +75,7 @@ async function ask(node: string, query: string, input: object) {
   return (await askWithBytes(node, query, input)).output;
 }
 
-/** The inputs of the queries with this name that web-2 has received. */
+/** Returns the inputs of the queries with this name that web-2 has received. */
 function overheard(query: string) {
   const texts = nat.recorded.streams.map((pieces) => `${Buffer.concat(pieces)}`);
   return texts
@@ -155,7 +155,7 @@ function rejection(code: string) {
   return { status: 'rejected', code };
 }
 
-test('the recorded messages of a deploy change nothing, also after a restart of the agent', async () => {
+test('replaying the messages of a deploy changes nothing, even after an agent restart', async () => {
   const recorded = recording();
   expect(overheard('deploy/step')).toContainEqual(expect.objectContaining({ step: 'apply' }));
   await fleet.deploy('web-1', '1.1', ...oneBatch);
@@ -319,15 +319,15 @@ test('a spec dated in the far future blocks nothing', async () => {
   await expectSettled('5.0');
 });
 
-test('a file can be read by its targets only', async () => {
+test('a file can only be read by its targets', async () => {
   await fleet.push('web-1', '/greeting', 'secret', ...oneBatch);
 
   const ids = await ask('web-1', 'config-push/specIds', { offset: 0 });
   const known = await ask('web-1', 'config-push/specs', { ids });
   const [, manifest] = /manifest\W+([0-9a-f]{64})/.exec(JSON.stringify(known)) ?? [];
 
-  // The root and the only page come before the file, which is so short that it stays readable after
-  // compression.
+  // The file comes after the root chunk and the only page. It is short enough to stay readable
+  // after compression.
   const request = { manifest, batch: [2] };
   const chunks = () =>
     Promise.all(names.map((node) => askWithBytes(node, 'config-push/batch', request)));

@@ -10,8 +10,8 @@ const webs = ['web-1', 'web-2'];
 const asStranger = `-identity=${TestKey.make(fleet.dir, 'stranger').path}`;
 
 /**
- * Two pairs of files with the same base name. Each is healthy while its directory contains a file
- * named `up`.
+ * Returns the rules for two pairs of files with the same base name. Each is healthy while its
+ * directory contains a file named `up`.
  */
 function namesakes(name: string): object[] {
   return ['a', 'b', 'c', 'd'].map((dir) => {

@@ -34,7 +34,7 @@ async function pushSecret(content: string, ...args: readonly string[]): Promise<
   expect(done.code, site.report(done)).toBe(0);
 }
 
-/** The files of these nodes that contain the text. */
+/** Lists the files on these nodes that contain the text. */
 function filesWith(text: string, ...names: readonly string[]): string[] {
   const dirs = names.map((name) => join(site.dir, name));
   return execFileSync('grep', ['-rlsF', text, ...dirs], { encoding: 'utf8' })
@@ -42,7 +42,7 @@ function filesWith(text: string, ...names: readonly string[]): string[] {
     .split('\n');
 }
 
-/** The decompressed content of each pack in a node's store. */
+/** Returns the decompressed content of each pack in a node's store. */
 function storedOn(name: string): Buffer[] {
   const dir = join(site.dir, name, 'data', name, 'config-push', 'content');
   return readdirSync(dir).flatMap((id) => {
@@ -60,7 +60,7 @@ const knows = (statuses: object) =>
     generous,
   );
 
-test('only confirmed nodes get a secret, also when they were away', async () => {
+test('only confirmed nodes get a secret, even if they were offline', async () => {
   await site.start(['web']);
   await site.start(['db-1', 'db-2'], db);
   await knows({ 'db-1': 'alive', 'db-2': 'alive' });
@@ -120,7 +120,7 @@ test('only confirmed nodes get a secret, also when they were away', async () => 
   }
 });
 
-test('a secret is in no output and no other file, whichever command prints it', async () => {
+test('a secret never appears in output or in other files, no matter which command prints it', async () => {
   const failsAt = (word: string) => `cat {}; ! grep ${word} {}`;
   const commands = { validate: failsAt('invalid'), reload: failsAt('unloadable'), log: 'cat {}' };
   const health = { health: `! grep sick {} && ! grep -q silent {}`, health_timeout: '1s' };

@@ -16,7 +16,7 @@ const site = new Site();
 const bob = TestKey.make(site.dir, 'bob');
 const everywhere = ['-to=role=web', '-batch=3', '-canary=0'];
 let evil: Cluster;
-/** The committed specs for 1.0 and 1.1, as any member can get them. */
+/** The committed specs for 1.0 and 1.1, which any member can obtain. */
 let first: Envelope;
 let current: Envelope;
 /** The rollout key for the specs that the member forges. */
@@ -72,7 +72,7 @@ async function commit(envelope: Envelope): Promise<string | undefined> {
   return (await ask('commit', { envelope: { ...envelope, commit: proof } })).message;
 }
 
-/** The fields of a new spec for 1.0. */
+/** Returns the fields of a new spec for 1.0. */
 function backTo(fields: object = {}, atMs = Date.now()) {
   const fresh = { id: randomUUID(), atMs, expiresMs: atMs + 300_000, rolloutKey: key.publicKey };
   return { ...JSON.parse(first.spec.command), ...fresh, ...fields };
@@ -97,7 +97,7 @@ test.for<[string, () => Envelope]>([
   ['in the future', () => byAda({}, Date.now() + 3_600_000)],
   ['has signed the content', () => ({ ...byAda(otherFiles), original: first.spec })],
   ['for these nodes', () => ({ ...byAda({ isRollback: true, to: {} }), undoes: first.spec })],
-])('a member can have a spec neither admitted nor committed: %s', async ([reason, envelope]) => {
+])('a member cannot get a spec admitted or committed: %s', async ([reason, envelope]) => {
   expect(await admit(envelope())).toContain(reason);
   expect(await commit(envelope())).toContain(reason);
 
@@ -109,7 +109,7 @@ test('a node does not admit a spec for other nodes, or for another app', async (
   expect(await admit(byAda({ resource: 'blog' }))).toContain('has no app blog');
 });
 
-test('a member cannot use real specs to bring an old release back, also after a restart', async () => {
+test('a member cannot use real specs to bring back an old release, even after a restart', async () => {
   const late = byAda({}, Date.now() - 3_600_000);
   await site.agent('web-2').kill();
   await site.start(['web-2']);
@@ -124,7 +124,7 @@ test('a member cannot use real specs to bring an old release back, also after a 
   await site.serves('1.1 hello', 'web-1', 'web-2');
 });
 
-test('a spec that has failed stays failed, whatever a member says', async () => {
+test('a failed spec stays failed, no matter what a member claims', async () => {
   const broken = site.writeRelease('1.2');
   symlinkSync('/etc/passwd', join(broken, 'forbidden'));
   const { result } = await site.run('web-1', 'deploy', 'shop', '1.2', broken, ...everywhere);
@@ -159,7 +159,7 @@ test('a deploy that one node refuses exits with 1', async () => {
   }, generous);
 });
 
-test('only an admin changes the operators, and cannot lock herself out', async () => {
+test('only an admin can change the operators, and she cannot lock herself out', async () => {
   const file = join(site.dir, 'new-operators');
   const asBob = `-identity=${bob.path}`;
   const push = (...args: string[]) =>

@@ -112,7 +112,7 @@ export class Site {
     for (const name of names) await run('sh', ['-c', await this.restartCommand(name)]);
   }
 
-  /** The command that stops a node's app and starts it again. */
+  /** Returns the command that restarts a node's app. */
   async restartCommand(name: string): Promise<string> {
     const root = join(this.dir, name);
     const ports = await this.ports(name);
@@ -181,7 +181,7 @@ export class Site {
     );
   }
 
-  /** Diagnostics for failure messages. */
+  /** Returns diagnostics for failure messages. */
   report(result?: unknown): string {
     return `${JSON.stringify(result, null, 2)}\n${recentOutput(this.agents)}`;
   }

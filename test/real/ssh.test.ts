@@ -107,7 +107,7 @@ beforeAll(async () => {
   agent = await Agent.start(tserf, { node: 'web', flags: [`-config-file=${dir}/agent.json`] });
 });
 
-/** The command lines of the ssh clients that this file has started. */
+/** Lists the command lines of the ssh clients that this file has started. */
 async function sshProcesses(): Promise<string> {
   const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name));
   const lines = await Promise.all(
@@ -128,7 +128,7 @@ afterAll(async () => {
 const via = (host: string, command: string, ...args: string[]) =>
   run(`${dir}/bin/tserf`, [command, `-rpc-addr=ssh://${host}`, ...args], env);
 
-/** Runs in its own process group, like a command in a terminal. */
+/** Starts a command in its own process group, as a terminal would. */
 const startVia = (host: string, command: string, ...args: string[]) =>
   new Running('setsid', [`${dir}/bin/tserf`, command, `-rpc-addr=ssh://${host}`, ...args], env);
 

@@ -153,8 +153,8 @@ test('on xfs, unchanged files are reflinks, and writing to one release does not 
 });
 
 /**
- * The state gets its own disk. On a shared disk, syncing it would also commit the journal for the
- * releases and files.
+ * Starts a target with its state on a separate disk. On a shared disk, syncing the state would also
+ * commit the journal for the releases and files.
  */
 async function startOnDisks(fileSystem: FileSystem, app: object = {}) {
   const target = new Target(app);

@@ -40,7 +40,7 @@ export class LoopDisk {
     execFileSync('xfs_io', ['-x', '-c', 'shutdown', this.#dir]);
   }
 
-  /** Mounts a copy of the image as it is now, in place of the original. */
+  /** Mounts a snapshot of the image in place of the original. */
   restorePower(): void {
     const copy = `${this.#image}.copy`;
     execFileSync('cp', ['--sparse=always', this.#image, copy]);
@@ -59,7 +59,7 @@ export class LoopDisk {
     return () => rmSync(ballast);
   }
 
-  /** This also frees the loop device. */
+  /** Unmounts the disk and frees the loop device. */
   unmount(): void {
     execFileSync('umount', [this.#dir]);
   }

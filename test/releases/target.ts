@@ -37,7 +37,7 @@ export class Target {
     writeFileSync(this.path('agent.json'), JSON.stringify(config));
   }
 
-  /** A path in a temporary directory. */
+  /** Returns a path in a temporary directory. */
   path(name: string): string {
     return join(this.#dir, name);
   }

@@ -11,7 +11,7 @@ import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
 import { run } from '../harness/processes.ts';
 
-/** Creates files by their relative paths, and returns the directory. */
+/** Writes files, keyed by relative path, and returns the directory. */
 export function writeTree(dir: string, files: Readonly<Record<string, string | Buffer>>): string {
   for (const [path, content] of Object.entries(files)) {
     mkdirSync(dirname(join(dir, path)), { recursive: true });

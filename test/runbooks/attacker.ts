@@ -50,8 +50,8 @@ export class Attacker {
   }
 
   /**
-   * A script that turns a machine into a separate cluster, with the attacker's key and `others` as
-   * admins.
+   * Returns a script that turns a machine into a separate cluster, with the attacker's key and
+   * `others` as admins.
    */
   secede(...others: readonly TestKey[]): string {
     const lines = [this.key, ...others].map(({ line }) => `'anyone namespaces="*@tserf" ${line}'`);
@@ -79,8 +79,8 @@ export class Attacker {
   }
 
   /**
-   * Also steals the new gossip key, so that only signatures protect the nodes. Waits until they
-   * have rejected the forged specs.
+   * Offers the forged specs to the nodes, and waits until they have rejected them. Steals the new
+   * gossip key first, so that only signatures protect the nodes.
    */
   async offerForgeries(hosts: readonly Host[]): Promise<void> {
     const current = await this.#cluster.run('web-1', `cat ${keyring}`);

@@ -7,7 +7,10 @@ const page = readFileSync(join(root, 'docs/guides/security.md'), 'utf8');
 /** A shell block, or a step that is only a link to another section. */
 const step = /^ *```sh\n(?<block>[\s\S]*?)^ *```$|^\d+\. \[[^\]]+\]\(#(?<anchor>[\w-]+)\)\.$/gm;
 
-/** The shell blocks that a reader of this section of docs/guides/security.md types, in order. */
+/**
+ * Returns the shell blocks that a reader would run for this section of docs/guides/security.md, in
+ * order.
+ */
 export function commandsOf(anchor: string): string[] {
   const section = page.split(/^#+ /m).find((text) => anchorOf(text) === anchor);
   if (section === undefined) throw new Error(`docs/guides/security.md has no section #${anchor}`);

@@ -17,7 +17,7 @@ async function startProduction(): Promise<Production> {
   return cluster;
 }
 
-/** Types the runbook on Ada's laptop. Resolves to its output. */
+/** Follows the runbook on Ada's laptop, and resolves to its output. */
 async function follow(cluster: Production, runbook: string): Promise<string> {
   const shell = cluster.machine('laptop').shell();
   onTestFinished(() => shell.kill());
@@ -48,7 +48,7 @@ async function expectUnharmed(cluster: Production, attacker: Attacker, nodes: re
   }
 }
 
-/** Resolves to the output of the runbook. */
+/** Locks Bob out by following a runbook, and resolves to its output. */
 async function shutOutBob(cluster: Production, runbook: string): Promise<string> {
   const { ada, bob, certificate } = cluster;
   const attacker = new Attacker(cluster, 'thief');

@@ -8,7 +8,7 @@ import { eventually } from '../harness/eventually.ts';
 import { killAll, Running } from '../harness/processes.ts';
 
 const runtimes = [
-  // Without the flag, Bun downloads a package that it cannot find.
+  // Without this flag, Bun would download any package that it cannot find.
   { name: 'Bun', command: bunPath, flags: ['--no-install'] },
   { name: 'Deno', command: denoPath, flags: ['run', '--allow-all', '--no-lock'] },
 ];

@@ -93,8 +93,8 @@ describe.each(shells)('%s', (shell) => {
 });
 
 /**
- * The shell's completions at the end of `line`, without the part that is already typed, sorted and
- * unique.
+ * Returns the shell's completions at the end of `line`, sorted and deduplicated, without the part
+ * that is already typed.
  */
 async function offered(shell: Shell, line: string): Promise<string[]> {
   const ask = { bash: askBash, zsh: askZsh, fish: askFish }[shell];
@@ -137,7 +137,7 @@ async function askZsh(line: string): Promise<string[]> {
   return [...answer.matchAll(/OFFER<(.*?)>/g)].map(([, word]) => word ?? '');
 }
 
-/** `complete -C` prints one completion per line, followed by its description. */
+/** Asks fish for completions. `complete -C` prints one per line, followed by its description. */
 async function askFish(line: string): Promise<string[]> {
   const answer = await askShell('fish', [
     '--no-config',

@@ -47,7 +47,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true });
 });
 
-test('add gives a key exactly the named roles on all nodes, and shows all that it signs', async () => {
+test('add gives a key exactly the named roles on all nodes, and shows everything that it signs', async () => {
   const { code, stderr } = await operators(a, 'add', '-role=deploy.shop', 'bob', bob.line);
 
   expect(code, stderr).toBe(0);

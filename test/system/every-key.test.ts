@@ -71,7 +71,10 @@ const everyKey = () => ({
   MsgpackUseNewTimeFormat: false,
 });
 
-/** One line for each key. The values are JSON, which is valid YAML. */
+/**
+ * Serializes a configuration as YAML with one line per key. The values are JSON, which is valid
+ * YAML.
+ */
 function yamlOf(file: object): string {
   const lines = Object.entries(file).map(([key, value]) => `${key}: ${JSON.stringify(value)}\n`);
   return lines.join('');

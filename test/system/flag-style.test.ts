@@ -75,7 +75,7 @@ test.each([
   expect(corrections(line)).toEqual(expected);
 });
 
-/** The correct form of each flag that violates the style. */
+/** Returns the correct form of each flag that violates the style. */
 function corrections(line: string): string[] {
   const [own = ''] = line.split(' -- ');
   const words = own.split(/\s+/);

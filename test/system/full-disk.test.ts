@@ -20,9 +20,7 @@ const keys = [
   'T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s=',
 ] as const;
 
-/**
- * Limits the agent's files to 0 bytes, so that writes fail as on a full disk, or lifts the limit.
- */
+/** Simulates a full disk by limiting the agent's files to 0 bytes, or lifts that limit. */
 async function fill(agent: Agent, isFull: boolean): Promise<void> {
   const limit = `--fsize=${isFull ? 0 : 'unlimited'}:unlimited`;
   expect(await run('prlimit', [limit, `--pid=${agent.process.pid}`])).toMatchObject({ code: 0 });

@@ -73,7 +73,9 @@ test('two members that reaped each other during a partition form one cluster aga
   expect(a.agent.process.stdout + b.agent.process.stdout).toMatch(/serf: rediscovered [ab] at /);
 });
 
-/** An agent that others can reach only through a relay. `relay.isCut` disconnects it. */
+/**
+ * Starts an agent that others can reach only through a relay. Setting `relay.isCut` disconnects it.
+ */
 async function behindRelay(node: string): Promise<{ agent: Agent; relay: Nat }> {
   const outer = await freePort();
   const inner = await freePort();

@@ -100,14 +100,14 @@ test('65,000 events with the same Lamport time in a push/pull delay neither prob
   await client.close();
 });
 
-/** The CPU time of the agent's process so far, in seconds. */
+/** Returns the CPU time that the agent's process has used so far, in seconds. */
 function cpuSeconds(agent: Agent): number {
   const stat = readFileSync(`/proc/${agent.process.pid}/stat`, 'utf8');
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return (Number(fields[11]) + Number(fields[12])) / 100;
 }
 
-/** Pings the agent until `isOver()`. Returns the time to each ack, in milliseconds. */
+/** Pings the agent until `isOver()` is true. Returns the latency of each ack, in milliseconds. */
 async function probing(target: Agent, isOver: () => boolean): Promise<number[]> {
   const socket = createSocket('udp4');
   await new Promise<void>((resolve) => socket.bind(0, '127.0.0.1', resolve));

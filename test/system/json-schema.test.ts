@@ -13,7 +13,7 @@ const validate = new Ajv({ strictTypes: false, validateFormats: false }).compile
   JSON.parse(published),
 );
 
-/** The location of the first error, or `undefined` if the configuration is valid. */
+/** Returns the location of the first error, or `undefined` if the configuration is valid. */
 function errorIn(config: unknown): string | undefined {
   if (validate(config)) return undefined;
   const [{ instancePath = '', params = {} } = {}] = validate.errors ?? [];

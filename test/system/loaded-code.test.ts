@@ -65,8 +65,8 @@ test("an agent without a configuration file doesn't load zod", async () => {
   expect(copies).toMatchObject({ zod: 0, engine: 1 });
 });
 
-// Without a compile cache, each megabyte delays the RPC port by 100ms, and scripts connect to an
-// agent immediately.
+// Without a compile cache, each megabyte of code delays opening the RPC port by 100ms, and scripts
+// connect to an agent right after starting it.
 test.each([
   ['the agent opens its RPC port before Node.js has read the rest of its code', 'run.js'],
   ['a job thread reads little of the agent', 'job-thread.js'],

@@ -11,7 +11,7 @@ afterEach(async () => {
   closeNats();
 });
 
-/** An agent behind a relay. Other members see the port of the relay, not that of the agent. */
+/** Starts an agent behind a relay. Other members see the relay's port instead of the agent's. */
 async function behindNat(node: string): Promise<{ agent: Agent; nat: Nat }> {
   const outer = await freePort();
   const inner = await freePort();

@@ -127,7 +127,7 @@ test('each node that fails or refuses is listed with its reason', async () => {
   ]);
 });
 
-test('the role is needed with "signatures: log", too', async () => {
+test('the role is required even with "signatures: log"', async () => {
   const { stderr } = await exec(`-identity=${bob.path}`, '-to=role=web', 'id');
 
   expect(stderr).toContain('a, b: refused: bob does not have the role exec@tserf');
@@ -174,7 +174,7 @@ test.each([
   },
 );
 
-test('what one receiver knows neither starts nor reads the command on another', async () => {
+test('a target cannot use what it knows to start or read the command on another node', async () => {
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
   const ticketKey = publicKey.export({ format: 'jwk' }).x;
   const order = ada.sign(

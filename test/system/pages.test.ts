@@ -116,7 +116,7 @@ declare const app: {
 };
 `;
 
-/** Declarations for a block that continues an earlier one. */
+/** Returns the declarations needed by a block that continues an earlier one. */
 function before({ language }: Block): string {
   return language === 'js no-run' ? declarations : '';
 }
@@ -135,7 +135,8 @@ interface CommandLine {
 }
 
 /**
- * The `tserf` and `serf` command lines in shell blocks and inline code. Both accept the same flags.
+ * Extracts the `tserf` and `serf` command lines from a page's shell blocks and inline code. Both
+ * accept the same flags.
  */
 function commandLines(page: string): readonly CommandLine[] {
   const text = readFileSync(join(root, page), 'utf8').replaceAll('\\\n', ' ');

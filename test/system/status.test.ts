@@ -36,7 +36,7 @@ async function start(node: string, config: object = {}, environment = {}): Promi
   return Agent.start(tserf, { node, gossipPort, flags: [`-config-file=${file}`], environment });
 }
 
-/** A service that is healthy while a file exists. */
+/** Returns the configuration for a service that is healthy while a file exists. */
 function checking(service: string, file = dir): object {
   const checks = { [service]: { command: `test -e ${file}`, every: '1s', timeout: '60s' } };
   return { handlers: [{ use: '@tserf/handlers/uptime', with: { checks } }] };
@@ -92,7 +92,7 @@ test('a node that shuts down counts as missing until it is removed, unless it le
   await shows(restarted, /^All 2 nodes are up.\n\nNo services/, 0);
 });
 
-test('after a boot, a service is drained and starting until it is healthy, and a reader can see that', async () => {
+test('after a boot, a service is drained and starting until it is healthy, and a read-only client can see that', async () => {
   const healthy = join(dir, 'healthy');
   const created = await call(tserf, 'token', 'new', 'reader', '-format=json');
   const { token, entry } = JSON.parse(created.stdout);

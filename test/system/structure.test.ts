@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { structureProblems } from '../../tools/structure/problems.mjs';
 
 /**
- * The problems found in a repository with these files, plus the `config-push` plugin and an agent
- * entry point.
+ * Checks a repository that has these files, plus the `config-push` plugin and an agent entry point,
+ * and returns its problems.
  */
 function problemsOf(given: Readonly<Record<string, string>>): string[] {
   const files: Record<string, string> = {

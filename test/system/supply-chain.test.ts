@@ -68,7 +68,7 @@ describe.runIf(process.platform === 'linux')('the installer', () => {
     expect(await download()).toEqual(refusal('does not match the signed SHA256SUMS'));
   });
 
-  test('refuses a changed package with matching checksums, whichever other key has signed them', async () => {
+  test('refuses a modified package with matching checksums if they are signed by any other key', async () => {
     publish('forged');
     expect(await download()).toEqual(refusal('not signed by the release key'));
 

@@ -54,7 +54,7 @@ const runbooks = testsIn('test/runbooks/runbooks');
 const asRoot = testsIn('test/system/as-root');
 const exec = testsIn('test/system/operators');
 
-/** In page order. */
+/** The tests that prove each claim, in page order. */
 const proofs: Readonly<Record<string, readonly Proof[]>> = {
   'read or change gossip, or join': [
     cluster(
@@ -66,14 +66,14 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     signedEvents(
       'a recorded query is rejected with a different payload, and when replayed after a crash',
     ),
-    attacks('the recorded messages of a deploy change nothing, also after a restart of the agent'),
+    attacks('replaying the messages of a deploy changes nothing, even after an agent restart'),
   ],
 
   'deploy, push, exec, or start a handler that has `signed: true`': [
     hostileMember(
       'a spec that no operator has signed is rejected and audited, despite a valid proof',
     ),
-    exec('the role is needed with "signatures: log", too'),
+    exec('the role is required even with "signatures: log"'),
     signedEvents('an event must be signed by someone with the role, and each one is recorded'),
   ],
   'change a signed command, or use it for another cluster, node or resource': [
@@ -99,7 +99,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   ],
   'bring back an older release or `operators` file on a node that knows the newer one': [
     signedRollouts(
-      'a member cannot use real specs to bring an old release back, also after a restart',
+      'a member cannot use real specs to bring back an old release, even after a restart',
     ),
     trustFile('no older signed file replaces an edit that %s, here or on invited nodes'),
   ],
@@ -118,13 +118,11 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
       ),
     ],
   'start `tserf logs`, or take over one of its sessions': [
-    logs(
-      "a member can read an app's logs neither without a signature nor with a command that it has seen",
-    ),
+    logs("a member cannot read an app's logs without a signature, or by replaying a command"),
   ],
   'choose the image in a container deploy': [
     containers(
-      'a target refuses a digest that the tag does not lead to, unless an operator has chosen it',
+      'a target refuses a digest that does not match the tag, unless an operator chose it',
     ),
     signing(
       'a digest from the agent is signed as new only if the targets will compare it with the tag',
@@ -181,7 +179,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   ],
 
   'read it, or become a recipient without your confirmation': [
-    secrets('only confirmed nodes get a secret, also when they were away'),
+    secrets('only confirmed nodes get a secret, even if they were offline'),
     runbooks('the disk of a compromised server is useless after its runbook'),
   ],
   'pass its key off as that of another known SSH host': [
@@ -207,7 +205,9 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   'read the log, payloads, the output of a failed rollout, or a secret': [
     access('is denied a request that needs %s (%#)'),
     dashboard('a reader does not see the output of a failed step or reconciliation'),
-    secrets('a secret is in no output and no other file, whichever command prints it'),
+    secrets(
+      'a secret never appears in output or in other files, no matter which command prints it',
+    ),
   ],
   'use up the connections or queries that operators need': [
     access('is rate-limited in a flood of queries, while a client with a token is not'),
@@ -216,7 +216,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
 
   "gain privileges from within the service, or control a unit that root hasn't [listed](../guides/service.md#reload-and-restart-other-services)":
     [
-      debian('cannot become root by a setuid executable, or write to /usr'),
+      debian('cannot become root through a setuid executable, or write to /usr'),
       debian('controls a service and reads its log once root has listed it'),
       debian('cannot change the allow list'),
     ],
@@ -241,7 +241,7 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
 
   'read or change anything through the agent, even by DNS rebinding, or frame the dashboard': [
     httpService('websites do not reach an agent without a token'),
-    browser('a page of another origin can neither read, nor send, nor frame'),
+    browser('a page from another origin cannot read data, send commands or frame the dashboard'),
   ],
 };
 
@@ -267,7 +267,10 @@ test('each proof is a test that exists', () => {
   expect(missing).toEqual([]);
 });
 
-/** The titles of `test(…)` and `test.each(…)(…)` calls, excluding `test.skip` and `test.todo`. */
+/**
+ * Returns the titles of `test(…)` and `test.each(…)(…)` calls, excluding `test.skip` and
+ * `test.todo`.
+ */
 function titlesIn(file: string): string[] {
   return [...read(file).matchAll(/(?:\btest|\))\(\s*(['"])(.*?)\1,/g)].map(
     (match) => match[2] ?? '',

@@ -101,12 +101,12 @@ export class WindowsMachine {
     rmSync(this.#temp, { recursive: true, force: true, maxRetries: 10 });
   }
 
-  /** The path of a project file as seen by this process. */
+  /** Returns the path of a project file as seen by this process. */
   hostPath(name: string): string {
     return join(this.#project, name);
   }
 
-  /** The path of a project file as seen by Windows processes. */
+  /** Returns the path of a project file as seen by Windows processes. */
   path(name: string): string {
     return this.#windowsPath(this.hostPath(name));
   }

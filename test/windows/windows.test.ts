@@ -50,7 +50,7 @@ async function startAgent(
   return { process, bind, rpc, at };
 }
 
-/** Uses a client in this process, because each Windows process takes a second to start. */
+/** Calls `use` with an in-process client, because each Windows process takes a second to start. */
 async function withClient<T>({ rpc }: WindowsAgent, use: (client: Client) => Promise<T>) {
   await using client = await Client.connect({ address: rpc });
   return await use(client);
@@ -84,7 +84,7 @@ describe.concurrent('on Windows', () => {
     await eventually(() => expect(windows.read('bar.snapshot')).toContain('alive: foo'), generous);
     await bar.process.kill();
     await untilStatus(foo, 'bar', 'failed');
-    // Long enough to be compacted, and with an incomplete last line.
+    // Make the snapshot long enough to be compacted, and leave its last line incomplete.
     appendFileSync(windows.hostPath('bar.snapshot'), `${'clock: 1\n'.repeat(20_000)}alive: to`);
     const fileId = () => statSync(windows.hostPath('bar.snapshot'), { bigint: true }).ino;
     const tornFile = fileId();
@@ -337,7 +337,7 @@ describe.concurrent('on Windows', () => {
   });
 });
 
-/** A script that changes the agent's tags as a user with a different profile. */
+/** Returns a script that changes the agent's tags as a user with a different profile. */
 function asStranger({ rpc }: Addresses): string {
   return `
     import os from 'node:os';
@@ -347,7 +347,7 @@ function asStranger({ rpc }: Addresses): string {
     await client.updateTags({ set: { role: 'db' } }).finally(() => client.close());`;
 }
 
-/** Wine 8's taskkill lacks the /t flag. */
+/** Whether taskkill can kill process trees. Wine 8's version lacks the /t flag. */
 async function canKillTrees(): Promise<boolean> {
   if (!isWine) return true;
   const taskkill = `child_process.spawnSync('taskkill', ['/pid', '999999', '/t', '/f']).output.join('')`;

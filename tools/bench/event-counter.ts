@@ -31,8 +31,8 @@ export class EventCounter {
   }
 
   /**
-   * Each event consists of a header and a body. The first two objects are the replies to our
-   * requests.
+   * The number of events received. Each consists of a header and a body, and the first two objects
+   * are the replies to our requests.
    */
   get count(): number {
     return Math.max(0, this.#objects - 2) / 2;

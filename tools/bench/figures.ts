@@ -36,7 +36,7 @@ interface Summary {
   readonly highest: number;
 }
 
-/** tserf's result divided by the baseline. */
+/** Divides tserf's result by the baseline. */
 export function ratioOf({ base, tserf }: Figure): Summary {
   const ratios = tserf.map((value, run) => value / (base[run] ?? Number.NaN));
   return { ...summaryOf(ratios), median: median(tserf) / median(base) };

@@ -59,8 +59,8 @@ export const memory: Benchmark = async ({ tserf }, { deploys }) => {
 };
 
 /**
- * Returns MiB. Resident memory is read before forcing a garbage collection, to match what users
- * see.
+ * Measures an agent's memory in MiB. Resident memory is read before forcing a garbage collection,
+ * to match what users see.
  */
 async function usageOf(agent: Agent, number: number): Promise<Usage> {
   const resident = agent.residentMiB();

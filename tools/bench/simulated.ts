@@ -25,7 +25,7 @@ export const simulated: Benchmark = async () =>
     }),
   );
 
-/** For each event, the time it took to reach the last node. */
+/** Returns the time that each event took to reach the last node. */
 function lastMs(nodes: number, loss: number, disableBursts: boolean): number[] {
   const names = nodeNames(nodes);
   const sentMs = Array.from({ length: events }, (_, index) => firstMs + index * everyMs);

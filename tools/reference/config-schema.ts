@@ -1,7 +1,9 @@
 import { configJsonSchema } from '../../packages/agent/src/main/config/json-schema.ts';
 import { builtInPlugins } from './plugins.ts';
 
-/** The JSON Schema of configuration files, with the options of the built-in plugins. */
+/**
+ * Builds the JSON Schema for configuration files, including the options of the built-in plugins.
+ */
 export function configSchema(): object {
   return configJsonSchema(
     Object.fromEntries(builtInPlugins.map(({ specifier, options }) => [specifier, options])),

@@ -7,7 +7,9 @@ import { commentOf, declarationOf, exportedTypes } from './sources.ts';
  */
 const withoutSection = ['DecodeErrorCode', 'EngineStartErrorCode'];
 
-/** A table for each exported type named `…ErrorCode`, with the doc comments of its members. */
+/**
+ * Renders a table for each exported type named `…ErrorCode`, using the doc comments of its members.
+ */
 export function errorSections(): Sections {
   const types = exportedTypes(/ErrorCode$/).filter((name) => !withoutSection.includes(name));
   return Object.fromEntries(types.map((name) => [name, table(['Code', 'Meaning'], rowsOf(name))]));

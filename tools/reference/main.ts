@@ -41,7 +41,7 @@ if (!process.argv.includes('--check')) {
   process.exitCode = 1;
 }
 
-/** A handwritten page with its generated sections brought up to date. */
+/** Returns a handwritten page with its generated sections updated. */
 function filled(path: string, sections: Sections): readonly [path: string, text: string] {
   return [path, fillSections(path, readFileSync(path, 'utf8'), sections)];
 }

@@ -1,4 +1,4 @@
-/** The generated parts of a handwritten page, by the name in their marker. */
+/** The generated parts of a handwritten page, keyed by the name in their marker. */
 export type Sections = Readonly<Record<string, string>>;
 
 const section =
@@ -26,7 +26,7 @@ export function paragraphs(...blocks: readonly (string | false | undefined)[]): 
   return blocks.filter(Boolean).join('\n\n');
 }
 
-/** A table whose cells are Markdown. A column that is empty in every row is left out. */
+/** Renders a table with Markdown cells. Columns that are empty in every row are omitted. */
 export function table(header: readonly string[], rows: readonly (readonly string[])[]): string {
   const isUsed = header.map((_, column) => rows.some((row) => row[column] !== ''));
   return [header, header.map(() => '---'), ...rows]
@@ -43,8 +43,8 @@ export function code(text: string): string {
 }
 
 /**
- * What is set as code, apart from quoted text: flags, names such as `retry_join` or
- * `$TSERF_RPC_ADDR`, URLs and paths.
+ * Patterns that are formatted as code, in addition to quoted text: flags, names such as
+ * `retry_join` or `$TSERF_RPC_ADDR`, URLs and paths.
  */
 const literals = [
   /--?[a-z][\w-]*(?:=\S+?| \w+=\S+?)?/,
@@ -71,8 +71,8 @@ export function prose(text: string): string {
 }
 
 /**
- * Separates a sentence such as "Default: 5s." from a description, for a column of its own. Both
- * results are Markdown.
+ * Splits a sentence such as "Default: 5s." off a description, so that it can go in its own column.
+ * Both results are Markdown.
  */
 export function splitDefault(text: string): { description: string; fallback: string } {
   const match = / Default: (.+?)\.(?= [A-Z]|$)/.exec(text);

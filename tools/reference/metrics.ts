@@ -5,7 +5,10 @@ import { nodeMetrics } from '../../packages/core/src/swim/node-metrics.ts';
 import { code, type Sections, table } from './markdown.ts';
 import { commentOf } from './sources.ts';
 
-/** The metrics of Prometheus, of `tserf info`, and those that only statsd and statsite get. */
+/**
+ * Renders the tables of Prometheus metrics, `tserf info` metrics, and the metrics that are only
+ * sent to statsd and statsite.
+ */
 export function metricSections(): Sections {
   const internal = Object.entries({ nodeMetrics, agentMetrics }).flatMap(([declaration, metrics]) =>
     Object.entries(metrics).map(([name, type]) => ({

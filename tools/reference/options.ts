@@ -5,13 +5,13 @@ export type JsonSchema = z.core.JSONSchema.JSONSchema;
 
 const durationPattern = z.toJSONSchema(duration(), { io: 'input' }).pattern;
 
-/** The JSON Schema (draft 7) of the values that a zod schema accepts. */
+/** Returns the JSON Schema (draft 7) for the values that a zod schema accepts. */
 export function inputSchemaOf(schema: z.ZodType): JsonSchema {
   const { $schema: _, ...json } = z.toJSONSchema(schema, {
     target: 'draft-7',
     io: 'input',
     override({ zodSchema, jsonSchema }) {
-      // zod omits the default of a value that is converted.
+      // zod omits the default of a value that is transformed.
       if (zodSchema instanceof z.ZodDefault) jsonSchema.default = zodSchema.def.defaultValue;
       if (jsonSchema.minimum === Number.MIN_SAFE_INTEGER) delete jsonSchema.minimum;
       if (jsonSchema.maximum === Number.MAX_SAFE_INTEGER) delete jsonSchema.maximum;
@@ -23,8 +23,8 @@ export function inputSchemaOf(schema: z.ZodType): JsonSchema {
 }
 
 /**
- * A table of all options of an object, including nested ones. Health checks link to their own
- * section instead.
+ * Renders a table of all options of an object, including nested ones. Health checks link to their
+ * own section instead.
  *
  * @throws {Error} If an option has no description.
  */
@@ -63,7 +63,10 @@ function typeOf(schema: JsonSchema): string {
   return [type ?? 'any'].flat().join(' or ') + rangeOf(schema);
 }
 
-/** The description explains elements that have several possible types. */
+/**
+ * Names a container type. If its elements can have several types, they are left for the description
+ * to explain.
+ */
 function containerOf(container: string, element: JsonSchema): string {
   const type = typeOf(element);
   if (type.includes(' or ')) return container;

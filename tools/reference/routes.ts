@@ -23,7 +23,7 @@ interface Body {
 
 const { paths, components } = openApiDocument(routes) as OpenApi;
 
-/** Every route, from the OpenAPI document that the agent serves. */
+/** Renders every route in the OpenAPI document that the agent serves. */
 export function routeSections(): Sections {
   const sections = Object.entries(paths).flatMap(([path, methods]) =>
     Object.entries(methods).flatMap(([method, operation]) => [
@@ -68,7 +68,7 @@ function responseOf({ content }: Body): string {
   return names.length === 0 ? code(type) : `${code(type)} with ${names.join(' or ')}`;
 }
 
-/** The name of a shared schema, or an empty string for an inline one. */
+/** Returns the name of a shared schema, or an empty string for an inline one. */
 function nameOf({ $ref = '' }: JsonSchema): string {
   return $ref.replace(/.*\//, '');
 }

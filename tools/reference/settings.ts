@@ -9,7 +9,9 @@ import { settingGroups } from '../../packages/agent/src/main/config/settings.ts'
 import { code, prose, type Sections, table } from './markdown.ts';
 import { inputSchemaOf, optionTable } from './options.ts';
 
-/** A table for each group of agent settings, and for the entries of `handlers` and `tokens`. */
+/**
+ * Renders a table for each group of agent settings, and for the entries of `handlers` and `tokens`.
+ */
 export function settingSections(): Sections {
   const groups = Object.entries<SettingTable>(settingGroups).map(([name, group]) => [
     name,

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 
-/** The text of every TypeScript source of the packages. */
+/** The contents of all TypeScript source files in the packages. */
 const sources = readdirSync('packages')
   .map((name) => `packages/${name}/src`)
   .filter((dir) => existsSync(dir))
@@ -10,7 +10,7 @@ const sources = readdirSync('packages')
       .map((file) => readFileSync(`${dir}/${file}`, 'utf8')),
   );
 
-/** The names of all exported types that match a pattern. */
+/** Returns the names of all exported types that match a pattern. */
 export function exportedTypes(pattern: RegExp): readonly string[] {
   return sources
     .flatMap((text) => [...text.matchAll(/^export type (\w+) =/gm)])
@@ -19,7 +19,8 @@ export function exportedTypes(pattern: RegExp): readonly string[] {
 }
 
 /**
- * The source text after the `=` of an exported type or constant, up to the semicolon that ends it.
+ * Returns the source text of an exported type or constant, from after the `=` to the closing
+ * semicolon.
  *
  * @throws {Error} If no package exports the name.
  */
@@ -31,7 +32,7 @@ export function declarationOf(name: string): string {
 }
 
 /**
- * The doc comment above a key, an array element or a union member of a declaration, as one line.
+ * Returns the doc comment of a key, array element or union member in a declaration, as one line.
  *
  * @throws {Error} If it has none.
  */

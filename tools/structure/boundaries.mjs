@@ -76,7 +76,7 @@ function exampleProblem({ specifier }, path) {
   return isInternal ? 'is not a public entry point' : undefined;
 }
 
-/** The directory name of a workspace package, or `undefined` for any other specifier. */
+/** Returns the directory name of a workspace package, or `undefined` for any other specifier. */
 function packageOf(specifier) {
   const [first, second] = specifier.split('/');
   if (first === 'tserf') return 'cli';

@@ -30,7 +30,10 @@ export function pluginNameProblems({ file, words }, plugins) {
   return [...new Set(problems)];
 }
 
-/** `configPushQuery` and `_config_push_query` both become `-config-push-query-`. */
+/**
+ * Converts to kebab case with surrounding dashes, so `configPushQuery` and `_config_push_query`
+ * both become `-config-push-query-`.
+ */
 function kebabCase(text) {
   const spaced = text.replaceAll(/([a-z\d])([A-Z])/g, '$1-$2').toLowerCase();
   return `-${spaced}-`.replaceAll(/[^a-z\d]+/g, '-');

@@ -6,7 +6,7 @@ import { FlagStore } from './store.js';
 const options = z.strictObject({
   /** The directory from which apps read the flags. */
   dir: z.string().min(1),
-  /** The app that reads them. Its rollouts and flag rollouts never run at the same time. */
+  /** The app that reads the flags. It is never deployed while a flag is being rolled out. */
   service: z.string().regex(serviceNamePattern),
   // Options such as `health` and `healthy_for`, which verify that the app survives a change.
   ...serviceShape,

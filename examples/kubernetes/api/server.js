@@ -5,7 +5,8 @@ import { Cluster, JoinError } from '@tserf/core';
 
 const { SEED = 'agents', KEYRING_FILE = 'keyring.json' } = process.env;
 
-// The defaults suit a pod. Its name becomes the member name, and its IP address is advertised.
+// The defaults work in a pod: the pod's name becomes the member name, and its IP address is
+// advertised.
 const cluster = await Cluster.start({
   // After a partition, the node resolves this name again.
   seeds: [SEED],

@@ -8,8 +8,8 @@ const ran = (...periods: [from: number, to: number][]) => ({
 });
 
 /**
- * A target that has always been online receives, at hour 100, a spec signed at hour 10. Its signer
- * expired at hour 18.
+ * The default case: at hour 100, a target that has always been online receives a spec signed at
+ * hour 10, whose signer expired at hour 18.
  */
 const usual: ExpiryFacts = {
   use: 'committed',

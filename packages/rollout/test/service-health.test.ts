@@ -9,7 +9,9 @@ import { healthOf, serviceShape } from '../src/resource/service.js';
 
 const { signal } = new AbortController();
 
-/** The health check of a service that redirects to an HTTPS URL where nothing is listening. */
+/**
+ * Creates the health check for a service that redirects to an HTTPS URL where nothing is listening.
+ */
 async function redirectingService(options: object): Promise<ResourceHealth> {
   const server = createServer((_, response) =>
     response.writeHead(301, { location: 'https://127.0.0.1:1/' }).end(),

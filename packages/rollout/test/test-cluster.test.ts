@@ -30,7 +30,7 @@ const command = defineRolloutCommand(kind, {
 
 const versionOn = ({ dir }: TestNode) => readFileSync(join(dir, 'beta'), 'utf8');
 
-// From source, each of the four agents takes seconds to start on a busy machine.
+// When run from source, each of the four agents takes seconds to start on a busy machine.
 test('a signed rollout reaches three nodes, rolls back when one fails, and reaches a new node', async () => {
   const ada = new TestOperator('ada', { roles: ['flag.beta@tserf'] });
   const bob = new TestOperator('bob', { roles: ['flag.other@tserf'] });

@@ -5,12 +5,12 @@ import { join } from 'node:path';
 
 /** An SSH key or certificate that is created and used through real OpenSSH tools. */
 export class TestKey {
-  /** For `-identity`. */
+  /** The path to pass to `-identity`. */
   readonly path: string;
   /** The public key, for the operators file. */
   readonly line: string;
 
-  /** `type` contains arguments for ssh-keygen. */
+  /** Generates a key. `type` contains arguments for ssh-keygen. */
   static make(dir: string, name: string, type = '-t ed25519'): TestKey {
     const path = join(dir, name);
     execFileSync('ssh-keygen', ['-q', ...type.split(' '), '-N', '', '-C', name, '-f', path]);

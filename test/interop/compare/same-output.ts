@@ -74,8 +74,8 @@ export async function interrupt(running: Running): Promise<Finished> {
 }
 
 /**
- * The events in a monitor's output, with sorted fields and without IDs and Lamport times.
- * Ignores log lines: a Serf agent logs an error about the first monitor that disconnects.
+ * Extracts the events from a monitor's output, with sorted fields and without IDs or Lamport times.
+ * Ignores log lines, because a Serf agent logs an error about the first monitor that disconnects.
  */
 export function eventBlocks(output: string): string[] {
   return output

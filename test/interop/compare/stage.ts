@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Agent, type AgentSettings, type CommandLine, tserf } from '../../harness/agents.ts';
 import { eventually } from '../../harness/eventually.ts';
 
-/** Responds to the queries of the cases with one line, several lines, invalid UTF-8 or nothing. */
+/** Responds to the test cases' queries with one line, several lines, invalid UTF-8 or nothing. */
 const HANDLER = `#!/bin/sh
 cat >/dev/null
 case $SERF_QUERY_NAME in
@@ -28,7 +28,7 @@ export type Pair = Readonly<Record<CommandLine['kind'], Agent>>;
 export interface Stage {
   /** `alpha-serf` and `alpha-tserf`, in one cluster with alive, failed and left members. */
   readonly plain: Pair;
-  /** Agents without other members that require a token. */
+  /** Standalone agents that require a token. */
   readonly guarded: Pair;
   /** Agents with encryption, each in a cluster with one Serf agent. */
   readonly encrypted: Pair;

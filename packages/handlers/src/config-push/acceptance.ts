@@ -81,8 +81,8 @@ export async function requireRoles(
   const own = await operators.verify(text, expected);
   const { refusal, signerExpiry } = await operators.verify(text, { ...expected, alsoFor: paths });
   if (refusal !== undefined) throw new Error(refusal);
-  // The engine checks when the directory's role expires, so a file's role must not have expired
-  // earlier.
+  // The engine only checks the expiry of the directory's role, so make sure that no file's role
+  // expired earlier.
   const limitMs = Math.min(Date.now(), own.signerExpiry?.atMs ?? Number.POSITIVE_INFINITY);
   if (signerExpiry !== undefined && signerExpiry.atMs < limitMs)
     throw new Error(signerExpiry.message);

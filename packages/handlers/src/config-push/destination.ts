@@ -8,7 +8,10 @@ export type Destination =
   | { readonly type: 'files'; readonly dir: string; readonly paths: readonly string[] }
   | { readonly type: 'directory'; readonly dir: string };
 
-/** Other characters could change the meaning of a command that contains the path. */
+/**
+ * Only these characters are allowed, because others could change the meaning of a command that
+ * contains the path.
+ */
 const safePath = /^\/[\w./@%+=:,-]{0,1023}[\w@%+=:,-]$/;
 
 /** Returns why a file cannot be pushed to this path, or undefined if it is valid. */
@@ -51,7 +54,7 @@ export function overlaps(one: string, other: string): boolean {
   );
 }
 
-/** A directory keeps its trailing slash. */
+/** Returns the paths in a resource name. A directory keeps its trailing slash. */
 function pathsOf(resource: string): readonly string[] {
   const destination = resource.endsWith('}') ? parseDestination(resource) : resource;
   return typeof destination !== 'string' && destination.type === 'files'

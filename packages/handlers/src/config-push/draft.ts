@@ -158,7 +158,10 @@ export class Draft {
     );
   }
 
-  /** Adds the target to system errors, which name no file although a push may contain many. */
+  /**
+   * Adds the target's path to system errors, which otherwise would not say which of the pushed
+   * files failed.
+   */
   #withDiskFullContext(dir: string, work: Promise<void>): Promise<void> {
     const nameTarget = (cause: unknown) => {
       const error = new Error(`cannot write ${this.#target}: ${systemErrorText(cause)}`, { cause });
@@ -219,8 +222,8 @@ export class Draft {
 }
 
 /**
- * Includes a hash, because several agents may share a directory. Agents never load `.tmp-ID.NAME`
- * as configuration (docs/reference/configuration.md).
+ * Returns the draft's file name, which includes a hash because several agents may share a
+ * directory. Agents never load `.tmp-ID.NAME` as configuration (docs/reference/configuration.md).
  */
 function draftName(file: string, { dir, purpose = '' }: DraftHost): string {
   return `.tmp-${sha256Of(JSON.stringify([dir, purpose, file])).slice(0, 8)}.${basename(file)}`;
@@ -228,7 +231,9 @@ function draftName(file: string, { dir, purpose = '' }: DraftHost): string {
 
 const statOf = (path: string) => unlessMissing(stat(path));
 
-/** Grows the file first, so that the old content survives if the disk is full. */
+/**
+ * Overwrites a file in place. Grows it first, so that the old content survives if the disk is full.
+ */
 async function overwrite(path: string, file: FileHandle, content: Uint8Array): Promise<void> {
   const { size } = await file.stat();
   try {
@@ -242,8 +247,8 @@ async function overwrite(path: string, file: FileHandle, content: Uint8Array): P
 }
 
 /**
- * Replaced files keep their owner, and in a world-writable directory any user could create the
- * file, or a link, first.
+ * Rejects if the directory is world-writable. Replaced files keep their owner, so any user could
+ * take control by creating the file, or a link, first.
  */
 async function refusePublicDir(dir: string): Promise<void> {
   if (((await statOf(dir))?.mode ?? 0) & 0o002)

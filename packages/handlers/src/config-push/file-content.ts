@@ -1,7 +1,7 @@
 import { z } from '@tserf/agent/plugin';
 import { sha256Schema } from '@tserf/rollout/protocol';
 
-/** A node holds all files of a push in memory. */
+/** The size of a push is limited because a node holds all its files in memory. */
 export const pushLimits = { maxEntries: 1_000, maxBytes: 16 * 1_024 ** 2 };
 
 const command = z.string().min(1).max(1_024);

@@ -125,7 +125,8 @@ class FileResource implements Resource {
     if (step.isRollingBack) {
       const hasChanged = Object.keys(journal?.backups ?? {}).length > 0;
       const wouldChange = spec === undefined ? hasChanged : applied?.key !== key;
-      // Any member can make a rollout fail, and could thereby restore the keys that it removes.
+      // Any member can make a rollout fail, so rolling back a trust file would let it restore the
+      // keys that were being removed.
       if (wouldChange && this.#isTrustFile)
         throw new Error(
           'this file is never rolled back automatically (push the version that you want)',
@@ -307,7 +308,10 @@ function keyOf(spec: Spec): string {
   return sha256Of(JSON.stringify(contentOf(spec)));
 }
 
-/** The engine passes only specs that `refuses` has accepted. */
+/**
+ * Returns the spec's content, which is valid because the engine only passes specs that `refuses`
+ * has accepted.
+ */
 function contentOf({ content }: Spec): FileContent {
   return fileContentSchema.parse(content);
 }

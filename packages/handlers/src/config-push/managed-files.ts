@@ -65,7 +65,7 @@ export class ManagedFiles {
     return join(this.#host.root, path);
   }
 
-  /** Undefined if there is no such file. */
+  /** Reads a file. Resolves to undefined if it does not exist. */
   async read(path: string): Promise<FileOnDisk | undefined> {
     const file = this.locate(path);
     const stats = await unlessMissing(withDiskTimeout(file, () => stat(file)));
@@ -99,7 +99,9 @@ export class ManagedFiles {
     return [...new Set(paths.map(([path]) => path))].filter((path) => !kept.has(path));
   }
 
-  /** Whether these contents are neither applied already nor the ones most recently refused. */
+  /**
+   * Whether these contents differ from both the applied ones and the most recently refused ones.
+   */
   isNew(writes: readonly FileWrite[]): boolean {
     const { applied, refused } = this.state;
     const isApplied = ({ path, content }: FileWrite) =>
@@ -206,7 +208,7 @@ export class ManagedFiles {
   async #commit(change: Change, drafts: ReadonlyMap<string, Draft>, createdDirs: string[]) {
     const { applied: old, journal: last } = this.state;
     const removals = this.removals(change.writes);
-    // The agent crashed right after completing this same change, so keep its journal.
+    // This change was already completed just before the agent crashed, so keep its journal.
     if (last?.isComplete && old?.key === change.key && drafts.size + removals.length === 0) return;
     const journal = await this.#writeJournal([...drafts.keys(), ...removals], change, createdDirs);
     for (const draft of drafts.values()) await draft.replaceTarget();
@@ -298,8 +300,8 @@ export class ManagedFiles {
   }
 
   /**
-   * Two resources may prepare the same file before one of them is refused, and must not overwrite
-   * each other's drafts.
+   * Gives each resource its own drafts, because two resources may prepare the same file before one
+   * of them is refused.
    */
   #draftHost(purpose: string): DraftHost {
     return { ...this.#host, purpose: `${purpose} ${this.#resource}` };

@@ -98,8 +98,8 @@ function matches(pattern: string, path: string): boolean {
 }
 
 /**
- * Rule lists from several configuration files are concatenated, so a wildcard in one could silently
- * disable the `validate` of another.
+ * Reports rules that an earlier rule shadows. Rule lists from several configuration files are
+ * concatenated, so a wildcard in one could silently disable the `validate` of another.
  */
 function reportShadowed(files: Rule[], { addIssue }: z.RefinementCtx): void {
   for (const [index, { path }] of files.entries()) {

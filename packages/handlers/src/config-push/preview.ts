@@ -28,7 +28,7 @@ export async function previewChanges(
       ...(mode !== undefined && mode !== old?.mode ? [`mode ${mode.toString(8)}`] : []),
       ...(owner !== undefined ? [`owner ${owner}`] : []),
     ];
-    // Saying that a secret is unchanged would confirm a guess.
+    // Reporting that a secret is unchanged would let the sender confirm a guess at its content.
     const isHidden = write.isSecret || (old !== undefined && !(await isPublic(files, path, old)));
     if (isSameContent && !isHidden && attributes.length === 0) continue;
     const type = old === undefined ? 'added' : 'changed';

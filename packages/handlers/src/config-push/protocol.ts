@@ -24,7 +24,7 @@ export const protocol = defineProtocol({
     },
   },
   queries: {
-    /** Null if the node does not accept the path. */
+    /** Returns this node's key, or null if it does not accept the path. */
     claim: {
       permission: 'member',
       input: z.object({ path: resource }),

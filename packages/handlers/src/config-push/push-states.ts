@@ -45,7 +45,7 @@ const stateSchema = z.object({
    * change or after a crash.
    */
   staging: z.object({ paths: z.array(z.string()), dirs: z.array(z.string()) }).optional(),
-  /** A fingerprint of the contents that a command or the service most recently rejected. */
+  /** A fingerprint of the last contents that were rejected by a command or by the service. */
   refused: z.string().optional(),
 });
 

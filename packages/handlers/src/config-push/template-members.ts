@@ -5,8 +5,8 @@ import { Losses } from '../shared/pool/losses.js';
 import type { Options } from './options.js';
 
 /**
- * If more than this fraction of the members with the same tag fail at once, they are kept.
- * `load-balancer` has the same default.
+ * If more than this fraction of the members with the same tag fail at once, they stay in the member
+ * list that templates see. `load-balancer` has the same default.
  */
 const maxLoss = 0.5;
 
@@ -84,7 +84,10 @@ export class TemplateMembers {
       await pause(100, signal);
   }
 
-  /** Failed members that are kept appear as they were before they failed. */
+  /**
+   * Returns the members that templates see. Failed members that are still listed appear as they
+   * were before they failed.
+   */
   current(): readonly SerfMember[] {
     const members = this.#context.members();
     const failed = new Set(

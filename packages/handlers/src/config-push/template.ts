@@ -3,7 +3,7 @@ import { errorText, type HandlerContext, runJob } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { render } from './render.js';
 
-/** Rendering has its own limits. This is a backstop for a thread that never hits them. */
+/** A fallback timeout, in case the thread hangs without hitting the renderer's own limits. */
 const timeoutMs = 30_000;
 
 /**

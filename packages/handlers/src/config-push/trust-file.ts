@@ -48,8 +48,8 @@ export function isSensitive(
 
 /**
  * Rejects if a symbolic link redirects a pushed file to a trust file or the agent's configuration.
- * Roles, stamps and the rule for expired signers all go by the resource name, which would hide
- * that.
+ * Roles, timestamps and the rule for expired signers are all based on the resource name, so a link
+ * would bypass them.
  */
 export async function refuseAliases(
   resource: string,

@@ -22,7 +22,7 @@ export interface Found {
 /** The server's records. The whole table is replaced when membership changes. */
 export class RecordTable {
   readonly #options: TableOptions;
-  /** By name and type. */
+  /** The records, keyed by name and then by type. */
   readonly #records = new Map<string, Map<string, Answer[]>>();
 
   constructor(records: readonly ZoneRecord[], options: TableOptions) {
@@ -69,8 +69,8 @@ export class RecordTable {
   }
 
   /**
-   * Also creates the empty non-terminals above a record. Otherwise resolvers that query `node.ZONE`
-   * first would stop there (RFC 8020).
+   * Returns the records at a name by type, creating the entry if needed. Also creates the empty
+   * non-terminals above it, or resolvers that query `node.ZONE` first would stop there (RFC 8020).
    */
   #typesAt(name: string): Map<string, Answer[]> {
     const known = this.#records.get(name);

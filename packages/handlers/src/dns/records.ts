@@ -98,7 +98,7 @@ function servingMembers(
   return new Set(serving);
 }
 
-/** `web-1.node.cluster.internal A 10.0.0.1` */
+/** Formats a record as `web-1.node.cluster.internal A 10.0.0.1`. */
 export function recordText({ name, type, data }: ZoneRecord): string {
   return `${name} ${type} ${data}`;
 }
@@ -174,7 +174,7 @@ function assignLabels(names: readonly string[]) {
   return { labels, problems };
 }
 
-/** Returns an empty string if the name has no usable characters. */
+/** Converts a name to a DNS label. Returns an empty string if it has no usable characters. */
 export function labelOf(name: string): string {
   const label = name.toLowerCase().replaceAll(/[^a-z0-9-]/gu, '-');
   return label.replace(/^-+/, '').slice(0, 63).replace(/-+$/, '');
@@ -185,7 +185,7 @@ function portOf(tag: string | undefined): number | undefined {
   return port >= 1 && port <= 65_535 ? port : undefined;
 }
 
-/** `1.0.0.10.in-addr.arpa` */
+/** Returns the reverse lookup name of an address, such as `1.0.0.10.in-addr.arpa`. */
 function reverseName(address: string): string {
   if (isIPv4(address)) return `${address.split('.').reverse().join('.')}.in-addr.arpa`;
   const digits = [...Buffer.from(addressBytes(address, 'short')).toString('hex')];

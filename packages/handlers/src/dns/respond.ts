@@ -18,9 +18,9 @@ import { headerBytes, recordBytes } from './wire.js';
  */
 const unfragmentedBytes = 1_232;
 /**
- * Clients that advertise a larger size get it, because some, such as HAProxy, never retry over TCP.
- * This cap bounds amplification from spoofed source addresses, and is below the maximum datagram
- * size on macOS.
+ * The largest UDP response. A client's advertised size is honored up to this limit, because some
+ * clients, such as HAProxy, never retry over TCP. The cap bounds amplification from spoofed source
+ * addresses, and is below the maximum datagram size on macOS.
  */
 const maxUdpBytes = 8_192;
 /** The limit for clients without EDNS (RFC 1035 §4.2.1). */
@@ -110,7 +110,7 @@ class Response {
     return true;
   }
 
-  /** `flags` contains the response code. */
+  /** Encodes the response. `flags` includes the response code. */
   encode(flags: number): Buffer {
     const id = this.#query.readUInt16BE(0);
     const copied = this.#query.readUInt16BE(2) & RECURSION_DESIRED;
@@ -145,7 +145,7 @@ function withoutName(bytes: Buffer, name: string): Buffer {
   return Buffer.concat([pointer, bytes.subarray(name.length + 2)]);
 }
 
-/** Returns undefined for malformed queries. */
+/** Parses a query. Returns undefined if it is malformed. */
 function readQuery(bytes: Buffer): Query | undefined {
   const [questions, answers, authorities, additionals] = [4, 6, 8, 10].map((at) =>
     bytes.readUInt16BE(at),

@@ -22,8 +22,8 @@ export const optionsSchema = z.strictObject({
 const plainWord = String.raw`(?!-)(?:[\w/@%+=:,-]|(?<!\.)\.(?!\.))+`;
 
 /**
- * Stricter, because cmd.exe expands `%NAME%`, splits arguments at `,` and `=`, and treats a slash
- * as a flag even within a word (`rd dir/s`).
+ * A stricter version for Windows, because cmd.exe expands `%NAME%`, splits arguments at `,` and
+ * `=`, and treats a slash as a flag even within a word (`rd dir/s`).
  */
 const plainWindowsWord = String.raw`(?!-)(?:[\w@+:-]|(?<!\.)\.(?!\.))+`;
 

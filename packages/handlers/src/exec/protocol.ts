@@ -14,8 +14,8 @@ export const termsSchema = z.object({
   commandLine: z.union([z.string(), z.array(z.string()).min(1)]),
   timeoutMs: z.number().positive().optional(),
   /**
-   * The `digestOf` the standard input. The input itself is attached to the polls that carry the
-   * signed command.
+   * The digest of the standard input (see `digestOf`). The input itself is attached to the polls
+   * that carry the signed command.
    */
   stdinSha256: z.string().optional(),
   /** An Ed25519 public key, in base64url, that the CLI generated for this command. */

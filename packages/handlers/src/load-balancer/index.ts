@@ -5,7 +5,7 @@ import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';
 import { haproxyBackend } from './haproxy/haproxy.js';
 import { throttleWeights } from './throttle-weights.js';
 
-/** What HAProxy and nginx accept as a name without quotes. */
+/** Matches names that HAProxy and nginx accept without quotes. */
 const name = z.string().regex(/^[\w.:-]+$/, 'expected letters, digits and . : _ -');
 
 const options = z

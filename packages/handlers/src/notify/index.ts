@@ -97,7 +97,10 @@ async function startSender(
   });
 }
 
-/** Alerts must also work on a read-only file system. */
+/**
+ * Returns the handler's directory if it is available. Alerts must also work on a read-only file
+ * system.
+ */
 function dirOf(context: HandlerContext): string | undefined {
   try {
     return context.dir;

@@ -7,8 +7,8 @@ const loopback = new Networks(['127.0.0.0/8', '::1']);
 const routed = new Networks(['0.0.0.0/0', '2000::/3', '64:ff9b::/96']);
 
 /**
- * The non-public parts of `routed`. They include cloud metadata services, and Azure's has its own
- * address.
+ * The non-public parts of `routed`. These cover the cloud metadata services, including Azure's,
+ * which uses a separate address.
  */
 const internal = new Networks([
   '0.0.0.0/8',
@@ -24,7 +24,9 @@ const internal = new Networks([
   '198.18.0.0/15',
 ]);
 
-/** Connections to this machine's own addresses bypass the firewall. */
+/**
+ * Whether an address belongs to this machine. Connections to such addresses bypass the firewall.
+ */
 function isOwn(address: string): boolean {
   const own = Object.values(networkInterfaces()).flatMap((each = []) => each);
   return new Networks(own.map((each) => each.address)).includes(address);

@@ -16,10 +16,10 @@ interface Figures {
 
 type Measure = (diskPath: string) => Figures | Promise<Figures>;
 
-/** Kept short, because other queries queue behind a slow disk. */
+/** The disk timeout is short, because other queries queue up behind a slow disk. */
 const diskLimitMs = 1_000;
 
-/** Keyed by query name. */
+/** The measurement functions, keyed by query name. */
 export const measures: Readonly<Record<string, Measure>> = {
   uptime() {
     const seconds = Math.floor(uptime());
@@ -40,7 +40,7 @@ export const measures: Readonly<Record<string, Measure>> = {
   },
 };
 
-/** Collects all figures for `tserf top`. An unresponsive disk is omitted. */
+/** Collects all metrics for `tserf top`. An unresponsive disk is omitted. */
 export async function machine(diskPath: string): Promise<z.input<typeof machineSchema>> {
   const figures = Object.entries(measures).map(async ([name, measure]) => {
     try {

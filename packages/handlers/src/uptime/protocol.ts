@@ -7,7 +7,7 @@ export type Usage = z.output<typeof usageSchema>;
 
 /** What a member reports about its machine. */
 export const machineSchema = z.object({
-  /** In seconds. */
+  /** The uptime in seconds. */
   uptime: z.number(),
   /** The 1, 5 and 15 minute load averages. */
   load: z.array(z.number()).max(3),
@@ -23,7 +23,7 @@ export const machineSchema = z.object({
 export const protocol = defineProtocol({
   plugin: 'uptime',
   queries: {
-    /** For `tserf top`. */
+    /** Returns the machine's metrics, for `tserf top`. */
     machine: { permission: 'read', input: z.object({}), output: machineSchema },
     /**
      * Checks a service for another member. There is no `command`, because members must not be able

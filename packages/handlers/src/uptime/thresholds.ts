@@ -69,8 +69,8 @@ export function thresholdsOf(
 const hysteresis = 2;
 
 /**
- * Consecutive bad measurements needed to raise a warning, so that a short spike doesn't. The very
- * first measurement counts immediately.
+ * The number of consecutive bad measurements needed to raise a warning, so that short spikes are
+ * ignored. The very first measurement counts immediately.
  */
 const measurementsToWarn = 3;
 

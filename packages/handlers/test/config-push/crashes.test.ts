@@ -4,7 +4,7 @@ import { beforeEach, expect, test, vi } from 'vitest';
 import { Draft } from '../../src/config-push/draft.js';
 import { specFor, step, testNode } from './test-node.js';
 
-/** Write number `failsAt` fails. In a crash, so do all later ones. */
+/** `failsAt` is the number of the write that fails. In a crash, all later writes fail too. */
 const disk = vi.hoisted(() => ({ writes: 0, failsAt: Number.POSITIVE_INFINITY, isCrash: true }));
 
 vi.mock('node:fs/promises', async (original) => {
@@ -58,7 +58,8 @@ async function nodeWithFirst(): Promise<Node> {
 }
 
 /**
- * Runs `action`, failing its write with this number. Resolves to false if it makes fewer writes.
+ * Runs `action` and makes its nth write fail. Resolves to false if it performs fewer writes than
+ * that.
  */
 async function interrupt(node: Node, number: number, action: () => Promise<void>) {
   disk.failsAt = disk.writes + number;

@@ -99,7 +99,7 @@ test('writes a secret in place only if the file is already private', async () =>
   expect(await files.readFile(path, 'utf8')).toBe('new');
 });
 
-test('names what is in the way', async () => {
+test('says what is blocking the write', async () => {
   await expect(replace(join(dir, 'none', 'app.conf'))).rejects.toThrow('there is no directory');
   await expect(replace(dir)).rejects.toThrow(`${dir} is not a file`);
   await expect(replace(join(dir, 'a'), { owner: 'no-such-user' })).rejects.toThrow('chown');

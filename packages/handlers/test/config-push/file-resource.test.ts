@@ -92,7 +92,7 @@ async function apply(resource: ManagedResource, desired: Spec): Promise<void> {
 const read = (name = path) => fs.readFile(join(root, name), 'utf8').catch(() => undefined);
 const write = (text: string) => fs.writeFile(join(root, path), text);
 
-test("validates a hidden draft with the file's extension, and changes nothing", async () => {
+test("validates a hidden draft that has the file's extension, without changing anything", async () => {
   const validate = `basename {} >> ${root}/names; grep good {}`;
   await write('old');
   const resource = await open({ validate });
@@ -167,7 +167,7 @@ test('restores the original file after a crash during the first replacement', as
   expect(await read()).toBe('old');
 });
 
-test('a change that fails before the file is replaced leaves it untouched', async () => {
+test('a change that fails before the replacement leaves the file untouched', async () => {
   await write('old');
   const resource = await open({ validate: '! grep bad {}', reload: `date >> ${root}/reloads` });
   await resource.activate(spec('good'), step);
@@ -199,7 +199,7 @@ test('replaces a file that was changed by hand only if the spec says so', async 
 
 const memberNames = '{% for member in members %}{{ member.name }} {% endfor %}';
 
-test('rolls back to the spec that preceded a template that was rendered several times', async () => {
+test('rolls back to the previous spec even after a template was rendered several times', async () => {
   const resource = await open();
   const before = spec('old');
   const desired = spec(memberNames, { isTemplate: true });
@@ -244,7 +244,7 @@ test.each<[string, Rule, Partial<FileContent> & { readonly more?: string }]>([
   ['cannot read the spec: mode must be three octal digits', {}, { mode: '4755' }],
   ['cannot read the spec: owner must be', {}, { owner: 'root; reboot' }],
   ['cannot read the spec: Unrecognized key', {}, { more: '' }],
-])('says that the node %s', async (problem, rule, content) => {
+])('reports that the node %s', async (problem, rule, content) => {
   expect(await (await open(rule)).refuses(spec('', content))).toContain(problem);
 });
 

@@ -61,7 +61,7 @@ test('a reload with {} runs for each changed file, and not for unchanged ones', 
 });
 
 describe('a directory', () => {
-  test('loses only the files and directories that its push created', async () => {
+  test('has only its own files and directories removed by a later push', async () => {
     const node = await testNode([everything], { existing: 'old', foreign: 'x' });
     const first = specFor('/etc/', { existing: '1', kept: '1', 'a/b/gone': '1', 'used/gone': '1' });
     const second = specFor('/etc/', { kept: '2' });
@@ -77,7 +77,7 @@ describe('a directory', () => {
     expect(node.files()).toEqual(before);
   });
 
-  test('is gone when its first push is undone, and undoing it again destroys nothing', async () => {
+  test('is removed when its first push is undone, and a second undo deletes nothing', async () => {
     const node = await testNode([everything]);
     const spec = specFor('/etc/app/', { 'conf.d/a': '1' });
     const umask = process.umask(0o077);

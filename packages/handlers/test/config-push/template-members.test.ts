@@ -13,7 +13,10 @@ function start(refresh = () => {}) {
   const templates = new TemplateMembers(context, refresh);
   return {
     templates,
-    /** `{ 'web-1': 'alive' }`; the role is the name without its number. */
+    /**
+     * Sets the members, as in `{ 'web-1': 'alive' }`. A member's role is its name without the
+     * number.
+     */
     set(statuses: Record<string, MemberStatus>) {
       members = Object.entries(statuses).map(([name, status]) =>
         testMember({ name, status, tags: { role: name.slice(0, -2), id: name } }),
@@ -58,7 +61,7 @@ test('waits up to ten seconds for another member after startup', async () => {
 test('re-renders templates when membership settles, or after prolonged churn', async () => {
   const refresh = vi.fn();
   const { templates, set } = start(refresh);
-  /** Members change every second. */
+  /** Changes the members once a second. */
   const change = async (seconds: number) => {
     for (let second = 0; second < seconds; second += 1) {
       templates.changed();

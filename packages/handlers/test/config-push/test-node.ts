@@ -18,15 +18,15 @@ const { signal } = new AbortController();
 
 export const step: EngineStep = { signal, sources: [], enter() {} };
 
-/** `texts` are relative to the directory of the resource. */
+/** Builds a spec. The paths in `texts` are relative to the resource's directory. */
 export function specFor(resource: string, texts: Texts, given: Partial<FileContent> = {}): Spec {
   const content = { manifest: store.add(texts), isTemplate: false, overwrites: false, ...given };
   return testSpec({ resource, version: '1', content });
 }
 
 /**
- * A node with these files in `/etc`. In the commands of its rules, `$LOG` is a file for their
- * output.
+ * Creates a node with these files in `/etc`. The commands in its rules can write their output to
+ * the file `$LOG`.
  */
 export async function testNode(
   rules: readonly object[],

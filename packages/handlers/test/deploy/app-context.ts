@@ -1,6 +1,6 @@
 import type { AppContext } from '../../src/deploy/app/app.js';
 
-/** The context of the app `shop`. Changes to `secrets` take effect immediately. */
+/** Creates a context for the app `shop`. Changes to `secrets` take effect immediately. */
 export function appContext(
   stateDir: string,
   given: Partial<Pick<AppContext, 'log'>> & { readonly secrets?: Record<string, string> } = {},

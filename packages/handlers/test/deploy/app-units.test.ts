@@ -19,7 +19,7 @@ vi.mock('@tserf/agent/plugin', async (original) => {
 
 const { signal } = new AbortController();
 
-/** @param onRun Called before each job. It may throw instead. */
+/** @param onRun Called before each job. It can throw to make the job fail. */
 async function open(onRun: (units: AppUnits) => void = () => {}) {
   const verbs: string[] = [];
   const units: AppUnits = new AppUnits('shop', {

@@ -34,7 +34,7 @@ function archiveFile(): string {
   return path;
 }
 
-test('strips a single top-level directory and says so, unless it is told to keep it', async () => {
+test('strips a single top-level directory and says so, unless told to keep it', async () => {
   const stripped = await deploy('1', archiveFile(), `-checksum=sha256:${sha256Of(archive)}`);
   const kept = await deploy('1', archiveFile(), '-keep-top-dir');
 
@@ -63,7 +63,7 @@ test('shows no part of a password whose slash was not escaped', async () => {
   expect(result.output).not.toMatch(/hunter|two/);
 });
 
-test('without a source, it names a kept release or an image digest', async () => {
+test('without a source, the spec refers to a kept release or an image digest', async () => {
   expect((await deploy('1.7')).staged).toEqual({
     resource: 'shop',
     version: '1.7',

@@ -107,7 +107,7 @@ test('a member that reports many apps neither blocks the status nor hides the re
   expect(report).toMatchObject([{ resource: 'shop' }]);
 });
 
-test('an expired signer cannot bring the first release of the agent itself', async () => {
+test('an expired signer cannot deploy the first release of the agent itself', async () => {
   const bob = new TestOperator('bob');
   Object.assign(bob, { line: bob.line.replace(' ', ' valid-before="20200101Z",') });
   await using handler = await TestHandler.start(deploy, { operators: [bob] });

@@ -104,7 +104,7 @@ test('runs its hooks in the release directory: `before` once, `after` every time
   ]);
 });
 
-test('a failing hook is named instead of quoted, with its output', async () => {
+test('the error for a failing hook shows its name and output, but not its command', async () => {
   const resource = open({ before: 'set -e\necho no database\nexit 3' });
 
   expect(await deploy(resource, specFor('1')).catch(stepError)).toMatchObject({
@@ -191,7 +191,7 @@ test('rolls back even if the disk is full', async () => {
 });
 
 describe('keeps releases', () => {
-  test('the newest that were healthy, and those that the specs name', async () => {
+  test('the newest healthy ones, and those that specs refer to', async () => {
     const resource = open({ keep: 3 });
     const specs = ['1', '2', '3', '4', '5'].map((version) => specFor(version));
     for (const spec of specs) {
@@ -292,7 +292,7 @@ test('refuses what it cannot install, before anything changes', async () => {
   expect(await resource.refuses({ ...spec, content: { manifest: '' } })).toMatch('from files');
 });
 
-test('says who must own the directory', async () => {
+test('says which user must own the directory', async () => {
   const resource = open();
   const spec = specFor('1');
   mkdirSync(appDir, { mode: 0o555 });
@@ -304,7 +304,7 @@ test('says who must own the directory', async () => {
   );
 });
 
-test('says when `current` was changed by hand', async () => {
+test('reports when `current` was changed by hand', async () => {
   const resource = open();
   const spec = specFor('1');
   await deploy(resource, spec);

@@ -49,7 +49,7 @@ test('reading logs needs its own role, is audited, and names the nodes that fail
   expect((await logs(ada, 'shpo')).stdout).toContain("has an app 'shpo'");
 });
 
-test("a member can read an app's logs neither without a signature nor with a command that it has seen", async () => {
+test("a member cannot read an app's logs without a signature, or by replaying a command", async () => {
   const ada = new TestOperator('ada');
   await using handler = await TestHandler.start(deploy, {
     options: shopWith('echo private'),

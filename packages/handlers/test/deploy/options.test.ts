@@ -35,7 +35,7 @@ test.each([
   [{ apps: { shop: { image: 'shop', run: '-p 80:80' } } }, "belong in 'docker_options'"],
   [{ apps: { shop: { dir: '/srv/shop', command: 'serve' } } }, "is only for apps with 'image'"],
   [{ apps: { shop: { image: 'shop', build: 'make' } } }, "only for apps with 'run' or 'dir'"],
-  // They would run as the agent, in a directory that the app controls.
+  // These hooks would run as the agent, in a directory that the app controls.
   [{ apps: { shop: { run: './shop', before: './x' } } }, "only for apps with 'dir' or 'image'"],
   [{ apps: { shop: { run: './shop', after: './x' } } }, "only for apps with 'dir' or 'image'"],
   [{ apps: { shop: { run: './shop', log: './x' } } }, "only for apps with 'dir' or 'image'"],

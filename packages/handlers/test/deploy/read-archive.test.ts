@@ -19,7 +19,7 @@ const tools = {
   git: has('git'),
 };
 
-/** The commands whose tool is installed. */
+/** Filters out commands whose tool is not installed. */
 const available = (...commands: string[]) =>
   commands.filter((command) => tools[command.split(' ')[0] as keyof typeof tools]);
 

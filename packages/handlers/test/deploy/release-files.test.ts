@@ -117,7 +117,7 @@ describe('shared directories', () => {
 
     expect(fs.readdirSync(join(dir, 'releases'))).toEqual(['2', '3']);
     expect(read('current/var/uploads/photo')).toBe('123');
-    // A release adds files, but never overwrites one.
+    // A release can add files to a shared directory, but never overwrites existing ones.
     expect(read('current/var/uploads/logo')).toBe('logo 1');
     expect(fs.readdirSync(join(dir, 'shared/var/uploads/new'))).toEqual(['1', '2', '3']);
   });
@@ -248,7 +248,7 @@ describe('links', () => {
 });
 
 describe('a damaged release', () => {
-  test('is found and repaired; added files stay, and replaced ones are kept', async () => {
+  test('is detected and repaired, keeping added files and a copy of replaced ones', async () => {
     const app = open();
     const spec = specFor('1');
     await app.deploy(spec);

@@ -17,8 +17,8 @@ const ci = new TestOperator('ci', { roles: ['deploy.shop@tserf'] });
 const patience = { timeout: 60_000 };
 
 /**
- * A cluster where `shop` 1 is deployed, and has an upload. Commands go through `lb`, which has no
- * apps.
+ * Starts a cluster where version 1 of `shop` is deployed and has an uploaded file. Commands go
+ * through `lb`, which has no apps.
  */
 async function deployed(names: readonly string[], app: object = {}) {
   const root = testDir();
@@ -117,7 +117,7 @@ test("deleting an app's data and secrets requires confirmation and a separate ro
   await vi.waitFor(() => expect(filesWithSecret()).toBe(''), patience);
 }, 300_000);
 
-test('reports a node that is offline or has lost the entry, and finishes when rerun', {
+test('reports a node that is offline or no longer has the app configured, and finishes when rerun', {
   tags: ['nightly'],
   timeout: 300_000,
 }, async () => {

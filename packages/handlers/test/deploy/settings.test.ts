@@ -24,7 +24,7 @@ async function startHealthy(settings: AppSettings, version: string): Promise<voi
   await settings.confirm();
 }
 
-test('a change is pending until the app starts again, and is named without its value', async () => {
+test('a change is pending until the app restarts, and is reported without its value', async () => {
   expect(await open().pendingChange()).toBeUndefined();
   await startHealthy(open(), '1');
   expect(await open().pendingChange()).toBeUndefined();
@@ -74,7 +74,7 @@ test('the file is private, and forgets the secrets of older versions', async () 
   expect(readFileSync(path, 'utf8')).not.toContain('first-password');
 });
 
-test('errors mask current and replaced secrets, including single lines of them', async () => {
+test('errors mask current and previous secrets, including individual lines of a multiline secret', async () => {
   const settings = open();
   await startHealthy(settings, '1');
   secrets['PASSWORD'] = 'first-password-2';

@@ -10,7 +10,7 @@ import { testDir } from '../shared/files.js';
 const ada = new TestOperator('ada');
 const patience = { timeout: 60_000, interval: 200 };
 
-test('a server that has shut down still counts, so a deploy spares the other one', async () => {
+test('a server that has shut down still counts, so a deploy does not take down the other one', async () => {
   const root = testDir();
   const source = testDir();
   writeFileSync(join(source, 'index.html'), 'shop');

@@ -22,7 +22,7 @@ test("without systemd, 'run' is refused with a pointer to hooks, unless the file
   expect(reviewApps(apps, { isForOtherHost: true }, false).problems).toEqual([]);
 });
 
-test("a note names the apps that get the agent's permissions", () => {
+test("a note lists the apps that get the agent's permissions", () => {
   const apps = appsOf({
     supervised: { run: './x', build: 'make' },
     site: { dir: '/srv/site', health: 'http://127.0.0.1/' },

@@ -75,7 +75,7 @@ test.each([
   ['node.cluster.test', 'A', 'NOERROR', 'cluster.test'],
   ['_tcp.cluster.test', 'SRV', 'NOERROR', 'cluster.test'],
   ['1.1.0.10.in-addr.arpa', 'PTR', 'NXDOMAIN', '0.10.in-addr.arpa'],
-] as const)('%s %s has no records, which clients may cache', (name, type, code, zone) => {
+] as const)('%s %s gets an empty answer that clients may cache', (name, type, code, zone) => {
   const { rcode, answers, authorities } = ask(query(name, type));
 
   expect({ rcode, answers }).toEqual({ rcode: code, answers: [] });
@@ -116,7 +116,7 @@ test.each([
   expect(ask(query('web.cluster.test', 'A'), 'tcp')).toMatchObject({ flag_tc: false });
 });
 
-test('a client that advertises more than 1,232 bytes gets them, up to 8,192', () => {
+test("a client's advertised size above 1,232 bytes is honored, up to 8,192", () => {
   const services = (size: number) => ask(query('_web._tcp.cluster.test', 'SRV', [edns(size)]));
 
   expect(services(8_192)).toMatchObject({ flag_tc: false, answers: { length: 100 } });

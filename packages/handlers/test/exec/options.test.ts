@@ -24,7 +24,7 @@ test.each([
   'tail /var/log/../../x.log',
 ])('%j is refused', (command) => expect(isAllowed(command, allow)).toBe(false));
 
-test('an executable with arguments is matched as the line that a shell would need', () => {
+test('an executable with arguments is matched as the equivalent shell command line', () => {
   expect(isAllowed(['df', '-h', '/'], allow)).toBe(true);
   expect(isAllowed(['ps', 'ax', '|', 'wc', '-l'], allow)).toBe(false);
 });

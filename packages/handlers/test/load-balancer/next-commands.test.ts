@@ -21,7 +21,7 @@ class HaproxyModel {
     this.reload();
   }
 
-  /** Without a state file. */
+  /** Simulates a reload without a state file. */
   reload(): void {
     this.servers = Array.from({ length: this.#size }, (_, index) => ({
       name: `web/s${index + 1}`,
@@ -149,7 +149,7 @@ test('an interrupted change is finished', () => {
   expect(haproxy.inUse).toEqual(['10.0.0.1 3']);
 });
 
-test('a full backend serves the members that fit, and all of them once a slot is freed', () => {
+test('a full backend uses as many members as fit, and adds the rest once a slot is freed', () => {
   const haproxy = new HaproxyModel(2);
   haproxy.syncTo(['10.0.0.1', 1], ['10.0.0.2', 1], ['10.0.0.3', 1]);
   expect(haproxy.inUse).toEqual(['10.0.0.1 1', '10.0.0.2 1']);

@@ -12,7 +12,7 @@ function beginMaintenance(cluster: VirtualCluster, node: string, forMinutes: num
   cluster.records.push({ type: 'maintenance', node, by: 'ada', atMs, untilMs });
 }
 
-describe('one cause produces one alert and one recovery', () => {
+describe('a single cause produces one alert and one recovery message', () => {
   test('a database that stops, and the apps that fail and recover after it', async () => {
     const cluster = await start();
     cluster.setTags('db-1', { down: 'db' });

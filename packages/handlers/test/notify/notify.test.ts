@@ -36,7 +36,7 @@ const generous = { timeout: 30_000 };
 
 const members = ['web-1', 'web-2'].map((name) => testMember({ name }));
 
-test('with `alerts: false`, only events are sent, and with `joins` new nodes', async () => {
+test('with `alerts: false` only events are sent, and `joins` adds new nodes', async () => {
   const { posts, url } = await channel();
   const options = { webhook: { url }, collect: '1ms', alerts: false, joins: true };
   await using handler = await TestHandler.start(notify, { options, members });
@@ -48,7 +48,7 @@ test('with `alerts: false`, only events are sent, and with `joins` new nodes', a
   expect(posts[0]?.body).toBe('{"text":"joined: web-3"}');
 });
 
-test('an event waits only for one with the same text', async () => {
+test('an event is only delayed by an earlier one with the same text', async () => {
   const { posts, url } = await channel();
   const options = { webhook: { url }, collect: '10ms', quiet: '1h' };
   const handler = await TestHandler.start(notify, { on: ['user'], options });
@@ -231,7 +231,7 @@ test('a test message shows which channels work', async () => {
 test.each([
   ['an invalid header', { url: 'http://x', headers: { authorization: 'Bearer\nS3CRET' } }],
   ['a password in the address', { url: 'http://me:S3CRET@127.0.0.1:1/' }],
-])('%s is a problem, and stays secret', async (_, webhook) => {
+])('%s is reported as a problem without revealing secrets', async (_, webhook) => {
   const handler = await TestHandler.start(notify, { options: { webhook } });
 
   const answer = JSON.stringify(await handler.call(protocol.requests.test, {}));
@@ -280,7 +280,7 @@ test('a warning is sent with its message, and is an incident of lower severity',
   ]);
 });
 
-test('it sends mail', async () => {
+test('sends mail', async () => {
   const mails: string[] = [];
   const server = new SMTPServer({
     disabledCommands: ['STARTTLS'],

@@ -45,7 +45,7 @@ test('when the sender dies, the next node reports it, and the sender does not re
   expect(cluster.takeMessages()).toEqual(['balancer failed 1 minute ago', 'balancer is back']);
 });
 
-test('the next sender delivers what the previous one had not when it died', async () => {
+test('the next sender delivers what the previous one had not sent before it died', async () => {
   const cluster = await VirtualCluster.start();
   cluster.setTags('db-1', { down: 'db' });
   cluster.broadcast(event);
@@ -57,7 +57,7 @@ test('the next sender delivers what the previous one had not when it died', asyn
   ]);
 });
 
-test('the next sender reports the recovery from an alert of the previous one', async () => {
+test('the next sender reports the recovery for an alert that the previous one sent', async () => {
   const cluster = await VirtualCluster.start();
   cluster.setTags('db-1', { down: 'db' });
   await seconds(12);
@@ -104,7 +104,7 @@ test('a failed node that the restarted sender has forgotten is reported when it 
 test.each([
   ['is broken', new Error('no route to host')],
   ['ends at a proxy that refuses it', new RefusedError('HTTP 403')],
-])('if the route of the first nodes %s, the one that has a route sends', async (_, error) => {
+])('if the route of the first nodes %s, a node with a route sends', async (_, error) => {
   const cluster = await VirtualCluster.start();
   for (const name of ['balancer', 'db-1', 'web-1', 'web-2']) cluster.node(name).routeError = error;
   cluster.setTags('db-1', { down: 'db' });
@@ -136,7 +136,7 @@ test('a message that is refused from every node is dropped once', async () => {
   expect(cluster.dropped).toBe(1);
 });
 
-test('a node in maintenance leaves the sending to others', async () => {
+test('a node in maintenance lets other nodes send', async () => {
   const cluster = await VirtualCluster.start();
   const atMs = Date.now();
   cluster.records = [{ type: 'maintenance', node: 'balancer', by: 'ada', atMs, untilMs: atMs * 2 }];
@@ -145,7 +145,7 @@ test('a node in maintenance leaves the sending to others', async () => {
   expect(sendersOf(cluster)).toEqual(['db-1']);
 });
 
-test('a sender that says it is ready but sends nothing only delays the alert', async () => {
+test('a sender that claims to be ready but sends nothing only delays the alert', async () => {
   const cluster = await VirtualCluster.start();
   // The first node in line doesn't see what the others see.
   for (const { name, agent } of cluster.nodes.values())
@@ -205,7 +205,7 @@ test('a peer with an entry from the far future cannot silence the others', async
   expect(cluster.takeMessages()).toEqual([dbDown]);
 });
 
-test('a member without the channel gets no ledger, has few guesses, and cannot break up the senders', async () => {
+test('a member without the channel gets no ledger, is limited to a few guesses, and cannot split up the senders', async () => {
   const cluster = await VirtualCluster.start((node) => (node === 'web-3' ? undefined : 'secret'));
   const respond = (text: string) =>
     cluster.node('balancer').agent?.respond({ from: 'web-3', text });

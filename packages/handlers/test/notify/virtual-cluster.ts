@@ -27,9 +27,9 @@ interface VirtualNode {
   isEphemeral: boolean;
   /** The secret of its channel. Undefined without the plugin. */
   channel: string | undefined;
-  /** Why its deliveries fail. */
+  /** If set, its deliveries fail with this error. */
   routeError?: Error | undefined;
-  /** Whether no packets reach it or leave it. */
+  /** Whether all packets to and from it are dropped. */
   isUnreachable: boolean;
   /** The members that it considers failed although they are running. */
   lost: readonly string[];
@@ -91,14 +91,14 @@ export class VirtualCluster {
     return node;
   }
 
-  /** The messages since the last call. */
+  /** Returns the messages sent since the last call. */
   takeMessages(): string[] {
     const reports = this.delivered.slice(this.#taken);
     this.#taken = this.delivered.length;
     return reports.map(({ lines }) => lines.join('\n'));
   }
 
-  /** `trigger outage db`, for all incident changes so far. */
+  /** All incident changes so far, formatted like `trigger outage db`. */
   get incidents(): string[] {
     return this.delivered.flatMap(({ incidents }) =>
       incidents.map(({ action, key }) => `${action} ${key}`),

@@ -9,7 +9,10 @@ import { eventNotice } from '../../src/notify/alerts/notices.js';
 import { alertLines } from '../../src/notify/alerts/wording.js';
 import { messageOf } from '../../src/notify/channels/message.js';
 
-/** The lines of the alert about failed nodes that run `shop`, and what is still due after it. */
+/**
+ * Returns the lines of the alert for failed nodes that run `shop`, and the changes that are still
+ * due afterward.
+ */
 function alertAbout(failed: readonly string[]) {
   const members = [
     ...['self', 'other'].map((name) => ({ name, status: 'alive', tags: {} })),

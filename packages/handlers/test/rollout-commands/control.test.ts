@@ -10,7 +10,7 @@ const canceled = {
   atMs: 0,
 } as const;
 
-/** The `status` responses while these rollouts each hold one node. */
+/** Builds the `status` responses for these rollouts, each of which holds the lease on one node. */
 function leasedTo(...rollouts: readonly object[]) {
   const nodes = rollouts.map((each, index) => ({
     name: `web-${index}`,

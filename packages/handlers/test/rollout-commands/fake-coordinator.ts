@@ -19,7 +19,7 @@ export function node(name: string, state: Node['state'], more: Partial<Node> = {
   return { name, state, ...more };
 }
 
-/** A rollout of shop 1.2. Without `end`, it is running. */
+/** Builds the progress of a rollout of shop 1.2. It is still running unless `end` is given. */
 export function progress(nodes: Node[], more: Partial<Progress> = {}): Progress {
   return {
     id: rollout.rollout,
@@ -38,8 +38,8 @@ export function progress(nodes: Node[], more: Partial<Progress> = {}): Progress 
 }
 
 /**
- * An agent that returns these responses to each request in turn, and repeats the last one. By
- * default, a rollout succeeds.
+ * Creates an agent that returns these responses to each request in turn, and then repeats the last
+ * one. By default, a rollout succeeds.
  */
 export function agentWith(given: Readonly<Record<string, unknown[]>> = {}) {
   const answers: Record<string, unknown[]> = {

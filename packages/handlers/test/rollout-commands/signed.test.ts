@@ -20,7 +20,7 @@ writeFileSync(file, 'hello');
 chmodSync(file, 0o644);
 const { manifest } = fileSetOf({ a: 'hello' });
 
-/** Submits a spec through an agent that tries to get something else signed. */
+/** Submits a spec through an agent that tries to trick the client into signing something else. */
 async function give(
   line: string,
   {
@@ -63,7 +63,7 @@ test.for([`deploy shop 1.2 ${build}`, `push ${file} -path=/a`])(
   },
 );
 
-test('only the spec of a dry run is signed as one', async () => {
+test("only a dry run's spec is signed as a dry run", async () => {
   expect((await give(`deploy shop 1.2 ${build} -dry-run`)).given).toHaveProperty('isDryRun', true);
   expect((await give(`deploy shop 1.2 ${build}`)).given).not.toHaveProperty('isDryRun');
 });
@@ -111,7 +111,7 @@ test("without a key, a spec is submitted only if 'signatures' is 'log', with a w
   });
 });
 
-test('after a spec from a clock that runs ahead, the next one waits and uses the correct time', async () => {
+test('after a spec signed with a fast clock, the next one waits and uses the correct time', async () => {
   const earliestMs = Date.now() + 1_500;
 
   const { given } = await give('deploy shop 1.2', { earliestMs });

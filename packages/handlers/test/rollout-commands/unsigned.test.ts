@@ -50,7 +50,7 @@ test('a deploy sends the missing files, the targets and the plan', async () => {
   expect(code).toBe(0);
 });
 
-test('a deploy says how many files have changed, and allows no downtime by default', async () => {
+test('a deploy reports how many files changed, and does not allow downtime by default', async () => {
   const changes = { added: 0, changed: 1, removed: 2 };
   const agent = agentWith({ stage: [{ content: {}, changes }] });
 
@@ -110,7 +110,7 @@ test('a rollback shows its target version, and passes on the version that the us
   expect(stderr).toBe('Rolling back to 1.1 on all nodes\n');
 });
 
-test('a command says what it is waiting for, and starts when its turn has come', async () => {
+test('a command says what it is waiting for, and starts when it is its turn', async () => {
   const agent = agentWith({ turn: [{ status: 'waiting', behind }, readyTurn] });
 
   const { code, stderr } = await run(shop, agent);
@@ -162,7 +162,7 @@ test('a failure names the nodes with the reason and the output', async () => {
   expect(code).toBe(1);
 });
 
-test('a rollout that stops at the last serving node says why, and what has not rolled back', async () => {
+test('a rollout that stops at the last serving node says why, and which nodes were not rolled back', async () => {
   const reason = 'web-2 is the last node that serves shop';
   const end = { result: 'failed', code: 'last-serving-node', reason, atMs: 0 } as const;
   const nodes = [node('web-1', 'done'), node('web-2', 'waiting')];
@@ -194,7 +194,7 @@ test.each<[string, Progress['nodes'][number]['state'], number, Partial<Progress>
   expect(result.code).toBe(code);
 });
 
-test('members that were not reached are named', async () => {
+test('unreachable members are listed', async () => {
   const nodes = [node('web-1', 'done'), node('web-2', 'skipped', { reason: 'it has failed' })];
   const unknown = { count: 3, names: ['web-4'] };
 

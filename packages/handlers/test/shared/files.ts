@@ -29,8 +29,8 @@ import { ChunkStore } from '../../../rollout/src/store/chunk-store.js';
 import * as jobs from '../../../rollout/src/store/jobs.js';
 
 /**
- * Uses memory if possible, because these tests replace and sync thousands of files, and each would
- * wait for a busy disk.
+ * A RAM-backed directory if one is available, because these tests replace and sync thousands of
+ * files, which is slow on a busy disk.
  */
 const fastTmpDir = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 
@@ -38,7 +38,7 @@ export const limits = { maxEntries: 100, maxBytes: 10 * 1_024 ** 2 };
 
 const noProgress = { show() {}, clear() {} };
 
-/** Contents by relative path. */
+/** File contents, keyed by relative path. */
 export type Texts = Readonly<Record<string, string | Uint8Array>>;
 
 export function fileSetOf(texts: Texts): FileSet {
@@ -59,7 +59,7 @@ export function writeTree(dir: string, texts: Readonly<Record<string, string>>):
   }
 }
 
-/** A directory that is deleted when the test has finished. */
+/** Creates a directory that is deleted when the test finishes. */
 export function testDir(): string {
   const dir = realpathSync(mkdtempSync(join(fastTmpDir, 'tserf-test-')));
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
@@ -78,8 +78,8 @@ export function readTree(dir: string): Record<string, string> {
 }
 
 /**
- * Runs a function as a user that is subject to file permissions. If the tests run as root, that is
- * `nobody`, who is given these directories.
+ * Runs a function as a user that is subject to file permissions. If the tests run as root, it uses
+ * `nobody` and makes it the owner of these directories.
  */
 export async function unprivileged(dirs: readonly string[], run: () => Promise<void>) {
   if (process.geteuid?.() !== 0) return run();
@@ -118,7 +118,7 @@ export async function testStore() {
     dir,
     files: (manifest: string) => new StoredFiles(manifest, storeJobs, async () => {}),
     prune: async () => {},
-    /** Returns the manifest. */
+    /** Adds files to the store and returns their manifest. */
     add(given: Texts | FileSet): string {
       const files = given instanceof FileSet ? given : fileSetOf(given);
       const store = ChunkStore.at(dir);

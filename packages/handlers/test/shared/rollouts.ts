@@ -6,7 +6,7 @@ import { type Change, Operator, readProgress, requestsOf } from '@tserf/rollout/
 
 export const plan = { canary: 1, batch: '1', maxFailures: 0 };
 
-/** An unsigned spec, as a resource receives it. */
+/** Builds an unsigned spec in the form that a resource receives. */
 export function testSpec(given: Pick<Spec, 'resource' | 'version'> & Partial<Spec>): Spec {
   const fields = { atMs: 1, to: {}, by: 'ada', plan, rolloutKey: 'k'.repeat(43), ...given };
   const command = JSON.stringify(fields);

@@ -27,7 +27,7 @@ test('a secret cannot be redirected to another path', async () => {
   await expect(decryptSecret('/db', bytes, identity)).rejects.toThrow('another path');
 });
 
-test('the hints of all recipients leave room for the rest of a rollback', async () => {
+test('a rollback with hints for the maximum number of recipients fits the size limit', async () => {
   const { hints } = await encryptSecret('/a', content, [(await nodeKeyIn(dir)()).publicKey]);
   expect(5 * recipientsLimit * hints.length).toBeLessThan(signedTextLimit - 10_000);
 });

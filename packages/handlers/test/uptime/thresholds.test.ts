@@ -3,7 +3,10 @@ import { expect, test } from 'vitest';
 import uptime from '../../src/uptime/index.js';
 import { ThresholdMonitor, thresholdsOf, thresholdsSchema } from '../../src/uptime/thresholds.js';
 
-/** For each of these percentages in turn: `!` if a threshold of 90 % warns, and `.` if not. */
+/**
+ * Measures these percentages in turn against a 90% threshold. Returns one character for each: `!`
+ * for a warning, and `.` otherwise.
+ */
 async function warningsFor(percentages: readonly number[]): Promise<string> {
   let result = '';
   const monitor = new ThresholdMonitor({

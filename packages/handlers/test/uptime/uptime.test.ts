@@ -41,7 +41,7 @@ test.each([
   expect(Object.keys(JSON.parse((await handler.query(query, 'json')) ?? ''))).toEqual(keys);
 });
 
-test('reports all figures, to a declared query and to an ordinary one', async () => {
+test('reports all metrics in response to both declared and ordinary queries', async () => {
   await using handler = await TestHandler.start(uptime);
 
   const figures = {
@@ -131,7 +131,7 @@ test('keeps availability across a restart, even with a wrong clock', async () =>
 });
 
 test.each(['', '{"services":', '{"clockMs":-1}', '\0'.repeat(100)])(
-  'starts fresh after a damaged file: %j',
+  'starts fresh if the file is damaged: %j',
   async (content) => {
     writeFileSync(join(dir, 'availability.json'), content);
     const options = { checks: { web: { http: address, ...quick } } };
@@ -167,7 +167,7 @@ test('forgets a service that is no longer configured', async () => {
   expect(handler.services).toEqual([]);
 });
 
-test('a service that others check is down only when all of them agree', async () => {
+test('a service checked by other members is down only when all of them agree', async () => {
   const check = { http: address, from: 2, failures: 1, recoveries: 1, ...quick };
   const answers: Record<string, object> = {
     a: { problem: 'status 503' },

@@ -56,7 +56,10 @@ export function dryRunResult(resource: string, version: string, dryRun: DryRun):
   };
 }
 
-/** Groups that differ only in their output share the same changes, which are listed only once. */
+/**
+ * Formats one group. Groups that differ only in their output share the same changes, which are
+ * listed only once.
+ */
 function groupLines(group: Group, all: readonly Group[]): string[] {
   const { nodes, version, result, reason, output } = group;
   const now = version === undefined || result === 'unchanged' ? '' : ` (now ${version})`;

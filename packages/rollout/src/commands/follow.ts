@@ -25,7 +25,7 @@ import { requestsVia } from './submit.js';
 const pollMs = { first: 30, longest: 250, perNode: 0.5 };
 
 interface WatchOptions {
-  /** Left open, unless the connection fails. */
+  /** The caller's client. It is left open unless the connection fails. */
   readonly client: RpcClient;
   readonly kind: RolloutKind;
   readonly resource: string;

@@ -71,7 +71,7 @@ export function historyJson(entry: HistoryEntry, command: string): JsonValue {
   };
 }
 
-/** A restart has no single version, because each node keeps its own. */
+/** Returns an entry's version, or null for a restart, in which each node keeps its own version. */
 function versionOf({ action, version }: Pick<HistoryEntry, 'action' | 'version'>): string | null {
   return action === 'restart' ? null : version;
 }

@@ -128,8 +128,8 @@ export function resultText(progress: Progress): string {
 }
 
 /**
- * Without `-to`, members that are down or unresponsive do not count as targets, because it is
- * unknown whether they have the resource.
+ * Returns a note about members that are down or unresponsive. Without `-to`, they do not count as
+ * targets, because it is unknown whether they have the resource.
  */
 export function unknownNote({ action, end, unknown }: Progress): string | undefined {
   if (end?.result !== 'succeeded' || unknown.count === 0) return undefined;

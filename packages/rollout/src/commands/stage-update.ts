@@ -55,8 +55,8 @@ export async function stageUpdate(
 }
 
 /**
- * Without type checking, fields placed outside `content` would be silently dropped, and an empty
- * version would be rolled out.
+ * Rejects unknown fields. In untyped code, fields placed outside `content` would otherwise be
+ * silently dropped, and an empty version would be rolled out.
  */
 function rejectUnknownKeys(update: Update): void {
   const unknown = Object.keys(update).find((key) => !updateKeys.includes(key));

@@ -13,8 +13,8 @@ import type { FileSet } from '../source/file-set.js';
 const parallelBatches = 4;
 
 /**
- * The agent may lose a chunk to disk corruption, but one that requests it more often than this is
- * broken or malicious.
+ * How often the agent may request the same chunk again. It may lose one to disk corruption, but
+ * more repeats than this mean that it is broken or malicious.
  */
 const repeatsLimit = 3;
 

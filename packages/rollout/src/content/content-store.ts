@@ -136,7 +136,10 @@ export class ContentStore {
     this.#retry?.cancel();
   }
 
-  /** Deletes an upload immediately if it is invalid or has filled the disk. */
+  /**
+   * Runs `work`, and deletes the upload immediately if it turns out to be invalid or has filled the
+   * disk.
+   */
   async #orDiscard<Result>(manifest: string, work: () => Promise<Result>): Promise<Result> {
     try {
       return await work();

@@ -25,8 +25,9 @@ export interface FetchHost extends LocateHost {
 const parallelBatches = 2;
 
 /**
- * Response timeouts. The root's is short because it is small and some members lack the plugin. By
- * default, the engine closes a connection after ten seconds, so a batch that takes longer is lost.
+ * Response timeouts. The one for the root chunk is short, because the chunk is small and some
+ * members lack the plugin. By default, the engine closes a connection after ten seconds, so a batch
+ * that takes longer is lost.
  */
 const responseTimeoutMs = { root: 5_000, batch: 15_000 };
 
@@ -62,7 +63,7 @@ export class Fetch {
   readonly #parts: FetchParts;
   /** The batches that are needed next. */
   #queue: Batch[] = [];
-  /** Counted in batches. Undefined until the manifest itself has been fetched. */
+  /** Progress, in batches. Undefined until the manifest itself has been fetched. */
   #progress: { stored: number; readonly total: number } | undefined;
   #progressAtMs = performance.now();
   /** Members that sent corrupt data. They are not asked again. */

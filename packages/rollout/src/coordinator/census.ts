@@ -46,7 +46,7 @@ const muteMs = 60_000;
 interface CensusNode {
   readonly name: string;
   /**
-   * `absent` is a target that has failed, has shut down, is unresponsive, or is skipped for
+   * An `absent` node is a target that has failed, has shut down, is unresponsive, or is skipped for
    * maintenance.
    */
   readonly role: 'target' | 'bystander' | 'absent';

@@ -47,7 +47,7 @@ export class Coordinator {
   readonly #drafts: Drafts;
   readonly #queue: Queue;
   readonly #running = new Map<string, Rollout>();
-  /** Oldest first. */
+  /** Recently finished rollouts, oldest first. */
   #finished: readonly Progress[] = [];
 
   constructor(parts: CoordinatorParts) {
@@ -192,8 +192,8 @@ export class Coordinator {
   }
 
   /**
-   * Another rollout may have committed between the census and acquiring the leases. While the
-   * leases are held, none can.
+   * Checks that no other rollout committed between the census and acquiring the leases. None can
+   * commit while the leases are held.
    */
   async #isCurrent(spec: Spec, census: Census): Promise<boolean> {
     const targets = census.nodes.filter(({ role }) => role === 'target').map(({ name }) => name);

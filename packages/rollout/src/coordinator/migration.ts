@@ -125,7 +125,8 @@ export class Migration {
   }
 
   /**
-   * An earlier rollout's migration may have succeeded since the census, or may still be running.
+   * Checks whether an earlier rollout's migration has succeeded since the census, or is still
+   * running.
    */
   async #survey(nodes: readonly Participant[]): Promise<void> {
     const { host, spec, changed } = this.#context;
@@ -195,8 +196,8 @@ export class Migration {
   }
 
   /**
-   * Retrying the step is safe, because a node runs it at most once per rollout. Resolves to
-   * undefined after `close`.
+   * Drives the migration step on a node. Retrying is safe, because a node runs it at most once per
+   * rollout. Resolves to undefined after `close`.
    */
   async #drive(node: Participant, sources: readonly string[]): Promise<StepOutcome | undefined> {
     const { host, spec } = this.#context;

@@ -109,7 +109,8 @@ export class Participant implements PlanNode {
   #output: string | undefined;
   #lastHeardMs: number;
   /**
-   * A freshly started coordinator considers all other members failed until it has heard from them.
+   * Whether this node has been seen alive. A freshly started coordinator considers all other
+   * members failed until it hears from them.
    */
   #wasSeenAlive = false;
   /** Whether this target's agent has ever reported its service. */

@@ -48,7 +48,7 @@ export interface Limits {
 /** The steps that run on every target. */
 export type NodeStep = Exclude<StepName, 'migrate'>;
 
-/** Either start a step on these nodes, refresh their reports, or wait for a change. */
+/** The next action: start a step on these nodes, refresh their reports, or wait for a change. */
 export type Action =
   | { readonly type: NodeStep | 'refresh'; readonly nodes: readonly string[] }
   | { readonly type: 'wait' };

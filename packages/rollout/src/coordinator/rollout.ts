@@ -320,7 +320,10 @@ export class Rollout {
       throw new RolloutError('canceled', 'pause-expired', 'it was not promoted in time');
   }
 
-  /** Without a quorum, this coordinator is probably on the minority side of a partition. */
+  /**
+   * Whether enough targets still respond. If not, this coordinator is probably on the minority side
+   * of a partition.
+   */
   #hasQuorum(): boolean {
     const nowMs = this.#host.nowMs();
     const { hasQuorum } = this.#roster;
@@ -353,7 +356,10 @@ export class Rollout {
     await this.#wakeup.sleep(decideMs);
   }
 
-  /** An interruption takes precedence over a cancellation, because it forbids any further steps. */
+  /**
+   * Sets the reason to stop. An interruption takes precedence over a cancellation, because it
+   * forbids any further steps.
+   */
   #stopWith(error: RolloutError): void {
     if (this.#stop?.outcome.result !== 'interrupted') this.#stop = error;
     this.#wakeup.notify();

@@ -9,8 +9,8 @@ import { participantSchema } from './participant.js';
 const savedRolloutSchema = z.object({
   envelope: envelopeSchema,
   /**
-   * Deleted along with this record when the rollout finishes, so that no step or commit can be
-   * signed later.
+   * The rollout's private key. It is deleted with this record when the rollout finishes, so that no
+   * step or commit can be signed later.
    */
   privateKey: z.string(),
   /** The verified signer. The spec's own `by` field is only what the CLI claimed. */
@@ -33,7 +33,7 @@ const savedRolloutSchema = z.object({
   pausedUntilMs: z.number().optional(),
   /** The number of agent restarts during the rollout. */
   restarts: z.int(),
-  /** Measured by this node's clock. */
+  /** When the record was saved, according to this node's clock. */
   savedMs: z.number(),
 });
 

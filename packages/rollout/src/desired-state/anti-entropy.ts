@@ -73,7 +73,7 @@ export class AntiEntropy {
     this.#searchUntilMs = host.nowMs() + searchMs;
   }
 
-  /** Never resolves. */
+  /** Runs anti-entropy rounds forever. Never resolves. */
   async run(): Promise<void> {
     const host = this.#host;
     for (;;) {
@@ -85,7 +85,7 @@ export class AntiEntropy {
     }
   }
 
-  /** Compares with one peer now. */
+  /** Compares digests with one peer immediately. */
   async sync(): Promise<void> {
     const lead = this.#lead === undefined ? [] : [this.#lead];
     this.#lead = undefined;
@@ -118,7 +118,7 @@ export class AntiEntropy {
     return this.#catchingUp;
   }
 
-  /** Compares with these members now. */
+  /** Compares digests with these members immediately. */
   async compareWith(names: readonly string[]): Promise<void> {
     const others = names.filter((name) => name !== this.#host.self.name);
     await Promise.all(others.map((name) => this.#compare(name)));
@@ -204,7 +204,10 @@ export class AntiEntropy {
     return isConclusive;
   }
 
-  /** `complete` means that this node has fetched all of the member's specs. */
+  /**
+   * Compares digests with a member. Resolves to `complete` if this node has fetched all of its
+   * specs.
+   */
   async #compare(name: string): Promise<'complete' | 'incomplete' | NoReply> {
     const { reply, failure } = await this.#host.ask(name, 'digest', { digest: this.#store.digest });
     if (reply === undefined) {
@@ -237,7 +240,10 @@ export class AntiEntropy {
     await orTimeout(this.#host, pullTimeoutMs, pulling);
   }
 
-  /** Resolves to whether the member responded to every request. */
+  /**
+   * Fetches the specs that this node lacks. Resolves to whether the member responded to every
+   * request.
+   */
   async #fetchMissing(name: string): Promise<boolean> {
     for (let offset = 0; offset < idsLimit; offset += pageSizes.specIds) {
       const { reply: ids } = await this.#host.ask(name, 'specIds', { offset });

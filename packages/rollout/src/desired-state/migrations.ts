@@ -60,7 +60,10 @@ export class Migrations {
     return this.#update(resource, { last: { rollout: id, hasExited: true } });
   }
 
-  /** An unmanaged resource may lose its data, so every version must be migrated again. */
+  /**
+   * Forgets a resource's migrations. An unmanaged resource may lose its data, so every version must
+   * be migrated again.
+   */
   async forget(resource: string): Promise<void> {
     if (this.of(resource).migrated.length > 0) await this.#update(resource, { migrated: [] });
   }

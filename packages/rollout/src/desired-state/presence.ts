@@ -30,12 +30,12 @@ export class Presence {
     this.#periods = readJson(periodsSchema, host.saved.get(savedName) ?? '[]') ?? [];
   }
 
-  /** Oldest first. */
+  /** The recorded periods, oldest first. */
   get periods(): readonly Period[] {
     return this.#periods;
   }
 
-  /** Never resolves. */
+  /** Records heartbeats forever. Never resolves. */
   async run(): Promise<void> {
     for (;;) await Promise.all([this.#record(claimedMs), this.#host.pause(heartbeatMs)]);
   }
@@ -54,7 +54,7 @@ export class Presence {
   }
 }
 
-/** A restart, a suspend or a clock jump starts a new period. */
+/** Extends the current period, or starts a new one after a restart, a suspend or a clock jump. */
 function extended(periods: readonly Period[], nowMs: number, aheadMs: number): readonly Period[] {
   const toMs = nowMs + aheadMs;
   const last = periods.at(-1);

@@ -18,7 +18,10 @@ import { Originals } from './originals.js';
 import { Presence } from './presence.js';
 import type { Verifier } from './verifier.js';
 
-/** Far more than any cluster needs. Additional resources with the same action are rejected. */
+/**
+ * Maximum number of resources per action, which is far more than any cluster needs. Additional ones
+ * are rejected.
+ */
 const resourcesLimit = 10_000;
 
 /** Number of rejected specs remembered to deduplicate audit log entries. */
@@ -53,7 +56,7 @@ export class SpecStore {
   onChange: () => void = () => {};
   readonly #host: RolloutHost;
   readonly #verifier: Verifier;
-  /** Oldest first. */
+  /** The specs of each resource, oldest first. */
   readonly #specs = new Map<string, readonly Spec[]>();
   readonly #selectors = new WeakMap<Spec, MemberSelector>();
   readonly #audited = new Set<string>();
@@ -147,8 +150,9 @@ export class SpecStore {
   }
 
   /**
-   * Rejects a verified spec that must not start a rollout because its signer has expired, or
-   * because the signer of evidence that this node cannot confirm has.
+   * Returns a rejection if a verified spec must not start a rollout. This is the case if its signer
+   * has expired, or if it relies on evidence that this node cannot confirm and whose signer has
+   * expired.
    */
   expiryRejection(spec: Spec): Promise<Rejection | undefined> {
     return this.#expiryRejection(spec, 'new', this.resources);

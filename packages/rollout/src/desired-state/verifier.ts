@@ -15,8 +15,8 @@ import {
 } from '../protocol/spec.js';
 
 /**
- * Without signatures, nothing else bounds a spec's timestamp, and one in the far future could never
- * be replaced.
+ * How far in the future an unsigned spec may be dated. Nothing else bounds its timestamp, and a
+ * spec in the far future could never be replaced.
  */
 const unsignedLeadLimitMs = 365 * 86_400_000;
 
@@ -134,7 +134,10 @@ export class Verifier {
     return (await this.#host.operators?.verify(text, this.#expected(spec))) ?? {};
   }
 
-  /** Anything that the signer had to take from an agent must be backed by an earlier signature. */
+  /**
+   * Describes any missing evidence. Whatever the signer had to take from an agent must be backed by
+   * an earlier signature.
+   */
   async #missingEvidence(spec: Spec): Promise<string | undefined> {
     const { resource, version, envelope } = spec;
     if (spec.isKept && !(await this.originalOf(resource, spec, [envelope.original])))

@@ -47,8 +47,8 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
 }
 
 /**
- * Any member can impersonate the coordinator of a spec that it has seen, but only the rollout key
- * can prove success.
+ * Accepts a reported success only if the rollout key proves it, because any member can impersonate
+ * the coordinator of a spec that it has seen.
  */
 function withProvenEnd(progress: Progress, { rollout, coordinator }: RolloutRef): Progress {
   const { end } = progress;

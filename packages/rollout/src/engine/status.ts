@@ -116,7 +116,10 @@ function knownServers(states: readonly ResourceState[]): ReadonlySet<string> | u
   return new Set(states.flatMap(({ peers }) => peers ?? []));
 }
 
-/** Returns undefined if the member neither has the resource nor should have it. */
+/**
+ * Builds a member's status row. Returns undefined if the member neither has the resource nor should
+ * have it.
+ */
 function lineOf(
   { host, store, antiEntropy }: EngineParts,
   {

@@ -8,7 +8,10 @@ const backoffMs = { first: 60_000, longest: 3_600_000 };
  */
 const missingContentMs = 20_000;
 
-/** Right after startup, a node may not yet know the members that have the content. */
+/**
+ * A few misses are tolerated, because right after startup a node may not yet know the members that
+ * have the content.
+ */
 const missesBeforeAlert = 3;
 
 /** Why a spec could not be applied on this node, and when to try again. */
@@ -18,7 +21,7 @@ export interface Failure {
   readonly failures: number;
   /** The number of consecutive attempts in which no member had the content. */
   readonly misses: number;
-  /** Monotonic time. */
+  /** When to retry, on the monotonic clock. */
   readonly retryAtMs: number;
   readonly error: StepError;
   /** False for a step of a rollout, whose failure is reported by the coordinator instead. */

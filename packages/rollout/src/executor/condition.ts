@@ -91,7 +91,7 @@ export class Condition {
     return this.#host.leases.prerequisites.missingFor(service);
   }
 
-  /** Never rejects. */
+  /** Refreshes the state. Never rejects. */
   async update(): Promise<void> {
     const resource = this.#resource;
     this.isEmpty = (await resource?.isEmpty?.().catch(() => this.isEmpty)) ?? false;
@@ -132,7 +132,7 @@ export class Condition {
     return typeof resource === 'string' ? undefined : resource;
   }
 
-  /** Undefined while nothing is installed. */
+  /** The resource's health check, or undefined while nothing is installed. */
   get #health(): ResourceHealth | undefined {
     const isInstalled = this.#changer.actual?.content !== undefined && !this.isEmpty;
     return isInstalled && !this.awaitsRelease ? this.#resource?.health : undefined;

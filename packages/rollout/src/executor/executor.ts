@@ -31,7 +31,10 @@ export interface ExecutorParts {
 interface TaskOptions {
   readonly spec?: Spec | undefined;
   readonly attempt?: Attempt | undefined;
-  /** A preparing task changes nothing that is in use, so it can be aborted. */
+  /**
+   * Whether the task only prepares a version. Such a task changes nothing that is in use, so it can
+   * be aborted.
+   */
   readonly isPreparing?: boolean;
   readonly sources?: readonly string[];
 }
@@ -88,7 +91,10 @@ export class Executor {
     void this.#last.then(() => this.integrity.open());
   }
 
-  /** Unlike a change, a migration is never resumed or retried. */
+  /**
+   * Records the outcome of an interrupted migration. Unlike a change, a migration is never resumed
+   * or retried.
+   */
   #recoverMigration(): void {
     const admission = this.#admission;
     if (admission === undefined || admission.outcomeOf('migrate') !== undefined) return;
@@ -305,7 +311,7 @@ export class Executor {
     return finished;
   }
 
-  /** Never rejects. */
+  /** Runs a task. Never rejects. */
   async #execute(
     task: Task,
     initial: InitialState,

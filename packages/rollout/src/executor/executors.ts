@@ -163,7 +163,10 @@ export class Executors {
   }
 }
 
-/** The spec may be a forgery, so the operator must not sign it blindly. */
+/**
+ * Explains a spec whose signer has expired. It may be a forgery, so the operator must not re-sign
+ * it blindly.
+ */
 function expiredText({ spec, message }: ExpiredSpec): string {
   const what = spec.content === undefined ? '"forget"' : spec.version;
   return `${what} must be signed again: ${message} (if the signer confirms issuing it, repeat the command; otherwise revoke the key)`;

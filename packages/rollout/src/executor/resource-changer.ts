@@ -332,8 +332,8 @@ export class ResourceChanger {
   }
 
   /**
-   * A new version is never tried unless the record was saved, because it could not be rolled back
-   * after a crash.
+   * Saves the record. A new version is never tried unless this succeeded, because it could not be
+   * rolled back after a crash.
    */
   #save(): Promise<void> {
     const name = savedName(this.#name);

@@ -178,8 +178,8 @@ export class Target {
   }
 
   /**
-   * A reload may have moved the resource to another service, whose availability the coordinator is
-   * not tracking.
+   * Returns a rejection if a reload has moved the resource to another service, whose availability
+   * the coordinator is not tracking.
    */
   #unleasedService(message: MessageInput<'step'>): Rejection | undefined {
     const { resource: name, step, fencingToken } = message;
@@ -193,8 +193,8 @@ export class Target {
   }
 
   /**
-   * A rollout whose coordinator died leaves no history entry. Unless it was committed, treat it as
-   * interrupted.
+   * Returns the resource's last rollout. One whose coordinator died leaves no history entry, so it
+   * is reported as interrupted unless it was committed.
    */
   #lastRollout(resource: string): HistoryEntry | undefined {
     const { store, history, executors } = this.#parts;

@@ -20,7 +20,7 @@ const entriesLimit = 500;
  */
 export class HistoryStore {
   readonly #host: RolloutHost;
-  /** Oldest first. */
+  /** The history, oldest first. */
   #entries: readonly HistoryEntry[];
 
   constructor(host: RolloutHost) {

@@ -9,7 +9,10 @@ export type EngineStep = Omit<StepContext, 'fetchFiles'>;
  * `refuses` has accepted.
  */
 export interface ManagedResource {
-  /** The content is untrusted, because it comes from another member. */
+  /**
+   * Returns why this node rejects a spec. Its content is untrusted, because it comes from another
+   * member.
+   */
   refuses(spec: Spec): Promise<string | undefined>;
   prepare(spec: Spec, step: EngineStep): Promise<void>;
   readonly migrate?: ((spec: Spec, step: EngineStep) => Promise<void>) | undefined;

@@ -2,7 +2,9 @@ import { type LeaseScope, serviceKey } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { sha256Of } from '../manifest/manifest.js';
 
-/** The resource name is hashed because it may exceed the maximum key length. */
+/**
+ * Returns a resource's lease key. The name is hashed because it may exceed the maximum key length.
+ */
 export function resourceKey({ kind }: RolloutHost, resource: string): string {
   return `resource:${kind.plugin}:${sha256Of(resource).slice(0, 32)}`;
 }

@@ -73,8 +73,8 @@ function resolve(link: LinkEntry, start: Directory): string | undefined {
 }
 
 /**
- * After a name that is not a directory in the manifest, `..` could lead anywhere, because that name
- * may be or become a link.
+ * Returns the remaining components, and refuses any `..` among them. After a name that is not a
+ * directory in the manifest, `..` could lead anywhere, because that name may be or become a link.
  */
 function descending({ path, target }: LinkEntry, names: readonly string[]): readonly string[] {
   if (!names.includes('..')) return names;

@@ -93,7 +93,7 @@ export function comparePaths(one: string, other: string): number {
   return one.length - other.length;
 }
 
-/** Returns an empty string for a top-level entry. */
+/** Returns the parent directory's path, or an empty string for a top-level entry. */
 export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')));
 }

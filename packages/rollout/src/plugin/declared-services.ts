@@ -2,7 +2,7 @@ import { type CheckResult, checkResultOf, type Services } from '@tserf/agent/plu
 import type { LocalService } from '../host/host.js';
 import type { ResourceHealth } from '../resource/resource.js';
 
-/** Only a backstop, since each check has its own timeout. */
+/** A fallback limit. Each check has its own timeout. */
 const checkLimitMs = 3_600_000;
 
 /**

@@ -244,7 +244,10 @@ function mergedProtocol({ protocol }: RolloutKind, own: Protocol | undefined): P
   };
 }
 
-/** Excludes the coordinator's finished rollouts, whose files need not be retained. */
+/**
+ * Returns the specs whose files must be retained. This excludes the coordinator's finished
+ * rollouts.
+ */
 function neededSpecs({ parts }: Engine): Spec[] {
   const { store, executors, coordinator, previews, dryRuns } = parts;
   const running = coordinator.specs.filter(({ id }) => coordinator.running(id) !== undefined);

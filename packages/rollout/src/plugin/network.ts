@@ -84,8 +84,8 @@ export class Network {
   }
 
   /**
-   * Cached because a rollout looks up each node many times. The agent returns the same array until
-   * a member changes.
+   * Returns the members keyed by name. The map is cached because a rollout looks up each node many
+   * times. The agent returns the same array until a member changes.
    */
   #byName(): ReadonlyMap<string, Member> {
     const list = this.#context.members();

@@ -17,7 +17,7 @@ interface Parts {
   readonly kind: RolloutKind;
   readonly engine: Engine;
   readonly content: ContentStore;
-  /** Undefined if the plugin accepts no files. */
+  /** Returns the file limits, or undefined if the plugin accepts no files. */
   limits(): ManifestLimits | undefined;
   readonly functions: Pick<RolloutFunctions, 'admit' | 'resolveContent'>;
 }
@@ -85,7 +85,10 @@ async function stage({ kind, engine, content, functions }: Parts, request: Stage
   return { content: resolved, changes: changes && countChanges(changes) };
 }
 
-/** A freshly started agent is alone, or still considers the members in its snapshot failed. */
+/**
+ * Waits for other members to appear. A freshly started agent is alone, or still considers the
+ * members in its snapshot failed.
+ */
 async function awaitMembers({ members, signal }: HandlerContext, untilMs: number): Promise<void> {
   const isAlone = () => members().filter(({ status }) => status === 'alive').length < 2;
   while (performance.now() < untilMs && isAlone() && !signal.aborted) await pause(100, signal);

@@ -30,7 +30,7 @@ export const outputSchema = z.string().max(outputLimit);
 /** Summarizes a list of nodes of any length in constant space. */
 export const nodeSampleSchema = z.object({
   count: z.int().nonnegative(),
-  /** The first ten. */
+  /** The first ten names. */
   names: z.array(nameSchema).max(sampleLimit),
 });
 

@@ -38,8 +38,8 @@ import { resourceStateSchema } from './status.js';
 import { viewSchema } from './view.js';
 
 /**
- * Incremented only for changes that older members would misinterpret. New optional fields don't
- * require that.
+ * The version of the rollout protocol. Increment it only for changes that older members would
+ * misinterpret, not for new optional fields.
  */
 export const protocolVersion = 1;
 
@@ -67,11 +67,11 @@ const rejectionSchema = z.object({
     /** The message is not signed with the rollout key. */
     'bad-proof',
     /**
-     * It was not signed by an operator with the role, or the signature has expired or was already
-     * used.
+     * The command was not signed by an operator with the role, or the signature has expired or was
+     * already used.
      */
     'unauthorized',
-    /** It is dated in the future, according to the node's clock. */
+    /** The command is dated in the future, according to the node's clock. */
     'clock-skew',
     'lease-expired',
     /** The rollout has already finished. */
@@ -102,7 +102,7 @@ export const stepOutcomeSchema = z.discriminatedUnion('status', [
 
 export type StepOutcome = Readonly<z.output<typeof stepOutcomeSchema>>;
 
-/** Equal on members that store the same data. */
+/** A digest that is equal on members that store the same data. */
 const digestSchema = z.string().max(64);
 
 const offsetSchema = z.int().nonnegative();

@@ -22,7 +22,7 @@ export function versionKey({ version, content }: { version: string; content?: un
 /** A rollout's migration, once it has started. */
 export const migrationSchema = z.object({
   node: nameSchema,
-  /** `unknown` means that it was interrupted, or that its node stopped responding. */
+  /** `unknown` means that the migration was interrupted, or that its node stopped responding. */
   state: z.enum(['running', 'succeeded', 'failed', 'unknown']),
 });
 

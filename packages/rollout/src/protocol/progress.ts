@@ -111,7 +111,7 @@ export const progressSchema = historyEntrySchema
     nodes: z.array(nodeProgressSchema).max(progressPageSize),
     /**
      * Members that are down or unresponsive and might be targets. Without `to`, only the member
-     * itself knows.
+     * itself knows whether it is one.
      */
     unknown: nodeSampleSchema,
     migration: migrationSchema.optional(),

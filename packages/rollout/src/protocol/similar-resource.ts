@@ -7,7 +7,10 @@ export function similarResourceHint(name: string, resources: readonly string[]):
   return similar === undefined ? '' : ` (did you mean '${similar}'?)`;
 }
 
-/** Users tend to forget a directory's trailing slash, or to name just one of several files. */
+/**
+ * Whether a name is a likely mistake for a resource. Users tend to forget a directory's trailing
+ * slash, or to name just one of several files.
+ */
 function isRelated(name: string, resource: string): boolean {
   const [, dir, names] = /^(.*\/)\{(.*)\}$/.exec(resource) ?? [];
   if (names?.split(',').some((each) => dir + each === name)) return true;

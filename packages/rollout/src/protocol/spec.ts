@@ -184,7 +184,7 @@ export function actionOf(spec: Pick<Spec, 'isRestart' | 'isRollback'>): RolloutA
   return spec.isRollback ? 'rollback' : 'update';
 }
 
-/** Positive if `one` is newer. */
+/** Compares two specs by age. The result is positive if `one` is newer. */
 export function compare(one: Spec, other: Spec): number {
   return one.atMs - other.atMs || (one.id < other.id ? -1 : Number(one.id > other.id));
 }

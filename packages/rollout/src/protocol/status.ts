@@ -35,7 +35,7 @@ const stateSchema = z.object({
    * be deleted.
    */
   warning: reasonSchema.optional(),
-  /** The output from when the desired version failed on this node. */
+  /** The output of the failed attempt to apply the desired version on this node. */
   output: outputSchema.optional(),
 });
 

@@ -81,7 +81,7 @@ export class Reconciler {
     this.#wakeup = new Wakeup(parts.host);
   }
 
-  /** Never resolves. */
+  /** Runs the reconciliation loop forever. Never resolves. */
   async run(): Promise<void> {
     const host = this.#host;
     const { executors } = this.#parts;
@@ -258,8 +258,8 @@ export class Reconciler {
   }
 
   /**
-   * A rollback must work even after every node has been replaced, so each node also stores the
-   * previous version.
+   * Fetches the previous version in the background, so that a rollback works even after every node
+   * has been replaced.
    */
   #prefetchPrevious({ resource, before }: Spec, progress: SpecProgress): void {
     const host = this.#host;

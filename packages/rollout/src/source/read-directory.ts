@@ -26,7 +26,7 @@ import { type ChunkSource, FileSet } from './file-set.js';
 
 const ignoreFile = '.tserfignore';
 
-/** Ignored at any depth. In a submodule or worktree, `.git` is a file. */
+/** Names that are ignored at any depth. In a submodule or worktree, `.git` is a file. */
 const alwaysIgnored = ['.git', ignoreFile];
 
 const ignoreOptions = { ignorecase: false, allowRelativePaths: true };
@@ -113,8 +113,8 @@ function readRules(dir: string, prefix: string): IgnoreRules {
 }
 
 /**
- * If an inner ignore file re-includes a directory, outer patterns that match the directory must not
- * apply to its contents.
+ * Returns the rules that apply inside a directory. If an inner ignore file re-includes the
+ * directory, outer patterns that match it must not apply to its contents.
  */
 function rulesInside(directory: string, rules: IgnoreRules): IgnoreRules {
   const { prefix, patterns } = rules;

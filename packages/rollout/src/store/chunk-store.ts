@@ -150,7 +150,7 @@ export class ChunkStore {
     return body;
   }
 
-  /** Returns undefined if the pack is corrupt, in which case it is deleted. */
+  /** Decompresses a pack. If it is corrupt, deletes it and returns undefined. */
   #unpack(pack: Pack): OpenPack | undefined {
     const open = this.#open.get(pack.id) ?? this.#decompress(pack);
     if (open === undefined) return undefined;
@@ -174,7 +174,7 @@ export class ChunkStore {
     return undefined;
   }
 
-  /** Returns undefined if the pack is corrupt, in which case it is deleted. */
+  /** Reads a pack's compressed body. If it is corrupt, deletes the pack and returns undefined. */
   #body(pack: Pack): Buffer | undefined {
     const body = unlessGone(() => readBody(this.#dir, pack));
     if (body === undefined) this.#delete([pack]);
@@ -200,7 +200,10 @@ export class ChunkStore {
     this.#forget(packs);
   }
 
-  /** Rebuilds the index, because other packs may contain the same chunks. */
+  /**
+   * Removes packs from the index. The index is rebuilt, because other packs may contain the same
+   * chunks.
+   */
   #forget(packs: readonly Pack[]): void {
     if (packs.length === 0) return;
     for (const { id } of packs) this.#packs.delete(id);
@@ -213,7 +216,10 @@ function sizeOf(chunks: readonly Chunk[]): number {
   return chunks.reduce((sum, { size }) => sum + size, 0);
 }
 
-/** Another thread may have deleted a damaged pack, and a failing disk may have lost one. */
+/**
+ * Returns undefined if the file is gone. Another thread may have deleted a damaged pack, or a
+ * failing disk may have lost it.
+ */
 function unlessGone<Result>(read: () => Result): Result | undefined {
   try {
     return read();

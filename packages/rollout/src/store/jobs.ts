@@ -44,7 +44,10 @@ export interface SliceEnd {
   readonly total: number;
 }
 
-/** With `scrubs`, corrupt packs count as missing once the manifest itself is complete. */
+/**
+ * Finds the batches that the store lacks. With `scrubs`, corrupt packs count as missing once the
+ * manifest itself is complete.
+ */
 export function findMissing(
   input: JobInput & { readonly withFiles: boolean; readonly scrubs: boolean },
 ): Missing {
@@ -59,14 +62,14 @@ export function findMissing(
   return { batches: batches.slice(0, batchesLimit), remaining: manifest && batches.length };
 }
 
-/** Returns undefined if the store lacks any part of the batch. */
+/** Reads a compressed batch. Returns undefined if the store lacks any part of it. */
 export function readBatch(input: JobInput & { readonly batch: Batch }): Uint8Array | undefined {
   const store = ChunkStore.at(input.storeDir);
   const chunks = chunksOfBatch(store, input);
   return chunks && unlessMissing(() => store.pack(chunks));
 }
 
-/** Returns false and stores nothing if the bytes do not match the batch. */
+/** Stores a batch. Returns false and stores nothing if the bytes do not match it. */
 export function writeBatch(
   input: JobInput & { readonly batch: Batch; readonly bytes: Uint8Array },
 ): boolean {
@@ -94,8 +97,8 @@ export function summarize(input: JobInput): ManifestSummary {
 }
 
 /**
- * Returns undefined if the store lacks the `since` manifest. If `since` is undefined, all files
- * count as added.
+ * Lists the changes from the `since` manifest, or returns undefined if the store lacks it. If
+ * `since` is undefined, all files count as added.
  */
 export function listChanges(
   input: JobInput & { readonly since: string | undefined },
@@ -158,7 +161,10 @@ export interface RepairInput extends JobInput {
   readonly modifiedMs: number;
 }
 
-/** Each replacement is built next to `asideDir` and then renamed into place. */
+/**
+ * Repairs an installed tree. Each replacement is built next to `asideDir` and then renamed into
+ * place.
+ */
 export function repair(input: RepairInput): void {
   const { store, manifest } = open(input);
   const { entries } = manifest;
@@ -190,8 +196,8 @@ export function repair(input: RepairInput): void {
 }
 
 /**
- * An app with write access to its release could have planted a symlink since the verification, in
- * order to reach the agent's files.
+ * Throws if the path goes through a symlink. An app with write access to its release could have
+ * planted one since the verification, in order to reach the agent's files.
  */
 function rejectSymlinks(path: string): void {
   if (realpathSync(path) !== path)

@@ -29,7 +29,7 @@ export interface Pack {
   readonly chunks: readonly Chunk[];
 }
 
-/** The ID depends only on the pack's chunks. */
+/** Computes a pack's ID, which depends only on its chunks. */
 export function packId(chunks: readonly Pick<Chunk, 'sha256'>[]): string {
   return sha256Of(chunks.map(({ sha256 }) => sha256).join(''));
 }
@@ -91,7 +91,10 @@ export function compress(content: Uint8Array): Buffer {
   return brotliCompressSync(content, brotliOptions);
 }
 
-/** Returns undefined if the untrusted body is invalid or expands beyond the maximum batch size. */
+/**
+ * Decompresses an untrusted body. Returns undefined if it is invalid or expands beyond the maximum
+ * batch size.
+ */
 export function decompress(body: Uint8Array): Buffer | undefined {
   if (body.length > batchLimitBytes) return undefined;
   try {
@@ -120,7 +123,7 @@ export function splitChunks(
   return at === content.length ? parts : undefined;
 }
 
-/** Covers the parts of a pack that its ID does not. */
+/** Computes the checksum, which covers the parts of a pack that its ID does not. */
 function checksumOf(chunks: readonly Chunk[], body: Uint8Array): string {
   return sha256Of([...chunks.map(({ size }) => size), sha256Of(body)].join());
 }

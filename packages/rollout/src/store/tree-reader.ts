@@ -31,7 +31,7 @@ export interface Difference {
 
 const buffer = Buffer.allocUnsafeSlow(chunkBytes);
 
-/** Returns undefined if the path matches the entry. */
+/** Returns how a path differs from its entry, or undefined if it matches. */
 export function differenceAt(path: string, entry: Entry): Difference['kind'] | undefined {
   const stats = attempt(() => lstatSync(path));
   if (stats === undefined) return 'missing';
@@ -88,7 +88,10 @@ export function readChunk(file: number, index: number, chunk: Chunk): Buffer | u
   return sha256Of(bytes) === chunk.sha256 ? bytes : undefined;
 }
 
-/** A file that cannot be read for any reason counts as damaged. */
+/**
+ * Returns undefined if `read` throws, because a file that cannot be read for any reason counts as
+ * damaged.
+ */
 function attempt<Result>(read: () => Result): Result | undefined {
   try {
     return read();

@@ -34,7 +34,7 @@ test('an upload can be read, and repeating it sends nothing', async () => {
   expect(await upload(store, files)).toBe(0);
 });
 
-test('files are retained until their spec is known, and then for as long as they may be needed', async () => {
+test('files are retained until their spec arrives, and then for as long as they may be needed', async () => {
   const files = randomFiles();
   await upload(store, files);
 
@@ -119,7 +119,7 @@ test('a command re-sends a chunk whose stored copy is corrupt', async () => {
   expect(await upload(store, files)).toBe(1);
 });
 
-test('garbage collection spares an upload in progress', async () => {
+test('garbage collection keeps an upload in progress', async () => {
   const files = randomFiles();
   const { manifest } = files;
 
@@ -131,7 +131,7 @@ test('garbage collection spares an upload in progress', async () => {
   expect(await has(files)).toBe(true);
 });
 
-test('garbage collection spares a fetch in progress', async () => {
+test('garbage collection keeps a fetch in progress', async () => {
   const web = await network.start('web');
   const files = randomFiles();
   await upload(web, files);
@@ -146,7 +146,7 @@ test('garbage collection spares a fetch in progress', async () => {
   expect(network.asked.flatMap(({ batch }) => batch)).toEqual([0, 1, 2]);
 });
 
-test('garbage collection spares files that came into use while it was computing references', async () => {
+test('garbage collection keeps files that came into use while it was computing references', async () => {
   const files = randomFiles();
   await upload(await network.start('web'), files);
   needed = async () => {

@@ -16,7 +16,7 @@ interface MemberOptions
   readonly run?: typeof runJob;
 }
 
-/** Never aborted. */
+/** A signal that is never aborted. */
 export const { signal } = new AbortController();
 // Every waiting fetch adds a listener.
 setMaxListeners(0, signal);

@@ -33,7 +33,7 @@ test('other users cannot enter a directory before all its files are verified', a
 test.for([
   ['content', (path: string) => fs.writeFileSync(path, 'changed')],
   ['mode', (path: string) => fs.chmodSync(path, 0o600)],
-] as const)('a repair of the %s follows no link that has appeared since', async ([, damage]) => {
+] as const)('a repair of the %s does not follow a newly added link', async ([, damage]) => {
   const root = tempDir();
   const dir = join(root, 'release');
   const files = await add({ 'cache/keyring': 'text' });

@@ -22,7 +22,7 @@ type Sendable = Pick<FileSet, 'manifest' | 'chunks' | 'read'>;
 
 export const limits: ManifestLimits = { maxEntries: 5_000, maxBytes: 16 * 1_024 ** 2 };
 
-/** A directory that is deleted after the test. */
+/** Creates a directory that is deleted after the test. */
 export function tempDir(): string {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-content-'));
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }));
@@ -74,7 +74,7 @@ export function fillStore(storeDir: string, files: Sendable): void {
   }
 }
 
-/** Simulates a restart, because this thread has no index for the copy. */
+/** Copies a store. This simulates a restart, because this thread has no index for the copy. */
 export function copyOfStore(storeDir: string): string {
   const copy = tempDir();
   cpSync(storeDir, copy, { recursive: true });

@@ -20,7 +20,7 @@ async function add(store: ContentStore, content: Uint8Array): Promise<string> {
   return files.manifest;
 }
 
-/** Resolves to the content of the first file. */
+/** Fetches a manifest's files, and resolves to the content of the first one. */
 async function fetch(store: ContentStore, manifest: string, options: Partial<FetchOptions> = {}) {
   const files = store.files(manifest);
   await files.fetch({ from: ['web'], signal, ...options });
@@ -101,7 +101,7 @@ test('members fetch large content from each other, and the origin sends it only 
   expect(network.sentBytes('web')).toBeLessThan(2.5 * sizeBytes);
 });
 
-test('a member that may not read files learns as little as about files that do not exist', async () => {
+test('to a member that may not read them, files look as if they do not exist', async () => {
   const web = await network.start('web', { mayRead: (_, { name }) => name !== 'evil' });
   for (const name of ['db', 'evil']) await network.start(name);
   const manifest = await add(web, randomBytes(1));

@@ -244,7 +244,7 @@ describe('a stale decision is not acted on', () => {
     expect(web[0].service().started).toEqual(['1']);
   });
 
-  test('a reconciliation checks the other nodes last, no matter how long its peers take', async () => {
+  test('a reconciliation checks the other nodes last, no matter how long syncing with its peers takes', async () => {
     const { world, clock, web, deploy } = await runningCluster(3);
     await deploy('2', { to: { zone: 'b' } });
     await clock.run(30 * second);

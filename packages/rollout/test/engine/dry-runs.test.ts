@@ -9,7 +9,7 @@ import { runningCluster } from './world/cluster.js';
 import type { Machine } from './world/machine.js';
 import { committed, Rogue, type Sealed, seal } from './world/rogue.js';
 
-/** The result of each target, by name. */
+/** Returns each target's result, keyed by name. */
 function resultsOf({ groups }: DryRun): Record<string, string> {
   return Object.fromEntries(
     groups.flatMap(({ nodes, result }) => nodes.names.map((name) => [name, result])),

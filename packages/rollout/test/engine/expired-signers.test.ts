@@ -11,7 +11,7 @@ const bob = new TestOperator('bob');
 
 const expired = { code: 'unauthorized', message: expect.stringContaining('of bob expired at') };
 
-/** Version 1 runs on two servers. The key of `expiring` will expire soon. */
+/** Starts a cluster with version 1 on two servers. The key of `expiring` will expire soon. */
 async function startCluster(expiring = bob, validMs = 3 * minute) {
   const cluster = await runningCluster(2);
   const { world, clock, web, ops } = cluster;
@@ -26,7 +26,7 @@ async function startCluster(expiring = bob, validMs = 3 * minute) {
     ...cluster,
     rogue: new Rogue(web[0]),
     expire: () => clock.run(validMs + second),
-    /** A spec that claims to have been signed while Bob's key was valid. */
+    /** Creates a spec that claims to have been signed while Bob's key was valid. */
     backdated: (fields: Partial<SpecFields> = {}) =>
       seal({ version: '9', to: { role: 'web' }, atMs: validAtMs, ...fields }, (all) =>
         bob.sign(all),

@@ -2,7 +2,10 @@ import { describe, expect, test, vi } from 'vitest';
 import { minute, second } from './world/clock.js';
 import { runningCluster, statesOf } from './world/cluster.js';
 
-/** `web-3` is about to start as an empty machine, in a cluster with the app and its file. */
+/**
+ * Creates a cluster that has the app and its file, in which `web-3` is about to start as an empty
+ * machine.
+ */
 async function withNewNode() {
   const cluster = await runningCluster(3);
   const { world, web, begin, client } = cluster;

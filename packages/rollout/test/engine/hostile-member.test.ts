@@ -17,7 +17,9 @@ const mallory = new TestOperator('mallory');
 
 const rejected = (code: string) => ({ status: 'rejected', code, message: expect.any(String) });
 
-/** What a member knows about a rollout that it does not coordinate. */
+/**
+ * Strips the private key, leaving what a member knows about a rollout that it does not coordinate.
+ */
 const withoutKey = (sealed: Sealed): Sealed => ({ ...sealed, key: new RolloutKey() });
 
 async function startVictim(options: { readonly isSigned?: boolean } = {}) {

@@ -7,7 +7,10 @@ import { minute, second } from './world/clock.js';
 import { runningCluster, statesOf } from './world/cluster.js';
 import { Rogue, seal } from './world/rogue.js';
 
-/** Version 1 has been migrated on `web-1`. `later` lists the migrations since then. */
+/**
+ * Creates a cluster in which version 1 has been migrated on `web-1`. `later` lists the migrations
+ * since then.
+ */
 async function migratingCluster(size: number, migrateMs = 20 * second) {
   const cluster = await runningCluster(size, { migrateMs });
   const { world, client } = cluster;

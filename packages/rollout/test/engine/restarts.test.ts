@@ -67,7 +67,7 @@ describe('a restart', () => {
     expect(statesOf(await restart())).toEqual({ 'web-1': 'done' });
   });
 
-  test('spares the last serving node', async () => {
+  test('does not take down the last serving node', async () => {
     const { web, restart } = await runningCluster(2);
     web[1].isDrained = true;
 
@@ -233,7 +233,7 @@ describe('a node that refreshes an app automatically', () => {
     await world.until(() => settingsOf(web)[0] === 'new', 15 * second);
   });
 
-  test('spares the last serving node, even if the app does not drain', async () => {
+  test('does not take down the last serving node, even if the app does not drain', async () => {
     const { world, web } = await runningCluster(2, { undrained: ['shop'] });
     web[1].isDrained = true;
 

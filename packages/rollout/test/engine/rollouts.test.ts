@@ -106,7 +106,7 @@ describe('a node that dies', () => {
     await world.until(() => latest()?.nodes[0]?.state === 'failed', 4 * second);
   });
 
-  test('along with most others interrupts the rollout, and the rest return to the desired state', async () => {
+  test('along with most others interrupts the rollout, and the survivors return to the desired state', async () => {
     const { world, web, begin, versions } = await runningCluster(5);
     const rollout = begin('shop', '2');
     await world.until(() => versions()[0] === '2');
@@ -158,7 +158,7 @@ describe('a coordinator that restarts', () => {
 describe('a target that restarts', () => {
   test('just before the end still stores the spec', async () => {
     const { world, web, begin, latest } = await runningCluster(3);
-    // They must only learn it from the coordinator's final message.
+    // The nodes must learn the spec only from the coordinator's final message.
     world.network.drops = ({ name }) => name === 'digest';
     const rollout = begin('shop', '2');
     await world.until(() => latest()?.nodes[2]?.phase === 'healthy for 3 of 4 s');
@@ -249,7 +249,7 @@ test('a node that is switching to another version ends up with the desired one',
   expect(versions()).toEqual(['1', '1']);
 });
 
-test('a node that a new coordinator just failed to reach takes part in the next rollout', async () => {
+test('a node that a new coordinator recently failed to reach takes part in the next rollout', async () => {
   const { world, clock, web, ops, deploy, versions } = await runningCluster(2);
   web[1].isDeafTo.add(ops);
   ops.recreate(0);
@@ -263,7 +263,7 @@ test('a node that a new coordinator just failed to reach takes part in the next 
   expect(versions()).toEqual(['2', '2']);
 });
 
-test('a failed node causes the others to be undone', async () => {
+test('a failed node causes the others to be rolled back', async () => {
   const { web, deploy, versions } = await runningCluster(3);
   web[2].disk.isFull = true;
 

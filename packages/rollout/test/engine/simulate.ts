@@ -114,7 +114,7 @@ class Simulation {
       this.#world.violate('a deploy without faults fails', `${end?.result}: ${end?.reason}`);
   }
 
-  /** Several operators often act concurrently. */
+  /** Keeps issuing commands, often from several operators at once. */
   #keepOperating(): void {
     const { clock } = this.#world;
     clock.after(clock.between(5, 80) * second, () => {
@@ -172,7 +172,7 @@ class Simulation {
       : client.update(resource, version, options);
   }
 
-  /** Usually a new version. Some are repeats, which must not be migrated again. */
+  /** Picks a version, usually a new one. Some are repeats, which must not be migrated again. */
   #someVersion(resource: string): string {
     const { clock, database } = this.#world;
     const earlier = database.runs.filter(({ spec }) => spec.resource === resource);

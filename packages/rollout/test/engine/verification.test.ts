@@ -6,8 +6,8 @@ import { runningCluster, statesOf } from './world/cluster.js';
 const damage = '1 file differs';
 
 /**
- * Two servers that run version 1. Its files on `web-1` are damaged, but that has not been detected
- * yet.
+ * Creates two servers that run version 1. The files on `web-1` are damaged, but this has not been
+ * detected yet.
  */
 async function damagedCluster(verifyMs = 3 * second) {
   const cluster = await runningCluster(2, { verifyMs });

@@ -81,7 +81,8 @@ function create(top: string, entries: readonly Entry[]): void {
 /** Resolves a path on the real file system. Returns undefined if it is dangling. */
 function realDestination(path: string): string | undefined {
   try {
-    // `realpath` comes from the C library, so also have the kernel confirm that the path resolves.
+    // `realpath` is implemented in the C library, so also check with the kernel that the path
+    // resolves.
     statSync(path);
     return realpathSync.native(path);
   } catch {

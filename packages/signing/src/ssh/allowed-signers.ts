@@ -102,7 +102,10 @@ function readPrincipals(list: string, isAuthority: boolean): string {
   return list;
 }
 
-/** An exclusion that matches nothing would grant the role that it was meant to withhold. */
+/**
+ * Parses a list of namespaces. An exclusion that matches nothing is an error, because it would
+ * grant the role that it was meant to withhold.
+ */
 function readNamespaces(list: string): string {
   const exclusions = list.split(',').filter((pattern) => /^\s*!|\s!/.test(pattern));
   const invalid = exclusions.find((pattern) => !/^!(?!\s).*(@tserf|\*)$/.test(pattern));

@@ -3,7 +3,7 @@ import { SshFormatError, SshReader, sshStrings } from './reader.js';
 
 /** An OpenSSH public key, optionally with a certificate. */
 export interface SshKey {
-  /** Such as `ssh-ed25519`. */
+  /** The key type, such as `ssh-ed25519`. */
   readonly type: string;
   /** The key without its certificate, in OpenSSH's wire format. Equal keys have equal bytes. */
   readonly bytes: Buffer;

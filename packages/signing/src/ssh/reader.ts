@@ -38,7 +38,7 @@ export class SshReader {
     return this.bytes(4).readUInt32BE();
   }
 
-  /** Loses precision above 2^53. */
+  /** Reads a 64-bit integer, losing precision above 2^53. */
   uint64(): number {
     return Number(this.bytes(8).readBigUInt64BE());
   }

@@ -52,7 +52,10 @@ export async function encrypt(
   return { files, hints };
 }
 
-/** Rejects if the user probably forgot `-secret`. */
+/**
+ * Rejects if the user probably forgot `-secret`, because a file contains a private key or its path
+ * is known to hold a secret.
+ */
 export async function refuseKnownSecret(
   { flags, io }: Context,
   resource: string,
@@ -61,7 +64,7 @@ export async function refuseKnownSecret(
   const key = files.find(({ bytes }) => privateKey.test(Buffer.from(bytes).toString('latin1')));
   if (key !== undefined)
     throw new CommandError(`${key.path} contains a private key: specify -secret or -secret=false`);
-  // Plain files can be pushed without a readable home directory.
+  // Ignore errors, so that plain files can be pushed even if the home directory is unreadable.
   const recipients = await readRecipients(recipientsFile(flags.recipients, io)).catch(() => []);
   const paths = [resource, ...files.map(({ path }) => path)];
   for (const secret of new Set(recipients.map(({ path }) => path))) {

@@ -38,7 +38,7 @@ export interface RemoveOptions {
 export interface Removal {
   /** The location of any data that was kept. */
   readonly keptData?: string | undefined;
-  /** The app is not run by tserf, so it was not stopped. */
+  /** True if tserf does not run the app, and therefore could not stop it. */
   readonly mayStillRun?: boolean | undefined;
 }
 
@@ -48,7 +48,7 @@ export interface AppSecrets {
    * Explains which secret this node is missing and how to fix that. Undefined if it has them all.
    */
   missing(): Promise<string | undefined>;
-  /** The values by name. */
+  /** Resolves to the secrets' values, keyed by name. */
   values(): Promise<Readonly<Record<string, string>>>;
   /**
    * Whether a secret changed while the node was offline, so that it must restart the app on its

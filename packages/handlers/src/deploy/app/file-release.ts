@@ -22,8 +22,8 @@ export function specProblem({ resource, version, content }: Spec): string | unde
 }
 
 /**
- * A version identifies one set of files. It can be reused only if its release has never been
- * healthy.
+ * Returns why a version cannot be reused for different files. Reuse is allowed only if its release
+ * has never been healthy.
  */
 export function reuseProblem(
   spec: Spec,

@@ -7,7 +7,9 @@ import { kind } from '../protocol.js';
 import { versionFromGit } from './git-version.js';
 import { readSource } from './read-source.js';
 
-/** Any first word that is not a subcommand is the name of an app. */
+/**
+ * The `tserf deploy` command. If the first argument is not a subcommand, it is the name of an app.
+ */
 export const command = defineRolloutCommand(kind, {
   arguments: 'app [version] [source]',
   argument: 'file',
@@ -91,8 +93,8 @@ function argumentsOf([, second, third]: readonly string[]) {
 }
 
 /**
- * Versions never contain a slash or start with a dot, and are unlikely to end in an archive
- * extension.
+ * Whether an argument looks like a source rather than a version. Versions never contain a slash or
+ * start with a dot, and are unlikely to end in an archive extension.
  */
 function looksLikeSource(argument: string): boolean {
   return /^\.|[/\\]|\.(tar|tar\.gz|tgz|zip)$/i.test(argument);

@@ -28,8 +28,8 @@ const startedMs = 3_000;
 const lookupEveryMs = 30_000;
 
 /**
- * Kept short, because the agent does not join its cluster until it knows whether the container
- * exists.
+ * The timeout for checking whether the container exists. It is short because the agent waits for
+ * the result before joining its cluster.
  */
 const lookupLimitMs = 5_000;
 
@@ -44,7 +44,7 @@ export class ContainerApp implements App {
   readonly #docker: Docker;
   readonly #images: Images;
   readonly #settings: AppSettings;
-  /** The name of the next container until it replaces the current one. */
+  /** The temporary name of the new container, used until it replaces the current one. */
   readonly #next: string;
   /** Set when the first release failed, so nothing is running. */
   #isGone = false;
@@ -188,7 +188,10 @@ export class ContainerApp implements App {
     await this.#images.list.prune(await this.#runningImage(noSignal), specs);
   }
 
-  /** A version that has been healthy here keeps its digest, even if its tag has moved. */
+  /**
+   * Returns a version's content. A version that has been healthy on this node keeps its digest,
+   * even if its tag has moved.
+   */
   async find(version: string): Promise<Version['content']> {
     const { list } = this.#images;
     const good = (await list.read()).releases.filter(

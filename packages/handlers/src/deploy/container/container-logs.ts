@@ -7,8 +7,7 @@ import type { Docker } from './docker.js';
 const retryMs = 500;
 
 /**
- * Some failures are tolerated, because `docker logs` also fails while a container is being
- * replaced.
+ * The number of failures to tolerate. `docker logs` also fails while a container is being replaced.
  */
 const failuresLimit = 5;
 
@@ -54,7 +53,10 @@ export async function* containerLogs(
   }
 }
 
-/** Lines without a timestamp come from the CLI itself, and are skipped. */
+/**
+ * Parses a line of `docker logs` output. Lines without a timestamp come from the CLI itself, and
+ * are skipped.
+ */
 function parseLine(line: string): { time: string; text: string }[] {
   const [, time, text = ''] = linePattern.exec(line) ?? [];
   return time === undefined ? [] : [{ time, text }];

@@ -1,7 +1,7 @@
 import { type CommandOptions, readJson, runCommand, type z } from '@tserf/agent/plugin';
 import { StepError } from '@tserf/rollout';
 
-/** A signal that never aborts, for commands that only their timeout stops. */
+/** A signal that never aborts, for commands that should stop only on timeout. */
 export const noSignal: AbortSignal = new AbortController().signal;
 
 /** The label that holds the image reference on containers created by a deploy. */

@@ -7,7 +7,7 @@ import { ReleaseList } from '../app/release-list.js';
 import { type Docker, noSignal } from './docker.js';
 import { digestSchema, imageContentSchema } from './protocol.js';
 
-/** Images can be gigabytes in size. */
+/** The download timeout is long because images can be gigabytes in size. */
 export const downloadLimitMs = 60 * 60_000;
 
 /** Manages one app's images on this node. It deletes only images that it pulled. */
@@ -40,7 +40,7 @@ export class Images {
     });
   }
 
-  /** Docker pulls by the digest, and displays the tag. */
+  /** Returns a release's image reference. Docker pulls by its digest, and displays its tag. */
   referenceOf(release: Version): string {
     return `${this.#repository}:${release.version}@${digestOf(release)}`;
   }
@@ -111,7 +111,7 @@ export class Images {
     await this.#docker.run(['image', 'rm', ...references], noSignal).catch(() => undefined);
   }
 
-  /** Undefined if Docker does not have the image. */
+  /** Returns the digests of a local image, or undefined if Docker does not have it. */
   async #digestsOf(reference: string, signal: AbortSignal): Promise<string | undefined> {
     const inspect = ['image', 'inspect', reference];
     return this.#docker.format(inspect, '{{.RepoDigests}}', signal).then(String, () => undefined);

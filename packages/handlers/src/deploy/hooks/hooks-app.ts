@@ -144,7 +144,10 @@ export class HooksApp implements App {
     };
   }
 
-  /** Anything that another tool installed at `current` counts as a release. */
+  /**
+   * Whether no release is installed. Anything that another tool installed at `current` counts as a
+   * release.
+   */
   isEmpty(): Promise<boolean> {
     return this.#dirs.isEmpty();
   }
@@ -221,7 +224,7 @@ export class HooksApp implements App {
     for (const text of all.slice(Math.max(0, all.length - lines))) yield { text };
   }
 
-  /** Stopping the app is up to whatever runs it. */
+  /** Does not stop the app, because it is run by something other than tserf. */
   async remove({ deletesData }: RemoveOptions): Promise<Removal> {
     await this.#settings.requireSameKind();
     const dirs = this.#dirs;
@@ -294,7 +297,10 @@ export class HooksApp implements App {
     return isComplete(known, desired) && this.#dirs.exists(this.#dirs.pathOf(desired.version));
   }
 
-  /** Undefined unless `current` points to a release installed by a deploy. */
+  /**
+   * Returns the running release, or undefined if `current` does not point to one installed by a
+   * deploy.
+   */
   async #runningRelease() {
     const running = await this.#dirs.running();
     const known = await this.#list.find(running?.version);

@@ -12,7 +12,7 @@ import {
 } from '@tserf/agent/plugin';
 import { unlessMissing } from '../../shared/unless-missing.js';
 
-/** Versions cannot start with these prefixes. */
+/** These prefixes cannot collide with a version name. */
 const draftPrefix = '.tserf-new-';
 const trashPrefix = '.tserf-old-';
 

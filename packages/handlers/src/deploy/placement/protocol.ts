@@ -10,7 +10,7 @@ const placementSchema = z.discriminatedUnion('status', [
      */
     peers: z.array(z.string().max(1_024)).max(1_024).readonly().optional(),
   }),
-  /** The app was deployed here and not removed, but its entry is gone from the `apps` option. */
+  /** The app was deployed to this node and never removed, but is no longer in the `apps` option. */
   z.object({ status: z.literal('orphaned') }),
   z.object({ status: z.literal('absent') }),
 ]);

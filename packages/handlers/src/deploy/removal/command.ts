@@ -175,7 +175,8 @@ function absenceText(app: string, { orphaned, unreachable }: AppNodes): string {
 }
 
 /**
- * Without the entry, a node neither knows where the app is installed nor lets operators act on it.
+ * Explains that the app's entry is missing from a node's configuration. Without it, the node
+ * doesn't know where the app is installed, and doesn't let operators act on it.
  */
 function orphanText(app: string): string {
   return `${app} is still installed, but no longer in the 'apps' option: restore its entry, run "tserf reload" there, and rerun this command`;

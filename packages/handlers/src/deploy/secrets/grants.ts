@@ -16,7 +16,10 @@ import { grantContentSchema, secretsProtocol } from './protocol.js';
 /** How many members are asked for a file key at a time. */
 const searchWidth = 32;
 
-/** The commit of a grant may reach the new node a moment before it reaches the others. */
+/**
+ * Retry a few times, because a grant's commit may reach the new node slightly before it reaches the
+ * others.
+ */
 const rounds = { count: 3, pauseMs: 1_000 };
 
 export type FileKeyRequest = InputOf<typeof secretsProtocol.queries.fileKey>;
@@ -85,12 +88,14 @@ export async function fetchFileKey(
   );
 }
 
-/** This label cannot collide with the name of a secret or file. */
+/**
+ * Returns the encryption label for a file key. It cannot collide with the name of a secret or file.
+ */
 function labelOf({ resource }: FileKeyRequest): string {
   return `the file key of ${resource}`;
 }
 
-/** Shuffled, to spread the load. */
+/** Returns the other members in random order, to spread the load. */
 function otherMembers({ members, self }: Pick<HandlerContext, 'members' | 'self'>): string[] {
   return members()
     .filter(({ name, status }) => status === 'alive' && name !== self.name)

@@ -73,7 +73,10 @@ export class NodeSecrets implements AppSecrets {
     );
   }
 
-  /** A node that missed several secrets restarts its app only once, after it has all of them. */
+  /**
+   * Whether the app needs a restart for missed secrets. A node that missed several restarts the app
+   * only once, after it has all of them.
+   */
   async wasMissed(): Promise<boolean> {
     await this.removeForgotten();
     return (await this.store.read()).isMissed && (await this.missing()) === undefined;
@@ -101,8 +104,8 @@ export class NodeSecrets implements AppSecrets {
   }
 
   /**
-   * A file key is stored only after it has decrypted a file that was encrypted for this app and
-   * name.
+   * Returns a stored file key. A key is stored only after it has decrypted a file that was
+   * encrypted for this app and name.
    */
   async fileKey(name: string, manifest: string): Promise<Uint8Array | undefined> {
     const stored = await this.store.find(name);
@@ -138,8 +141,8 @@ export class NodeSecrets implements AppSecrets {
   }
 
   /**
-   * A newer stored value also counts, because the node is ahead of the desired state during a
-   * rollout.
+   * Whether this node has the spec's value. A newer value also counts, because the node is ahead of
+   * the desired state during a rollout.
    */
   async #has(name: string, spec: Spec): Promise<boolean> {
     const manifest = manifestOf(spec);

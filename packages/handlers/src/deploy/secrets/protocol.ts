@@ -60,7 +60,7 @@ export const secretsProtocol = defineProtocol({
     },
   },
   queries: {
-    /** Null if the node does not have the app. */
+    /** Returns this node's key, or null if it does not have the app. */
     claimSecretKey: {
       permission: 'member',
       input: z.object({ app: resource }),

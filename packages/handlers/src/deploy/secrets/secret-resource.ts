@@ -55,7 +55,7 @@ export class SecretResource implements Resource {
     await this.#secrets.refreshApp();
   }
 
-  /** If the store was lost, this makes the node fetch the secret again. */
+  /** Whether the secret is missing. If the store was lost, this makes the node fetch it again. */
   async isEmpty(): Promise<boolean> {
     return (await this.#secrets.store.find(this.#name)) === undefined;
   }

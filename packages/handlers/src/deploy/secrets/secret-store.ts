@@ -5,7 +5,7 @@ import { unlessMissing } from '../../shared/unless-missing.js';
 
 const fileKeySchema = z.object({
   manifest: z.string(),
-  /** Base64. It decrypts only this manifest's file. */
+  /** The file key in base64. It decrypts only this manifest's file. */
   fileKey: z.string(),
 });
 

@@ -34,7 +34,10 @@ export class Secrets {
     return secrets;
   }
 
-  /** The resource `APP/NAME`, or why this node has none. Undefined for any other name. */
+  /**
+   * Returns the resource for `APP/NAME`, or the reason why this node has none. Returns undefined
+   * for any other name.
+   */
   resource(resource: string): Resource | string | undefined {
     const parts = parseResource(resource);
     if (parts === undefined) return undefined;

@@ -15,7 +15,9 @@ const inventoryFunction = `inventory() {
   find . -name __pycache__ -prune -o -type f -printf '%P\\0' | xargs -0 -r sha256sum -- | sed 's/  /\\t/'
 }`;
 
-/** Tools such as Go make their directories read-only. */
+/**
+ * Makes directories writable before deleting them, because tools such as Go make theirs read-only.
+ */
 const deleteFunction = `delete() {
   if [ -d "$1" ] && [ ! -L "$1" ]; then chmod -R u+rwX "$1" || true; fi
   rm -rf "$1"
@@ -34,7 +36,7 @@ for mode in $(find . ! -type l \\( ! -perm -444 -o -type d ! -perm -555 \\) -pri
   xargs -0 chmod a+rX <"../modes/$mode"
 done`;
 
-/** A signal that never aborts, for jobs that only their timeout stops. */
+/** A signal that never aborts, for jobs that should stop only on timeout. */
 const noSignal = new AbortController().signal;
 
 /**

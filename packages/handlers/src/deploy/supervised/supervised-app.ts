@@ -33,7 +33,7 @@ const startedMs = 2_000;
 
 const shownLines = 20;
 
-/** In characters. */
+/** Maximum length of a displayed line, in characters. */
 const shownLineLimit = 2_000;
 
 /** An app that systemd runs as its own user. All its commands also run as that user. */
@@ -252,7 +252,7 @@ export class SupervisedApp implements App {
     await this.#jobs.seal(spec.version, signal);
   }
 
-  /** A failed release is kept for inspection, unless the disk is nearly full. */
+  /** Deletes a failed release if the disk is nearly full. Otherwise it is kept for inspection. */
   async #freeDisk(version: string): Promise<void> {
     if (await this.#units.isDiskNearlyFull()) await this.#jobs.delete(version);
   }

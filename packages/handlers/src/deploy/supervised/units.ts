@@ -64,7 +64,10 @@ const nearlyFullBytes = 64 * 1_024 ** 2;
 
 const outputLimitBytes = 64 * 1_024;
 
-/** Keyed by app and slot. The queues outlive `AppUnits` instances, which a reload replaces. */
+/**
+ * Job queues, keyed by app and slot. They outlive `AppUnits` instances, which are replaced on
+ * reload.
+ */
 const queues = new Map<string, ReturnType<typeof createMutex>>();
 
 /**
@@ -201,7 +204,7 @@ export class AppUnits {
     try {
       await write();
     } catch (error) {
-      // Health checks would use up the reserve before it is needed.
+      // Don't let health checks use the reserve, or it would be gone by the time it is needed.
       if (!isDiskFull(error) || name === 'check') throw error;
       await rm(this.#reserve, { force: true });
       await write();
@@ -223,7 +226,7 @@ export class AppUnits {
         return undefined;
       } catch (error) {
         if (!limited.aborted) return failureOf(error);
-        // The earlier job may be a migration, which only the timeout may stop.
+        // The earlier job may be a migration, which must not be stopped before it times out.
         const isSpared = options.isUninterruptible || performance.now() < busyUntilMs;
         if (!signal.aborted || !isSpared) await this.#request('cancel', [slot]);
         signal.throwIfAborted();
@@ -284,7 +287,7 @@ function failureOf(error: unknown): JobFailure {
   return { text: reasons[result] ?? `stopped by systemd: ${result}`, wasKilled: true };
 }
 
-/** Reads only the tail, because a job's log has no size limit. */
+/** Reads the tail of a job's log, which has no size limit. */
 async function tail(path: string): Promise<string> {
   try {
     const file = await open(path, 'r');

@@ -5,7 +5,10 @@ import { recordBytes } from '../wire.js';
 /** Well below the limit of 65,535 bytes, so that the server responds within seconds. */
 const maxUpdateBytes = 16_384;
 const updateOpcode = 5 << 11;
-/** Deletes one record, leaving others with the same name and type (RFC 2136 §2.5.4). */
+/**
+ * The class NONE, which deletes one record but leaves others with the same name and type (RFC 2136
+ * §2.5.4).
+ */
 const classNone = 254;
 
 export interface Change {

@@ -11,7 +11,7 @@ import { recordsOf, zoneOf } from '../records.js';
 import { DnsConnection } from './connection.js';
 import { groupOf, ZoneUpdater } from './zone-updater.js';
 
-/** Changes within this time are sent together. */
+/** Changes within this window are batched. */
 const batchMs = 500;
 /** The minimum time between updates, however often membership changes. A drain skips the wait. */
 const pauseMs = 5_000;

@@ -145,8 +145,8 @@ export class ZoneUpdater {
   }
 
   /**
-   * Filters out foreign entries in the registry, because the server would refuse a whole update
-   * over one invalid record.
+   * Whether a registry entry is a valid record. Others are ignored, because the server would refuse
+   * a whole update over one invalid record.
    */
   #isRecord(text: string): boolean {
     try {

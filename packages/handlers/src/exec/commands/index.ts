@@ -98,7 +98,7 @@ export const command = defineAgentCommand({
 /** The escaped command and its signature must fit in one query. */
 const commandLimitBytes = 8_000;
 
-/** Returns the exit code. */
+/** Prints the outcomes and returns the exit code. */
 function printOutcomes(
   { flags, io }: FormatContext,
   outcomes: ReadonlyMap<string, SessionEnd>,

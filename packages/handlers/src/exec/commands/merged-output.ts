@@ -17,7 +17,10 @@ const waitMs = 1_000;
  */
 const waitingLimit = 256 * 1_024;
 
-/** A longer list of names is printed once above the lines instead of before each one. */
+/**
+ * If the list of node names is longer than this, it is printed once as a heading instead of on
+ * every line.
+ */
 const labelLimit = 40;
 
 /**
@@ -81,7 +84,7 @@ export class MergedOutput implements SessionOutput {
   }
 }
 
-/** Labels every line, so that one node cannot impersonate another. */
+/** Formats output with a label on every line, so that one node cannot impersonate another. */
 function textOf(nodes: readonly string[], output: string): string {
   const names = showValue(nodes.join(', '));
   const isShort = nodes.length === 1 || names.length <= labelLimit;

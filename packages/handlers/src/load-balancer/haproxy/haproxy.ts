@@ -61,8 +61,8 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
   }
 
   /**
-   * HAProxy reads this file on startup, so servers and operator-set states survive a restart or
-   * reload.
+   * Saves the state file, which HAProxy reads on startup, so that servers and operator-set states
+   * survive a restart or reload.
    */
   async function save(servers: readonly HaproxyServer[], text: string): Promise<void> {
     const key = JSON.stringify(servers);

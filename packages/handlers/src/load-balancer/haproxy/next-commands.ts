@@ -93,14 +93,17 @@ function update(server: HaproxyServer, { weight }: BackEnd, isUsable: boolean): 
 }
 
 /**
- * Replaces step two for a server that an operator has held. It needs a nonzero weight, or the slot
- * would count as free.
+ * Replaces step two for a server that an operator has drained or put into maintenance. The server
+ * needs a nonzero weight, or its slot would count as free.
  */
 function hold({ name }: HaproxyServer, state: 'drain' | 'maint'): string {
   return `set server ${name} state ${state};set server ${name} weight 1`;
 }
 
-/** Existing connections survive maintenance, and requests queued for this server go to others. */
+/**
+ * Removes a server by putting it into maintenance. Existing connections survive, and its queued
+ * requests go to other servers.
+ */
 function remove({ name }: HaproxyServer): string {
   return `set server ${name} weight 0;set server ${name} state maint`;
 }

@@ -5,7 +5,7 @@ import { systemErrorText } from '@tserf/agent/plugin';
 /** HAProxy normally responds within milliseconds. */
 const responseLimitMs = 5_000;
 
-/** Far more than the state of thousands of servers. */
+/** The response size limit, which is ample for the state of thousands of servers. */
 const responseLimitCharacters = 16 * 1024 * 1024;
 
 /**

@@ -82,7 +82,10 @@ function nodeProblems({ name: node, state, isOverdue, warnings }: NodeSummary): 
   }
 }
 
-/** If several nodes fail and none remain, the most likely cause is this node's own network. */
+/**
+ * Whether this node seems to be cut off. If several nodes fail and no others remain, the most
+ * likely cause is its own network.
+ */
 function isCutOff({ nodes }: ClusterStatus, self: string, ledger: Ledger): boolean {
   const others = nodes.filter(({ name }) => name !== self);
   if (others.some(({ isAlive }) => isAlive)) return false;

@@ -16,7 +16,7 @@ export class ForgottenNodes {
   #seen: ReadonlySet<string> = new Set();
   #startedMs: number | undefined;
 
-  /** Call this with every status. Returns the assessment without doubtful removals. */
+  /** Returns the assessment without any unconfirmed removals. Call this with every status. */
   correct(assessment: Assessment, status: ClusterStatus, ledger: Ledger, now: Now): Assessment {
     this.#startedMs ??= now.monotonicMs;
     if (now.monotonicMs - this.#startedMs > retentionMs) return assessment;

@@ -115,7 +115,7 @@ export class Ledger {
     );
   }
 
-  /** Equal ledgers have the same JSON. */
+  /** Serializes deterministically, so that equal ledgers produce the same JSON. */
   toJSON(): LedgerData {
     return { entries: [...this.#entries.values()], notices: [...this.#notices] };
   }

@@ -63,8 +63,8 @@ export class NoticeQueue {
   }
 
   /**
-   * Returns the notices to send now. A repeated text waits out its quiet period, unless its topic
-   * also has a new one.
+   * Returns the notices to send now. A repeated text is held until its quiet period expires, unless
+   * there is also a new text for the same topic.
    */
   due(ledger: Ledger, now: Now): NoticeBatch {
     this.#dropSent(ledger);
@@ -113,7 +113,7 @@ function batchOf(notices: readonly Waiting[], { wallMs }: Now): NoticeBatch {
   };
 }
 
-/** `event backup: failed 25 times, done 25 times, last: done`. */
+/** Formats a topic's notices as `event backup: failed 25 times, done 25 times, last: done`. */
 function lineOf(topic: string, notices: readonly Notice[]): string {
   if (notices.every(({ text }) => text === '')) return topic;
   const byText = groupBy(notices, ({ text }) => text);

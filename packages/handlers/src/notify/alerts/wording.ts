@@ -156,7 +156,10 @@ function flapping(all: readonly { readonly isFlapping: boolean }[]): string {
   return all.every(({ isFlapping }) => isFlapping) ? '; flapping' : '';
 }
 
-/** `2 of 3 serving`. Empty for a service that no longer exists. */
+/**
+ * Formats a service's availability as `2 of 3 serving`. Returns an empty string if the service no
+ * longer exists.
+ */
 function serving({ services }: ClusterStatus, service: string): string {
   const summary = services.find(({ name }) => name === service);
   return summary === undefined ? '' : `${summary.serving} of ${summary.total} serving`;
@@ -187,7 +190,7 @@ const largerUnits = [
   { name: 'minute', ms: 60_000 },
 ];
 
-/** `1 minute`, `5 minutes`. */
+/** Formats a duration as `1 minute` or `5 minutes`. */
 function durationText(ms: number): string {
   const unit = largerUnits.find((each) => ms >= each.ms) ?? second;
   const count = Math.max(0, Math.floor(ms / unit.ms));

@@ -22,10 +22,11 @@ export interface Channel {
   readonly name: string;
   /** Whether it receives a report's incidents instead of its lines. */
   readonly isIncident: boolean;
-  /** The same on all nodes that send to the same destination. It contains secrets. */
+  /** Identifies the destination, and is the same on all nodes that send to it. Contains secrets. */
   readonly identity: string;
   /**
-   * Rejects with a `RefusedError` if retrying is pointless, except perhaps with a short message.
+   * Sends a report. Rejects with a `RefusedError` if retrying the same message is pointless,
+   * although a short version may still succeed.
    */
   send(report: Report, how: { isShort?: boolean; signal: AbortSignal }): Promise<void>;
 }

@@ -129,8 +129,8 @@ function isToThisMachine({ localAddress, remoteAddress }: Socket): boolean {
 }
 
 /**
- * The credentials extend to the last `@`, because providers issue user names with `@` and passwords
- * with `/`, and people paste them unescaped.
+ * Parses the server URL. The credentials extend to the last `@`, because providers issue user names
+ * with `@` and passwords with `/`, and people paste them unescaped.
  */
 function parseServer(text: string) {
   const [, scheme, login, address] = /^(smtps?):\/\/(?:(.*)@)?([^@/?#]+)\/?$/is.exec(text) ?? [];

@@ -55,12 +55,15 @@ export interface PeersHost extends Pick<HandlerContext, 'members' | 'request'> {
 /** What this node knows about another member. */
 type Contact =
   | { readonly type: 'peer'; readonly share: string; readonly peer: Peer }
-  /** It did not respond to the first request. */
+  /** The member did not respond to the first request. */
   | { readonly type: 'uncertain'; readonly askAgainMs: number }
-  /** It doesn't have this channel. If `share` is set, it has a different one of the same type. */
+  /**
+   * The member doesn't have this channel. If `share` is set, it has a different one of the same
+   * type.
+   */
   | { readonly type: 'stranger'; readonly askAgainMs: number; readonly share?: string | undefined };
 
-/** A node stays in contact with this many peers, choosing those that are first in line. */
+/** The number of peers that a node stays in contact with. It picks the highest-ranked ones. */
 export const peerLimit = 4;
 
 /** Maximum number of members that are contacted in the background at a time. */
@@ -69,7 +72,8 @@ const backgroundLimit = 8;
 const requestLimitMs = 3_000;
 
 /**
- * A node that adds the channel introduces itself, so strangers are retried only as a safety net.
+ * How often members without the channel are asked again. This is only a safety net, because a node
+ * that adds the channel announces itself.
  */
 const strangerMs = 600_000;
 /** An unresponsive member is retried once after this time. Serf members never respond. */
@@ -96,7 +100,7 @@ export class Peers {
     this.#pairing = new Pairing(identity);
   }
 
-  /** Returns the live peers that are first in line. */
+  /** Returns the highest-ranked live peers. */
   first(): Peer[] {
     return this.#liveMembers()
       .flatMap((name) => {
@@ -112,7 +116,7 @@ export class Peers {
     return this.#candidates().some((name) => this.#contacts.get(name)?.type !== 'stranger');
   }
 
-  /** Exchanges state and ledgers with the first peers. Never rejects. */
+  /** Exchanges state and ledgers with the highest-ranked peers. Never rejects. */
   async sync(): Promise<void> {
     await Promise.all(this.first().map(({ name }) => this.#contact(name)));
   }
@@ -174,7 +178,10 @@ export class Peers {
       .map(({ name }) => name);
   }
 
-  /** The members that would be among the first peers if they had the channel. */
+  /**
+   * Returns the live members that would rank in the top `peerLimit` peers if they had this channel
+   * configured.
+   */
   #candidates(): string[] {
     const last = this.first()[peerLimit - 1];
     return this.#liveMembers()
@@ -183,8 +190,8 @@ export class Peers {
   }
 
   #contactInBackground(name: string, isInReturn = false): void {
-    // Unresponsive members must not delay fetching a peer's ledger, so return requests get extra
-    // slots.
+    // Requests made in return for a peer's request get extra slots, so that unresponsive members
+    // cannot delay fetching its ledger.
     const limit = isInReturn ? 2 * backgroundLimit : backgroundLimit;
     if (this.#inBackground.has(name) || this.#inBackground.size >= limit) return;
     this.#inBackground.add(name);

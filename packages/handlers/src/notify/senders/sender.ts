@@ -68,7 +68,7 @@ export class Sender {
   readonly #peers: Peers;
   /** How long each part of the next message has been due. */
   readonly #due = new Stopwatches();
-  /** Staggers nodes that are too far back in line to know about each other. */
+  /** Staggers nodes that are ranked too low to know about each other. */
   readonly #jitterMs = Math.random() * takeoverMs;
   readonly #stopping = new AbortController();
   readonly #running: Promise<void>;
@@ -255,8 +255,8 @@ export class Sender {
       this.#host.delivered('sent');
       return true;
     } catch (error) {
-      // The refusal may come from this node's own proxy or mail relay, so let the others try before
-      // dropping the message.
+      // The refusal may come from this node's own proxy or mail relay, so let the other nodes try
+      // before dropping the message.
       const isLast = this.#peers.first().every(({ fitness }) => fitness === 'failing');
       const isDropped = error instanceof RefusedError && isLast;
       const problem = `cannot send to ${channel.name}: ${reasonOf(error)}`;

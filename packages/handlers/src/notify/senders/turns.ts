@@ -15,7 +15,7 @@ export interface Candidate {
 /** Another node with the same channel, as of the last contact. */
 export interface Peer extends Candidate {
   readonly isSending: boolean;
-  /** Whether it failed to respond to the last request, although it counts as alive. */
+  /** Whether it failed to respond to the last request, even though it is listed as alive. */
   readonly isSilent: boolean;
 }
 

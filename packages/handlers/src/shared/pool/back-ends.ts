@@ -78,7 +78,7 @@ export function backEndOf(member: SerfMember, options: BackEndOptions): BackEnd 
   return weight === 0 ? undefined : { name, host: address, port, weight };
 }
 
-/** `10.0.0.1:80`, `[::1]:80`. */
+/** Formats an address as `10.0.0.1:80` or `[::1]:80`. */
 export function addressOf({ host, port }: Pick<BackEnd, 'host' | 'port'>): string {
   return joinHostPort(host, port);
 }

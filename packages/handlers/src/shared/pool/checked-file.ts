@@ -27,7 +27,7 @@ export function poolFile(
 ): PoolTarget {
   return {
     name,
-    // The interval only serves to retry failures.
+    // The periodic call is only needed to retry failures.
     intervalMs: 10_000,
     apply: (backEnds, signal) => writeChecked(file, contentOf(backEnds), signal),
   };

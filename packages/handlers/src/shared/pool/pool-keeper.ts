@@ -27,7 +27,7 @@ export interface PoolTarget {
   apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean>;
 }
 
-/** Changes are debounced by this time. */
+/** The debounce delay for changes. */
 const quietMs = 300;
 
 /** Caps the debounce, so that changes are still applied under constant churn. */
@@ -126,7 +126,7 @@ function withoutTimestamps(text: string): string {
   return text.replace(/\d{4}[/-]\d\d[/-]\d\d[ T]\d\d:\d\d:\d\d(\.\d+)? ?|\d+#\d+: /g, '');
 }
 
-/** `2 servers (web-1, web-2)`. */
+/** Formats a list of servers as `2 servers (web-1, web-2)`. */
 function describeServers(backEnds: readonly BackEnd[]): string {
   const names = backEnds.slice(0, namesLimit).map(({ name }) => name);
   if (backEnds.length > namesLimit) names.push('…');

@@ -147,8 +147,9 @@ async function checkHosts(
 }
 
 /**
- * The agent must not choose between the clusters in the file, or it could have one cluster's secret
- * encrypted for another's nodes.
+ * Determines the cluster that a secret is for. The agent must not get to choose between the
+ * clusters in the file, or it could trick the user into encrypting one cluster's secret for
+ * another's nodes.
  */
 function clusterOf(
   { flags, io }: RecipientsContext,

@@ -30,8 +30,8 @@ export async function checkHost(
   const paths = file
     ? [file]
     : usual.filter((path) => path !== 'none').map((path) => path.replace(/^~(?=\/)/, homedir()));
-  // Give up if a revocation could be somewhere unreadable: in a binary list, in a command's output,
-  // or at a path with a space.
+  // Give up if a revocation could be stored somewhere that this code cannot read: in a binary list,
+  // in a command's output, or at a path with a space.
   const isPartial = !file && (setting('knownhostscommand') || !paths.every(isAbsolute));
   if (isPartial || setting('revokedhostkeys')) return {};
   const found = paths.map((path) => outputOf('ssh-keygen', ['-F', host, '-f', path], env));

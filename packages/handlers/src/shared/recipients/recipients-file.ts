@@ -18,13 +18,13 @@ export interface Recipient {
   readonly cluster: string;
 }
 
-/** `given` is the value of the `-recipients` flag. */
+/** Returns the path of the recipients file. `given` is the value of the `-recipients` flag. */
 export function recipientsFile(given: string | undefined, { env }: Pick<Io, 'env'>): string {
   const dir = env['XDG_CONFIG_HOME'] || join(env['HOME'] || homedir(), '.config');
   return given || env['TSERF_RECIPIENTS'] || join(dir, 'tserf', 'recipients');
 }
 
-/** A missing file is treated as empty. */
+/** Reads the recipients file. A missing file is treated as empty. */
 export async function readRecipients(file: string): Promise<Recipient[]> {
   return (await textOf(file)).split('\n').flatMap((line, index) => {
     if (/^\s*(#|$)/.test(line)) return [];

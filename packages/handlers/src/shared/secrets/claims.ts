@@ -24,7 +24,7 @@ export const claimedKeysSchema = z.object({
 
 export type ClaimedKeys = z.output<typeof claimedKeysSchema>;
 
-/** A member may have to sign its key first. */
+/** The timeout allows for a member that has to sign its key first. */
 const timeoutMs = 10_000;
 
 /**

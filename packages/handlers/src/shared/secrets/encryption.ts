@@ -4,7 +4,8 @@
 import { createHash } from 'node:crypto';
 
 /**
- * Each recipient adds a hint to the spec, and the spec of a rollback contains five lists of hints.
+ * Maximum number of recipients. Each adds a hint to the spec, and a rollback's spec contains five
+ * lists of hints.
  */
 export const recipientsLimit = 1_000;
 

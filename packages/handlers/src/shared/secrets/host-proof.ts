@@ -3,7 +3,10 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { replaceFile, withDiskTimeout } from '@tserf/agent/plugin';
 
-/** This namespace is not the role of any spec, and SSH's own signatures use a different format. */
+/**
+ * The signature namespace. It cannot be confused with the role of any spec, and SSH's own
+ * signatures use a different format.
+ */
 export const keyNamespace = 'receiver-key@tserf';
 
 /**

@@ -8,7 +8,7 @@ import { unlessMissing } from '../unless-missing.js';
 export interface NodeKey {
   /** The private half: `AGE-SECRET-KEY-1…`. */
   readonly identity: string;
-  /** `age1…` */
+  /** The public half: `age1…`. */
   readonly publicKey: string;
 }
 

@@ -7,7 +7,7 @@ export interface SessionOutput {
   /** Whether the reader, such as a pager, has fallen behind. */
   readonly isBlocked: boolean;
   add(node: string, text: string): void;
-  /** The node will send nothing more. */
+  /** Called when a node has finished sending output. */
   end(node: string): void;
 }
 

@@ -11,7 +11,7 @@ export const pollSchema = z.object({
    * on another node.
    */
   ticket: z.string().max(100),
-  /** Sent until the node has replied once. */
+  /** Included in every poll until the node's first reply. */
   signedCommand: z.string().optional(),
   /** How many bytes of output the CLI has received. The node can discard those. */
   offset: z.int().nonnegative(),

@@ -19,7 +19,7 @@ export interface SessionTask<Terms> {
   readonly termsSchema: z.ZodType<Terms>;
   /** Returns why this node refuses a validly signed command, if it does. */
   refusal?(terms: Terms): string | undefined;
-  /** Rejects with a reason for the operator. */
+  /** Runs the task. On failure, rejects with a message for the operator. */
   run(terms: Terms, io: SessionIo, signer: string): Promise<void>;
   onEnd?(end: SessionEnd): void;
 }
@@ -85,7 +85,7 @@ export class Sessions {
     await Promise.all(tickets.map((ticket) => this.#forget(ticket, 'the plugin was stopped')));
   }
 
-  /** Resolves to the reason if the command is refused. */
+  /** Starts a session. Resolves to the reason if the command is refused. */
   async #start<Terms>(ticket: string, text: string, task: SessionTask<Terms>) {
     const { refusal, signer = '', key } = await this.#verify(ticket, text, task);
     if (refusal !== undefined) return refusal;
@@ -135,7 +135,7 @@ export class Sessions {
 
 const unreadable = 'the command cannot be read';
 
-/** The first line of a command is the JSON that its signature covers. */
+/** Parses a command's terms from its first line, which is the JSON that its signature covers. */
 function termsIn<Terms>(text: string, { termsSchema }: SessionTask<Terms>): Terms | undefined {
   return readJson(termsSchema, text.split('\n', 1).join(''));
 }

@@ -156,7 +156,9 @@ async function readWarnings(client: RpcClient, nodes: readonly NodeSummary[]): P
   });
 }
 
-/** Omits members that send no valid reply. Their tags still show what is wrong. */
+/**
+ * Queries the nodes, skipping any that send no valid reply. Their tags still show what is wrong.
+ */
 async function askNodes<Query extends typeof servicesQuery | typeof warningsQuery>(
   client: RpcClient,
   query: Query,

@@ -4,7 +4,7 @@ import { formatTags, showDuration, showValue } from '@tserf/command';
 
 /** A member's report about its machine, from the `uptime` plugin's `machine` query. */
 export interface Machine {
-  /** In seconds. */
+  /** The uptime in seconds. */
   readonly uptime: number;
   /** The one-minute load average. */
   readonly load: number;
@@ -14,7 +14,7 @@ export interface Machine {
   readonly disk?: Usage;
 }
 
-/** In bytes. */
+/** Memory or disk usage, in bytes. */
 type Usage = { readonly used: number; readonly total: number };
 
 /** One member, with everything that is known about it. */

@@ -5,10 +5,10 @@ import { machineSchema, protocol } from '../protocol.js';
 import { isSerfAgentRefusal } from '../serf-agent.js';
 import type { Machine, TopRow } from './rows.js';
 
-/** Coordinates change slowly. */
+/** Round-trip times are refreshed infrequently, because coordinates change slowly. */
 const rttIntervalMs = 10_000;
 
-/** A member's figures are dropped after it misses this many consecutive queries. */
+/** A member's metrics are dropped after it misses this many consecutive queries. */
 const missedResponseLimit = 3;
 
 interface Sample {

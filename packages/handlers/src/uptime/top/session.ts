@@ -40,7 +40,7 @@ export async function runTop(options: TopOptions, client: RpcClient, io: Io): Pr
   const ignoreSignals = onStopSignal(io, () => end.abort());
   try {
     const ended = pause(Number.POSITIVE_INFINITY, end.signal);
-    // A query may run for seconds: don't wait for it.
+    // Don't wait for a running query, which may take seconds.
     await Promise.race([ended, sampler.run(options.intervalMs, end.signal)]);
   } finally {
     end.abort();

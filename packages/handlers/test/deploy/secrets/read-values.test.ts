@@ -35,7 +35,7 @@ test.each([
   expect(parse).not.toThrow('sword');
 });
 
-test('names select from an env file, and each must be in it', async () => {
+test('only the named variables are read from an env file, and all must be present', async () => {
   expect(texts(await readEnvFile('-', ['B'], piped('A=1\nB=2')))).toEqual({ B: '2' });
   await expect(readEnvFile('-', ['C'], piped('A=1'))).rejects.toThrow('does not set C');
 });

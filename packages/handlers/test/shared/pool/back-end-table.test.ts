@@ -6,7 +6,7 @@ type Status = 'alive' | 'left' | 'failed';
 
 const options = { select: { role: 'web' }, port: 80, weight: 'weight', max_loss: 0.5 };
 
-/** Members web-1, web-2, … with these states, each with its own address. */
+/** Creates members web-1, web-2, … with these states, each with its own address. */
 function members(...states: readonly Status[]) {
   return states.map((status, index) =>
     testMember({
@@ -98,7 +98,7 @@ test('keeps failed members when most fail within a minute, even one after anothe
   expect(pool.problems).toEqual([]);
 });
 
-test('a member whose service is down leaves the pool, unless most of them do', () => {
+test('a member whose service is down leaves the pool, unless it is down on most members', () => {
   const select = { role: 'web' };
   const update = (table: BackEndTable, ...down: string[]) =>
     table.update(
@@ -153,7 +153,7 @@ test('keeps the last servers when no member is left', () => {
   ]);
 });
 
-/** Live members web-1, web-2, … with these additional tags. */
+/** Creates live members web-1, web-2, … with these additional tags. */
 function tagged(...tags: readonly Record<string, string>[]) {
   return members(...tags.map(() => 'alive' as const)).map((member, index) => ({
     ...member,

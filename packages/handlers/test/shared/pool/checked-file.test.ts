@@ -14,7 +14,10 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true }));
 
-/** A service that accepts files containing the word `good`, and logs what it loads. */
+/**
+ * Writes the file for a service that accepts only content with the word `good`, and logs what it
+ * loads.
+ */
 function write(content: string, reload = `cat {} >> ${dir}/loaded`): Promise<boolean> {
   const check = 'grep good {} || { echo bad word; exit 1; }';
   return writeChecked({ file: path, check, reload }, content, running);

@@ -45,7 +45,7 @@ function choose(
   });
 }
 
-test('a confirmation holds for one path, one selection of nodes and one cluster', async () => {
+test('a confirmation applies to one path, one selection of nodes and one cluster', async () => {
   expect(await choose({})).toEqual({ known: [db], added: [] });
   await expect(choose({ path: '/other' })).rejects.toThrow('nothing was sent');
   await expect(choose({ to: { role: 'bank' } })).rejects.toThrow('nothing was sent');
@@ -63,7 +63,7 @@ test('no flag accepts a changed key', async () => {
   expect(await choose({ key }, { 'new-recipients': 'skip' })).toEqual({ known: [db], added: [] });
 });
 
-test.each(['y', 'n'])('shows a new recipient, and follows the answer %s', async (answer) => {
+test.each(['y', 'n'])('shows a new recipient, and respects the answer %s', async (answer) => {
   const terminal = recordIo({ size: { columns: 80, rows: 24 } });
   const chosen = choose({ node: 'db-2\x1b[2K x', key: 'age1new' }, {}, terminal);
   await vi.waitFor(() => expect(terminal.stderr()).toContain('[y/N]'), 10_000);

@@ -44,14 +44,14 @@ beforeEach(() => {
   know(`db-1 ${db.line}`, `web-1 ${web.line}`);
 });
 
-test('any known key of the host proves a key, also in a hashed entry', async () => {
+test("a key can be proven by any of the host's known keys, including hashed entries", async () => {
   expect(await check(proof)).toBe(true);
   know(`db-1 ${dbEcdsa.line}`);
   execFileSync('ssh-keygen', ['-H', '-f', file], { stdio: 'pipe' });
   expect(await check(proof)).toBe(true);
 });
 
-test('a host is looked up as ssh does it', async () => {
+test('a host is looked up the same way as in ssh', async () => {
   know(`[10.0.0.7]:2222 ${db.line}`, `alias ${web.line}`);
   expect(await check(proof)).toBeUndefined();
   configure('Host db-1\nHostName 10.0.0.7\nPort 2222');

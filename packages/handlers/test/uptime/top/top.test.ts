@@ -12,7 +12,7 @@ import { pressed } from '../../../src/uptime/top/session.js';
 
 const gibibyte = 2 ** 30;
 
-/** A member's response, with its load and its memory and disk usage. */
+/** Builds a member's response with this load, memory usage and disk usage. */
 function figures(load: number, memory: number, disk: number) {
   const usage = (share: number) => ({ used: share * gibibyte, total: gibibyte });
   return { uptime: 90_000, load: [load, 0, 0], cores: 2, memory: usage(memory), disk: usage(disk) };
@@ -62,7 +62,7 @@ test('a member whose service is down comes after those that have failed', async 
   expect(stdout).toMatch(/STATUS.*\nold +failed .*\ndb-2 +redis down .*\ndb-1 +alive /);
 });
 
-test('JSON has the figures, and null for members that do not report them', async () => {
+test('the JSON has the metrics, and null for members that do not report them', async () => {
   const { stdout } = await invokeCommand(command, ['-format=json', '-filter=1'], cluster());
 
   const { members: shown } = JSON.parse(stdout);
@@ -119,7 +119,7 @@ test('on a terminal, keys sort and filter, and q restores the terminal', async (
   expect(terminal.stdout().endsWith('\x1b[?25h\x1b[?1049l')).toBe(true);
 });
 
-test('the list scrolls by rows and pages, and stops at its ends', () => {
+test('the list scrolls by row and by page, and stops at the top and bottom', () => {
   const size = { columns: 80, rows: 15 };
   const press = (first: number, key: string) =>
     pressed({ sort: 'load', filter: '', isTyping: false, first }, key, 25, size).first;

@@ -11,7 +11,7 @@ import type { Query } from './network.js';
 import { resourceOf } from './service.js';
 import { trustDomain } from './trust.js';
 
-/** As in the real host. */
+/** The same limit as in the real host. */
 const parallelLimit = 100;
 
 /**

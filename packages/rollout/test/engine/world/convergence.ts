@@ -33,7 +33,10 @@ export class Convergence {
     if (end?.result === 'succeeded' && end.code === undefined) this.#promised.push(spec);
   }
 
-  /** A success may be lost along with the last disk that recorded it. */
+  /**
+   * Called before a machine loses data. A reported success may be lost along with the last disk
+   * that recorded it.
+   */
   losingData(lost: Machine): void {
     const isOn = ({ disk }: Machine, { resource, rolloutKey }: Spec) =>
       disk.state[pluginOf(resource)].get('specs')?.includes(rolloutKey);
@@ -42,7 +45,7 @@ export class Convergence {
     );
   }
 
-  /** Must be called every few seconds. */
+  /** Samples the cluster's state. Must be called every few seconds. */
   look(): void {
     const world = this.#world;
     const { nowMs } = world.clock;

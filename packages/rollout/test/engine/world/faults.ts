@@ -8,7 +8,7 @@ import type { World } from './world.js';
 interface Fault {
   /** The mean time between occurrences. */
   readonly everyMs: number;
-  /** A lasting fault passes its cleanup function to `later`. */
+  /** Injects the fault. A lasting one passes its cleanup function to `later`. */
   inject(machine: Machine, later: (end: () => void) => void): void;
 }
 

@@ -42,7 +42,7 @@ export class Machine {
   agent: Agent | undefined;
   /** Whether its agent stopped gracefully. */
   hasLeft = false;
-  /** Its side of a partition. */
+  /** Which side of a partition it is on. */
   side = 0;
   /** Gossip still reaches it from these machines, but queries and replies do not. */
   readonly isDeafTo = new Set<Machine>();
@@ -51,7 +51,7 @@ export class Machine {
   /** Limits its member list, which makes very large clusters cheap to simulate. */
   knowsOnly: readonly Machine[] | undefined;
   clockErrorMs = 0;
-  /** Why it refuses all specs. */
+  /** If set, it refuses all specs with this reason. */
   refusal: string | undefined;
   #isDrained = false;
 
@@ -90,7 +90,7 @@ export class Machine {
     return Math.floor(epochMs + this.world.clock.nowMs + this.clockErrorMs);
   }
 
-  /** Patterns are plain words in the simulation. */
+  /** Whether its tags match a selector. In the simulation, patterns are plain strings. */
   matches(to: Member['tags']): boolean {
     return Object.entries(to).every(
       ([key, word]) => (key === 'name' ? this.name : this.tags[key]) === word,

@@ -69,7 +69,7 @@ export class Monitor {
     this.#world = world;
   }
 
-  /** Must be called every few seconds. */
+  /** Records the current state of the network. Must be called every few seconds. */
   noteNetwork(): void {
     if (this.#world.isSplit) this.splitMs = this.#world.clock.nowMs;
   }
@@ -100,7 +100,7 @@ export class Monitor {
     trace.targets.add(to);
   }
 
-  /** Called when a target reports that it has started a step, possibly earlier. */
+  /** Called when a target reports that it has started a step, which may have happened earlier. */
   started({ from, to, input, sentMs }: Query): void {
     const { rollout, step, resource } = input as Record<'rollout' | 'step' | 'resource', string>;
     const decided = this.#traces.get(rollout)?.decided;
@@ -214,7 +214,10 @@ export class Monitor {
     if (others.length > 0) this.#world.violate('the last serving node is taken', nameOf(service));
   }
 
-  /** An unreachable server counts only if the node remembers it and every member knows about it. */
+  /**
+   * Whether a server counts toward availability. An unreachable one counts only if the node
+   * remembers it and every member knows about it.
+   */
   #isKnownServer({ machine, installed }: Service, node: Machine): boolean {
     if (this.#countsAsLeft(machine) || installed.deploy === undefined) return false;
     if (machine.agent !== undefined && this.splitMs < this.#world.clock.nowMs - minute) return true;
@@ -225,8 +228,8 @@ export class Monitor {
   }
 
   /**
-   * If a member leaves, restarts and crashes before anyone notices, all others still consider it to
-   * have left.
+   * Whether the others believe that a machine has left. This is also the case if it leaves,
+   * restarts and crashes before anyone notices.
    */
   #countsAsLeft(machine: Machine): boolean {
     const running = this.#world.machines.filter(({ agent }) => agent !== undefined);

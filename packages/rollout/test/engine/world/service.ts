@@ -28,7 +28,7 @@ export class Service {
   readonly installed: Partial<Record<PluginName, string | undefined>> = {};
   /** The versions that were started, in order. */
   readonly started: (string | undefined)[] = [];
-  /** Why the app or the file refuses all specs. */
+  /** If set, the app or the file refuses all specs with this reason. */
   readonly refusals: Partial<Record<PluginName, string | undefined>> = {};
   isChangedByHand = false;
   /**

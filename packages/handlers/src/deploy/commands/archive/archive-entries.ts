@@ -14,7 +14,7 @@ const macMetadata = /(^|\/)\._[^/]+$|^__MACOSX(\/|$)/;
 export class ArchiveEntries {
   readonly #byPath = new Map<string, Entry>();
   readonly #budget: Budget;
-  /** The archive has an entry for `.`, as after `tar -C build .`. */
+  /** Whether the archive has an entry for `.`, as `tar -C build .` creates. */
   #hasRoot = false;
 
   constructor(limits: ManifestLimits) {
@@ -40,7 +40,7 @@ export class ArchiveEntries {
     this.#add({ path: pathOf(name), type: 'link', target });
   }
 
-  /** A hard link becomes a copy. */
+  /** Adds a hard link as a copy of the original file. */
   addHardLink(name: string, original: string): void {
     const entry = this.#byPath.get(pathOf(original));
     if (entry === undefined || entry.type === 'directory')

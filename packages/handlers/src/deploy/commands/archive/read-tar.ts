@@ -10,7 +10,10 @@ import type { ArchiveEntries } from './archive-entries.js';
 import { SparseFile } from './sparse-file.js';
 import type { Spool } from './spool.js';
 
-/** The parser can decompress by itself, but only in 16 KiB pieces, which is slower. */
+/**
+ * The block size for decompression. The parser has built-in decompression, but it is slower because
+ * it works in 16 KiB pieces.
+ */
 const blockBytes = 512 * 1_024;
 
 /** Receives the output of the archive readers. */
@@ -94,8 +97,8 @@ function readEntry(entry: ReadEntry, { entries, spool }: ArchiveOutput): void {
 }
 
 /**
- * The parser drops these fields of a pax header, and would return the packed form of a sparse file
- * as its content.
+ * Extracts the sparse file fields from a pax header. The parser drops them, and would return a
+ * sparse file's packed form as its content.
  */
 function sparseFields(header: string): ReadonlyMap<string | undefined, string | undefined> {
   const fields = header.matchAll(/^\d+ GNU\.sparse\.(\w+)=(.*)$/gm);

@@ -104,8 +104,8 @@ async function* contentOf(zip: ZipFile, entry: Entry, name: string): AsyncGenera
 }
 
 /**
- * macOS and Info-ZIP write UTF-8 without setting the flag for it. Windows PowerShell writes
- * backslashes.
+ * Decodes an entry's name. macOS and Info-ZIP write UTF-8 without setting the UTF-8 flag, and
+ * Windows PowerShell uses backslashes.
  */
 function nameOf({ fileNameRaw, generalPurposeBitFlag, extraFields }: Entry): string {
   const utf8Flag = isUtf8(fileNameRaw) ? 0x800 : 0;

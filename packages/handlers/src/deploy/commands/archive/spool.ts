@@ -20,7 +20,7 @@ export class Spool implements ChunkSource {
   #filled = 0;
   #content = { size: 0, sha256: [] as string[] };
 
-  /** The file is unlinked right away, so it disappears however the process exits. */
+  /** The file is unlinked right away, so it is cleaned up no matter how the process exits. */
   constructor() {
     const path = join(tmpdir(), `tserf-${randomUUID()}`);
     this.#file = explainWriteError(() => openSync(path, 'wx+', 0o600));

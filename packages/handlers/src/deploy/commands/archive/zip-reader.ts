@@ -35,7 +35,7 @@ export class ZipReader extends RandomAccessReader {
     return Readable.from(this.#blocks(start, end), { objectMode: false });
   }
 
-  /** Returns fewer bytes at the end of the file. */
+  /** Reads `length` bytes at `position`, or fewer if it reaches the end of the file. */
   bytesAt(position: number, length: number): Buffer {
     const buffer = Buffer.allocUnsafe(length);
     return buffer.subarray(0, readSync(this.#file.fd, buffer, 0, length, position));

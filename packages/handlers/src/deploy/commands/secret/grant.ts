@@ -51,7 +51,7 @@ export const grantCommand = defineAgentCommand({
   },
 });
 
-/** Maps each node that is missing a secret to the first reason. */
+/** Maps each node that is missing secrets to the reason for the first missing one. */
 function lackingNodes({ secrets }: Overview): Map<string, string> {
   const reasons = new Map<string, string>();
   for (const { name, version, missingOn } of secrets)

@@ -16,7 +16,7 @@ export interface SecretState extends SecretSummary {
 export interface Overview {
   /** The nodes that have the app in their configuration. */
   readonly nodes: readonly string[];
-  /** Whether any of them has a release. */
+  /** Whether any of those nodes has a release. */
   readonly isReleased: boolean;
   /** Sorted by name. A secret whose `unset` was interrupted has the version `unset`. */
   readonly secrets: readonly SecretState[];

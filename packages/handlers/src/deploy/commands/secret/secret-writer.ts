@@ -73,7 +73,7 @@ export class SecretWriter {
     return this.#update(sha256Of(bytes).slice(0, 8), { files, content: { secretFor: hints } });
   }
 
-  /** Nodes keep the data needed for `restore` until `forget` is called. */
+  /** Unsets the secret. Nodes keep the data needed for `restore` until `forget` is called. */
   unset(): Promise<Progress> {
     return this.#update(unsetVersion, { content: { isUnset: true } });
   }
@@ -82,7 +82,7 @@ export class SecretWriter {
     return this.#update('grant', { content: { keys } });
   }
 
-  /** Returns to the version before the last change. */
+  /** Restores the version from before the last change. */
   async restore(version: string): Promise<Progress> {
     const plan = rollbackPlan(pace.plan.batch);
     return this.#finish(await this.#submitter.rollback(version, { ...pace, plan }));

@@ -41,7 +41,7 @@ export interface Change {
   readonly value?: { readonly bytes: Uint8Array; readonly keys: readonly string[] };
 }
 
-/** The outcome of a command, not counting the nodes that it left out. */
+/** The outcome of a command, ignoring any nodes that were skipped. */
 interface Outcome {
   readonly lines: readonly string[];
   readonly ok: boolean;
@@ -202,8 +202,8 @@ export class Transaction {
   }
 
   /**
-   * A node whose restart failed reverts to its old values automatically, but one that succeeded
-   * needs another restart.
+   * Restarts these nodes again. A node whose restart failed reverts to its old values
+   * automatically, but one that succeeded needs another restart.
    */
   async #restartAgain(nodes: readonly string[]): Promise<string> {
     const name = nodes.map((node) => node.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')).join('|');

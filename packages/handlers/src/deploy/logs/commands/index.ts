@@ -48,7 +48,7 @@ export const command = defineAgentCommand({
       isComplete = false;
       printLine(io.stderr, showValue(`${node}: ${problem}`));
     };
-    // Don't report members that have left for good.
+    // Don't report members that have left permanently.
     const { status } = await readStatus(client);
     for (const { name, reason, hasLeft } of unreachable)
       if (!hasLeft || status.nodes.some((node) => node.name === name)) reportProblem(name, reason);

@@ -28,9 +28,9 @@ const recordLimit = 7 * lineLimit;
 interface Line {
   readonly node: string;
   readonly record: LogRecord;
-  /** Never decreases within a node, so that its lines keep their order. */
+  /** The sort key. It never decreases within a node, so that the node's lines stay in order. */
   readonly sortMs: number;
-  /** On the monotonic clock. */
+  /** When the line arrived, on the monotonic clock. */
   readonly arrivedMs: number;
 }
 
