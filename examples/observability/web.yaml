@@ -9,4 +9,4 @@ handlers:
   - use: "@tserf/handlers/notify" # the same entry on every machine; one of them sends each message
     with:
       webhook: { url: "http://10.0.0.5:8080/alerts" }
-      collect: 1s
+      group_wait: 1s

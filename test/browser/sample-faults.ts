@@ -57,7 +57,7 @@ export function threeFaults(rollbackMinutes = 12): Sample {
  * failing on web-5, and web-1's disk is almost full.
  */
 export function plannedWork(): Sample {
-  const reason = 'the disk of / is 94 % full; the threshold is 90 %';
+  const reason = 'the disk containing / is 94 % full; the threshold is 90 %';
   return clusterWith(
     {
       'web-1': {

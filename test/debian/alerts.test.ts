@@ -47,7 +47,7 @@ beforeAll(async () => {
   const gateway = site.address('balancer').replace(/\d+$/, '1');
   await once(webhook.listen(0, gateway), 'listening');
   const url = `http://${gateway}:${(webhook.address() as AddressInfo).port}/`;
-  const options = [`webhook: { url: "${url}" }`, 'failed_for: 30s', 'quiet: 10s'];
+  const options = [`webhook: { url: "${url}" }`, 'failed_for: 30s', 'repeat_window: 10s'];
   site.replacements.set('ntfy: { topic: TOPIC }', options.join('\n      '));
   for (const machine of agents) {
     await site.run(machine, `echo 'shutdown_grace: ${shutdownGraceMs}ms' > /etc/tserf/grace.yaml`);

@@ -31,7 +31,7 @@ beforeAll(async () => {
   const chatPort = await freePort();
   chat.listen(chatPort, '127.0.0.1');
   const webhook = { url: `http://127.0.0.1:${chatPort}/` };
-  const notify = { use: '@tserf/handlers/notify', with: { webhook, collect: '1s' } };
+  const notify = { use: '@tserf/handlers/notify', with: { webhook, group_wait: '1s' } };
   await Promise.all([
     site.start(['balancer'], { handlers: [haproxy.plugin], files: [rule], tags: { role: 'lb' } }),
     site.start(['web-1'], { shop, handlers: [notify] }),

@@ -58,7 +58,7 @@ test("a node that fails to reconcile sends an alert, and shows its hook's output
   chat.listen(port, '127.0.0.1');
   onTestFinished(() => void chat.close());
   const webhook = { url: `http://127.0.0.1:${port}/` };
-  const notify = { use: '@tserf/handlers/notify', with: { webhook, collect: '1s' } };
+  const notify = { use: '@tserf/handlers/notify', with: { webhook, group_wait: '1s' } };
   await fleet.startBalancer({ handlers: [notify] });
   await fleet.startWeb('web-1', quick);
   await fleet.meet(balancer, 'web-1');

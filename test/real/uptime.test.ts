@@ -34,7 +34,7 @@ test("the load balancer, DNS and operators are notified when a node's service di
   const followers = [
     haproxy.plugin,
     { use: '@tserf/handlers/dns', with: { zone: 'test', port: dns, port_tag: 'http' } },
-    { use: '@tserf/handlers/notify', with: { webhook, collect: '1s' } },
+    { use: '@tserf/handlers/notify', with: { webhook, group_wait: '1s' } },
   ];
   const nodes = ['web-1', 'web-2', 'web-3'];
   const startWeb = async (name: string) =>

@@ -48,7 +48,7 @@ test('an adjustment that would make the distance negative is ignored', async () 
   expect((await rtt(['n1', 'near'])).stdout).toBe('Estimated n1 <-> near rtt: 0.120 ms\n');
 });
 
-test('JSON has the exact nanoseconds', async () => {
+test('the JSON output has the unrounded time in milliseconds', async () => {
   expect(JSON.parse((await rtt(['-format=json', 'n1', 'n2'])).stdout)).toEqual({
     nodes: ['n1', 'n2'],
     rtt_ms: 0.4492,

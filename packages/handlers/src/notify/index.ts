@@ -85,9 +85,9 @@ async function startSender(
     // Include the directory name, which identifies the handler, because a node may run several.
     requestName: `notify/${basename(dir ?? 'notify')}/${channel.type}`,
     periods: {
-      collectMs: options.collect,
+      groupWaitMs: options.group_wait,
       failedForMs: options.failed_for,
-      quietMs: options.quiet,
+      repeatWindowMs: options.repeat_window,
     },
     sendsAlerts: options.alerts,
     delivered(result, problem) {

@@ -43,12 +43,12 @@ export function refusalFor(gossipAddress: string, networks: readonly string[]): 
     const isPublic = routed.includes(address) && !internal.includes(address);
     const isLocal = loopback.includes(gossipAddress) && loopback.includes(address);
     if (isLocal || allowed.includes(address) || (isPublic && !isOwn(address))) return undefined;
-    return "not a public address of another machine (see the 'help_others' option)";
+    return "not a public address of another machine (see the 'remote_checks' option)";
   };
 }
 
 /**
- * Like `refusalFor`, for checks that inspect a page's content. `help_others` does not extend these
+ * Like `refusalFor`, for checks that inspect a page's content. `remote_checks` does not extend these
  * to other networks.
  */
 export function refusalForContent(gossipAddress: string): AddressRefusal {

@@ -80,10 +80,10 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
       queries: {
         machine: () => machine(context.options.disk),
         check(request, { signal }) {
-          const { help_others: helps } = context.options;
-          if (!helps)
-            throw new CallError('REFUSED', "this node is configured with 'help_others: false'");
-          return outside.answer(request, helps === true ? [] : helps, signal);
+          const { remote_checks: remoteChecks } = context.options;
+          if (!remoteChecks)
+            throw new CallError('REFUSED', "this node is configured with 'remote_checks: false'");
+          return outside.answer(request, remoteChecks === true ? [] : remoteChecks, signal);
         },
       },
       async onQuery(query) {

@@ -24,7 +24,7 @@ export const optionsSchema = z.strictObject({
   thresholds: thresholdsSchema
     .prefault({})
     .describe('How full disks and memory may get before this node raises a warning.'),
-  help_others: z
+  remote_checks: z
     .union([z.boolean(), z.array(network)])
     .default(true)
     .describe(

@@ -47,7 +47,7 @@ export function thresholdsOf(
     const isTaken = thresholds.some((other) => other.name === name);
     thresholds.push({
       name: isTaken ? `${name}-${thresholds.length + 1}` : name,
-      label: `the disk of ${path}`,
+      label: `the disk containing ${path}`,
       percent: Number.parseFloat(percent),
       measure: () => diskUsage(path),
     });

@@ -22,7 +22,7 @@ async function webhook() {
   onTestFinished(() => void server.close());
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
   const body = { node: '{{ node }}', text: '{{ text }}' };
-  return { messages, blocked, options: { webhook: { url, body }, collect: '500ms' } };
+  return { messages, blocked, options: { webhook: { url, body }, group_wait: '500ms' } };
 }
 
 test('real agents take turns, and share what was reported', {

@@ -38,7 +38,7 @@ const members = ['web-1', 'web-2'].map((name) => testMember({ name }));
 
 test('with `alerts: false` only events are sent, and `joins` adds new nodes', async () => {
   const { posts, url } = await channel();
-  const options = { webhook: { url }, collect: '1ms', alerts: false, joins: true };
+  const options = { webhook: { url }, group_wait: '1ms', alerts: false, joins: true };
   await using handler = await TestHandler.start(notify, { options, members });
 
   await handler.update('web-1', { down: 'shop' });
@@ -50,7 +50,7 @@ test('with `alerts: false` only events are sent, and `joins` adds new nodes', as
 
 test('an event is only delayed by an earlier one with the same text', async () => {
   const { posts, url } = await channel();
-  const options = { webhook: { url }, collect: '10ms', quiet: '1h' };
+  const options = { webhook: { url }, group_wait: '10ms', repeat_window: '1h' };
   const handler = await TestHandler.start(notify, { on: ['user'], options });
 
   for (const [index, version] of ['v1', 'v2'].entries()) {
@@ -91,7 +91,7 @@ test('pending messages are sent when the agent stops, and the body may be any te
 test('an undeliverable message is reported as a problem until it is sent', async () => {
   let status = 503;
   const { posts, url } = await channel(() => status);
-  const options = { webhook: { url }, collect: '1ms' };
+  const options = { webhook: { url }, group_wait: '1ms' };
   const handler = await TestHandler.start(notify, { options, members });
 
   await handler.event('deploy-failed', 'shop 1.1');
@@ -107,7 +107,7 @@ test('a message that the channel refuses is shortened, then dropped, and never h
   const { posts, url } = await channel((body) =>
     body.includes('poison') ? 404 : body.length > 600 ? 400 : 200,
   );
-  const options = { webhook: { url }, collect: '1ms' };
+  const options = { webhook: { url }, group_wait: '1ms' };
   const handler = await TestHandler.start(notify, { on: ['user'], options });
   await Promise.all([1, 2, 3].map((index) => handler.event(`long-${index}`, 'x'.repeat(450))));
   await vi.waitFor(() => expect(posts).toHaveLength(1), generous);
@@ -135,7 +135,7 @@ test('each service gets the body that it expects, with untrusted markup escaped'
       telegram: { token: '1:b', chat: -5, server: origin },
       ntfy: { topic: 'ops', server: `${origin}/` },
       pagerduty: { key: 'KEY', server: origin },
-      collect: '1ms',
+      group_wait: '1ms',
     },
     members,
     reply: () => ({
@@ -261,7 +261,7 @@ test('the credentials in a webhook URL are sent, and redacted if the server echo
 test('a warning is sent with its message, and is an incident of lower severity', async () => {
   const { posts, origin } = await channel();
   const handler = await TestHandler.start(notify, {
-    options: { pagerduty: { key: 'KEY', server: origin }, collect: '1ms' },
+    options: { pagerduty: { key: 'KEY', server: origin }, group_wait: '1ms' },
     members,
     reply: () => ({ 'web-1': [{ name: 'disk', message: '93 % full', forMs: 0 }] }),
   });
@@ -299,7 +299,7 @@ test('sends mail', async () => {
     TestHandler.start(notify, {
       options: {
         mail: { server: `smtp://me:${password}@127.0.0.1:${port}`, ...mail },
-        collect: '1ms',
+        group_wait: '1ms',
       },
       members,
     });
@@ -325,8 +325,8 @@ test.each([
   [{ webhook: { url: 'http://x', body: ['{{ txt }}'] } }, "webhook.body: unknown variable 'txt'"],
   [{ webhook: { url: 'http://x', body: '{{ text' } }, 'webhook.body: '],
   [
-    { webhook: { url: 'http://x' }, quiet: '5' },
-    'quiet: time: missing unit in duration "5" (example: 30s)',
+    { webhook: { url: 'http://x' }, repeat_window: '5' },
+    'repeat_window: time: missing unit in duration "5" (example: 30s)',
   ],
 ])('%j is refused', async (options, reason) => {
   await expect(TestHandler.start(notify, { options })).rejects.toThrow(reason);

@@ -186,7 +186,7 @@ export class VirtualCluster {
       context: context as unknown as HandlerContext,
       node: name,
       requestName: 'notify',
-      periods: { collectMs: 10_000, failedForMs: 60_000, quietMs: 300_000 },
+      periods: { groupWaitMs: 10_000, failedForMs: 60_000, repeatWindowMs: 300_000 },
       sendsAlerts: true,
       delivered: (result) => {
         if (result === 'dropped') this.dropped += 1;

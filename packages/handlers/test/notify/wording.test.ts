@@ -21,7 +21,7 @@ function alertAbout(failed: readonly string[]) {
   const services = [{ name: 'shop', condition: 'ready' }] as const;
   const inventory = members.map(({ name }) => ({ node: name, services }));
   const status = clusterStatus({ nowMs: 0, graceMs: 0, members, inventory, records: [] });
-  const alerter = new Alerter({ collectMs: 0, failedForMs: 0, quietMs: 0 });
+  const alerter = new Alerter({ groupWaitMs: 0, failedForMs: 0, repeatWindowMs: 0 });
   const ledger = new Ledger();
   const due = () =>
     alerter.due(assess(status, 'self', ledger), ledger, { monotonicMs: 0, wallMs: 0 });

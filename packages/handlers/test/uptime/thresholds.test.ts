@@ -48,7 +48,7 @@ test('thresholds warn without taking anything down, until they are removed', asy
     .poll(() => handler.member('self').tags)
     .toEqual({ warn: expect.stringMatching(/disk-no-such-dir,memory$/) });
   expect(handler.warnings.slice(-2)).toMatchObject([
-    { message: expect.stringContaining('cannot measure the disk of /no/such/dir') },
+    { message: expect.stringContaining('cannot measure the disk containing /no/such/dir') },
     { message: expect.stringMatching(/^memory is \d+ % full; the threshold is 0.01 %$/) },
   ]);
   expect(handler.services).toEqual([]);

@@ -219,7 +219,7 @@ test("a check's warning survives a restart, until the first check", async () => 
 
 test('does not search private pages for other members, even in an allowed network', async () => {
   await using handler = await TestHandler.start(uptime, {
-    options: { help_others: ['0.0.0.0/8'] },
+    options: { remote_checks: ['0.0.0.0/8'] },
   });
   const request = { timeout: 1_000, http: address.replace('127.0.0.1', '0.0.0.0'), contains: 'a' };
 

@@ -26,7 +26,7 @@ export interface Closing {
 export const noChanges: Changes = { opened: [], closed: [] };
 
 /**
- * While new problems keep appearing, a message is delayed by at most this many `collect` periods.
+ * While new problems keep appearing, a message is delayed by at most this many `group_wait` periods.
  */
 const collectLimit = 4;
 
@@ -36,7 +36,7 @@ const sameCauseMs = 120_000;
 /** How long a recovery waits for others with the same cause. */
 const stragglerMs = 60_000;
 
-/** A node that fails this often within `quiet` is not just rebooting. */
+/** A node that fails this often within `repeat_window` is not just rebooting. */
 const repeatedFailures = 3;
 
 /** The number of ledger entries reserved for outages. */
@@ -55,7 +55,7 @@ export class Alerter {
   readonly #opening = new Stopwatches();
   /** How long each open alert's problem has been gone. */
   readonly #closing = new Stopwatches();
-  /** The times at which each node failed within the last `quiet` period. */
+  /** The times at which each node failed within the last `repeat_window` period. */
   readonly #failures = new Map<string, readonly number[]>();
   /**
    * Alerts that this node failed to deliver, with the timestamp that their ledger entry had at that
@@ -72,7 +72,7 @@ export class Alerter {
    * they are in the ledger.
    */
   due(assessment: Assessment, ledger: Ledger, now: Now): Changes {
-    const { collectMs } = this.#periods;
+    const { groupWaitMs } = this.#periods;
     const unreported = this.#unreported(assessment, ledger, now);
     const alertable = unreported.filter((problem) => this.#isAlertable(problem, now));
     const agesMs = this.#opening.run(keysOf(alertable), now);
@@ -80,8 +80,8 @@ export class Alerter {
     if (alertable.length === 0) return { opened: [], closed };
 
     const hasSettled =
-      agesMs.every((ageMs) => ageMs >= collectMs) ||
-      agesMs.some((ageMs) => ageMs >= collectLimit * collectMs);
+      agesMs.every((ageMs) => ageMs >= groupWaitMs) ||
+      agesMs.some((ageMs) => ageMs >= collectLimit * groupWaitMs);
     if (!hasSettled) return noChanges;
     // Problems that are not due yet probably caused the outage, so include them in the same
     // message.
@@ -121,7 +121,7 @@ export class Alerter {
 
   #countFailures(problems: readonly Problem[], { monotonicMs }: Now): void {
     for (const [key, timesMs] of this.#failures) {
-      const recent = timesMs.filter((atMs) => monotonicMs - atMs < this.#periods.quietMs);
+      const recent = timesMs.filter((atMs) => monotonicMs - atMs < this.#periods.repeatWindowMs);
       if (recent.length === 0) this.#failures.delete(key);
       else this.#failures.set(key, recent.slice(-repeatedFailures));
     }
@@ -133,8 +133,8 @@ export class Alerter {
   #isAlertable({ subject, urgency }: Problem, now: Now): boolean {
     if (urgency !== 'if-it-lasts') return urgency === 'now';
     const key = keyOf(subject);
-    // Subtract `collect`, which is added later, so that the message goes out after `failed_for`.
-    const waitMs = this.#periods.failedForMs - this.#periods.collectMs;
+    // Subtract `group_wait`, which is added later, so that the message goes out after `failed_for`.
+    const waitMs = this.#periods.failedForMs - this.#periods.groupWaitMs;
     return this.#seen.ageMs(key, now) >= waitMs || this.#failsRepeatedly(key);
   }
 
@@ -144,12 +144,12 @@ export class Alerter {
 
   #isFlapping(key: string, ledger: Ledger, { wallMs }: Now): boolean {
     const sinceRecoveryMs = Math.abs(wallMs - (ledger.entry(key)?.atMs ?? -Infinity));
-    return sinceRecoveryMs < this.#periods.quietMs || this.#failsRepeatedly(key);
+    return sinceRecoveryMs < this.#periods.repeatWindowMs || this.#failsRepeatedly(key);
   }
 
   /** Returns the alerts whose problem has been gone for long enough. */
   #closings(assessment: Assessment, ledger: Ledger, now: Now): Closing[] {
-    const { collectMs, quietMs } = this.#periods;
+    const { groupWaitMs, repeatWindowMs } = this.#periods;
     const entries = [...ledger.openEntries(), ...this.#undeliveredEntries(assessment, ledger, now)];
     const gone = entries.flatMap((entry) => {
       const outcome = assessment.outcomeOf(entry.subject);
@@ -157,8 +157,8 @@ export class Alerter {
     });
     this.#closing.run(keysOf(gone), now);
     const overdueMs = ({ subject, alert, outcome }: (typeof gone)[number]) => {
-      const stableMs = alert?.isFlapping && outcome === 'recovered' ? quietMs : 0;
-      return this.#closing.ageMs(keyOf(subject), now) - Math.max(collectMs, stableMs);
+      const stableMs = alert?.isFlapping && outcome === 'recovered' ? repeatWindowMs : 0;
+      return this.#closing.ageMs(keyOf(subject), now) - Math.max(groupWaitMs, stableMs);
     };
     const ready = gone.filter((entry) => overdueMs(entry) >= 0);
 

@@ -68,12 +68,16 @@ export class NoticeQueue {
    */
   due(ledger: Ledger, now: Now): NoticeBatch {
     this.#dropSent(ledger);
-    const { collectMs, quietMs } = this.#periods;
+    const { groupWaitMs, repeatWindowMs } = this.#periods;
     const ready = this.#waiting.filter(({ textHash, received }) => {
       const sinceSentMs = now.wallMs - (ledger.noticeSentAtMs(textHash) ?? -Infinity);
-      return sinceSentMs >= quietMs || now.monotonicMs - received.monotonicMs >= quietMs;
+      return (
+        sinceSentMs >= repeatWindowMs || now.monotonicMs - received.monotonicMs >= repeatWindowMs
+      );
     });
-    const isDue = ready.some(({ received }) => now.monotonicMs - received.monotonicMs >= collectMs);
+    const isDue = ready.some(
+      ({ received }) => now.monotonicMs - received.monotonicMs >= groupWaitMs,
+    );
     const topics = new Set(isDue ? ready.map(({ topic }) => topic) : []);
     return batchOf(
       this.#waiting.filter(({ topic }) => topics.has(topic)),

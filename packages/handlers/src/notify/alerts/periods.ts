@@ -1,8 +1,8 @@
-/** The `collect`, `failed_for` and `quiet` options. */
+/** The `group_wait`, `failed_for` and `repeat_window` options. */
 export interface Periods {
-  readonly collectMs: number;
+  readonly groupWaitMs: number;
   readonly failedForMs: number;
-  readonly quietMs: number;
+  readonly repeatWindowMs: number;
 }
 
 export interface Now {

@@ -140,7 +140,7 @@ export class Sender {
 
   async #run(): Promise<void> {
     const { signal } = this.#stopping;
-    const tickMs = Math.min(1_000, Math.max(20, this.#host.periods.collectMs / 2));
+    const tickMs = Math.min(1_000, Math.max(20, this.#host.periods.groupWaitMs / 2));
     while (!signal.aborted) {
       this.#peers.search();
       await this.#step().catch((error) => {
