@@ -42,6 +42,7 @@ export {
   type JoinProvider,
   ProviderError,
 } from './node/provider-address.js';
+export { PluginError } from './plugins/load-plugin.js';
 export { dataDirOf } from './system/data-dir.js';
 export type { LogRecord } from './system/log/log-record.js';
 export { AgentStartError, type AgentStartErrorCode } from './system/start-error.js';

@@ -34,14 +34,20 @@ export const command = defineCommand({
       'PLUGIN',
       'A handler plugin to run on all agents. A local file is reloaded when it changes.',
     ),
+    with: text('JSON', 'The options of that plugin.'),
     plain: bool('Print plain lines instead of the full-screen view.', false),
   },
   examples: [
     ['tserf dev', 'Run three agents. The screen suggests commands to try.'],
     ['tserf dev -use=./greeter/index.js', 'Try a handler plugin while you write it.'],
+    [`tserf dev -use=./greeter/index.js -with='{"greeting":"Hi"}'`, 'The same, with options.'],
     ['tserf dev -nodes=5 -profile=lan', 'Run five agents with the timing of a real network.'],
   ],
-  check({ flags: { nodes, 'gossip-port': gossip, 'rpc-port': rpc, 'http-port': http } }) {
+  check({ flags }) {
+    const { nodes, 'gossip-port': gossip, 'rpc-port': rpc, 'http-port': http } = flags;
+    if (flags.with && !flags.use) return '-with requires -use';
+    if (flags.with && pluginOptions(flags.with) === undefined)
+      return `-with must be a JSON object, such as '{"greeting": "Hi"}'`;
     if (nodes < 1 || nodes > MAX_NODES) return `-nodes must be from 1 to ${MAX_NODES}`;
     return [gossip, rpc, http].some((port) => port < 1 || port + nodes > 65_536)
       ? 'the ports of all agents must be between 1 and 65535'
@@ -57,6 +63,16 @@ export const command = defineCommand({
     let httpPort = await findPorts(flags['http-port'], 1);
     while (isPlanned(httpPort)) httpPort = await findPorts(httpPort + 10, 1);
     const options = { count, gossipPort, rpcPort, httpPort, profile, isPlain };
-    return new DevSession(options, startInProcess(use), io).run();
+    return new DevSession(options, startInProcess(use, pluginOptions(flags.with)), io).run();
   },
 });
+
+/** Parses `-with`. Returns `undefined` unless it is a JSON object. */
+function pluginOptions(json = ''): object | undefined {
+  try {
+    const value: unknown = JSON.parse(json);
+    return value instanceof Object && !Array.isArray(value) ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -149,18 +149,18 @@ export class DevCluster {
 
 /**
  * Starts agents in this process, each with its own engine thread and listening on loopback. If
- * `use` is given, they all load that plugin and reload it when its file changes.
+ * `use` is given, they all load that plugin with `options`, and reload it when its file changes.
  */
-export function startInProcess(use: string | undefined): StartDevAgent {
+export function startInProcess(use: string | undefined, options?: object): StartDevAgent {
   return async (spec, { onEvent, onLog }) => {
     const { name: node, gossipPort, rpcPort, httpPort, tags, profile, join } = spec;
-    const { handlerConfig, startAgent } = await import('@tserf/agent');
+    const { handlerConfig, PluginError, startAgent } = await import('@tserf/agent');
     const name = parse(use ?? '').name;
     // The uptime plugin responds to queries, which gives the dashboard some to suggest.
     const uptime =
       name === 'uptime' ? [] : [handlerConfig({ name: 'uptime', use: '@tserf/handlers/uptime' })];
     const handlers = (file: string | undefined) =>
-      file === undefined ? uptime : [handlerConfig({ name, use: file }), ...uptime];
+      file === undefined ? uptime : [handlerConfig({ name, use: file, with: options }), ...uptime];
     const isPluginLine = (text: string) =>
       text.startsWith(`agent: ${name}: `) || text.includes(`plugin '${name}'`);
     let loaded = withVersion(use) ?? use;
@@ -183,7 +183,11 @@ export function startInProcess(use: string | undefined): StartDevAgent {
           if (level !== 'DEBUG' && isPluginLine(text)) onLog(text.replace('agent: ', ''));
         },
       },
-    );
+    ).catch((error: unknown) => {
+      if (!(error instanceof PluginError) || !error.problems.some(({ path }) => path)) throw error;
+      const message = `invalid options for ${use} (set them with -with): ${error.message}`;
+      throw new Error(message, { cause: error });
+    });
     agent.subscribe(onEvent);
     // `watchFile` would miss a change between loading the file and its own first poll.
     const watching = setInterval(() => {

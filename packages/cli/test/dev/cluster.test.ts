@@ -39,3 +39,19 @@ test('an agent reloads its plugin when the file changes, and when it restarts', 
     rmSync(dir, { recursive: true });
   }
 });
+
+test('a plugin gets its options, and an invalid one is reported with the flag that sets it', async () => {
+  const spec = {
+    name: 'dev-1',
+    gossipPort: 0,
+    rpcPort: 0,
+    tags: {},
+    profile: 'local',
+    join: [],
+  } as const;
+  const start = startInProcess('@tserf/handlers/uptime', { cheks: {} });
+
+  await expect(start(spec, { onEvent() {}, onLog() {} })).rejects.toThrow(
+    /invalid options for @tserf\/handlers\/uptime \(set them with -with\): .*cheks/,
+  );
+});

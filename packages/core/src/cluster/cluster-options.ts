@@ -32,16 +32,22 @@ export interface NodeOptions {
   /** Addresses to join on startup, as in `Cluster.join`. Startup fails if none of them responds. */
   readonly join?: readonly string[];
   /**
-   * Addresses that this node keeps trying to join, with exponential backoff, whenever it knows no
-   * live member at that address. The `join` addresses are retried in the same way. Host names are
-   * resolved again on each attempt. Unlike with `join`, startup succeeds even if no seed responds.
+   * Like `join`, but in the background, so startup succeeds even if no address responds. Use it
+   * when instances may start in any order. The list may include this node's own address.
+   */
+  readonly retryJoin?: readonly string[];
+  /**
+   * Addresses that this node contacts only to heal partitions, starting 30 seconds after startup:
+   * with exponential backoff, whenever it knows no live member there. Host names are resolved again
+   * on each attempt. The addresses in `join` and `retryJoin` are always included.
    */
   readonly seeds?: readonly string[];
   /** This node's tags; at most 512 bytes when encoded. */
   readonly tags?: Tags;
   /**
    * A base64-encoded key of 16, 24 or 32 bytes. The node encrypts all messages and drops
-   * unencrypted ones.
+   * unencrypted ones. If it is `undefined`, as an unset environment variable is, the node does not
+   * encrypt.
    */
   readonly encryptionKey?: string;
   /**
@@ -110,6 +116,7 @@ const checks: {
   bind: textOf,
   advertise: textOf,
   join: textsOf,
+  retryJoin: textsOf,
   seeds: textsOf,
   tags: tagsOf,
   encryptionKey: textOf,
@@ -140,9 +147,12 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
   for (const [key, value] of Object.entries(options)) {
     if (value !== undefined) checks[key as keyof NodeOptions](value, key);
   }
-  const { join = [], seeds = [], tags = {}, protocol = serfDefaults.protocol } = options;
+  const { join = [], retryJoin = [], seeds = [] } = options;
+  const { tags = {}, protocol = serfDefaults.protocol } = options;
   if (options.startOffline && join.length > 0)
     throw badArgument('join cannot be combined with startOffline: call join after goOnline');
+  if (options.startOffline && retryJoin.length > 0)
+    throw badArgument('retryJoin cannot be combined with startOffline: use seeds instead');
   const profile = profileOf(options);
   const swim = withoutUndefined(options.swim ?? {});
   const serf = withoutUndefined(options.serf ?? {});
@@ -164,7 +174,7 @@ export async function resolveOptions(options: NodeOptions): Promise<EngineOption
     compression: options.compression ?? true,
     label: labelOf(options),
     allowedNetworks: networksIn(options),
-    seeds: [...new Set([...join, ...seeds])],
+    seeds: [...new Set([...join, ...retryJoin, ...seeds])],
     snapshotFile: options.snapshotFile,
     rejoinAfterLeave: options.rejoinAfterLeave ?? false,
     startOffline: options.startOffline ?? false,

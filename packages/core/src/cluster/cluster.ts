@@ -89,7 +89,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
    */
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
     const resolved = await resolveOptions(options);
-    const { join = [], signal } = options;
+    const { join = [], retryJoin = [], signal } = options;
     signal?.throwIfAborted();
     const cluster = new Cluster(resolved.node, options);
     try {
@@ -99,6 +99,7 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
       await cluster.shutdown();
       throw error;
     }
+    if (retryJoin.length > 0) void cluster.#joinInBackground(retryJoin);
     return cluster;
   }
 
@@ -150,7 +151,23 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     if (result.type !== 'joined') throw unexpected(result);
     const { contacted, errors, remedy } = result;
     if (contacted === 0 && errors.length > 0) throw withRemedy(new JoinError(errors), remedy);
+    // A list that all instances share includes this node, which always responds.
+    if (errors.length > 0 && this.members.length === 1) this.#warnAlone(errors);
     return contacted;
+  }
+
+  /** Makes the first attempt of `retryJoin`. The engine makes the later ones. */
+  async #joinInBackground(addresses: readonly string[]): Promise<void> {
+    try {
+      await this.join(addresses);
+    } catch (error) {
+      // Any other error means that the node has stopped, which `closed` reports.
+      if (error instanceof JoinError) this.#warnAlone(error.errors);
+    }
+  }
+
+  #warnAlone(errors: readonly string[]): void {
+    this.#state.listeners.log('WARN', `serf: No other member was joined: ${errors.join('; ')}`);
   }
 
   /**

@@ -237,3 +237,29 @@ test('a second node with the same name is shut down; the first one stays', async
     );
   }
 });
+
+test('retryJoin joins right after startup', async () => {
+  const a = await start('a');
+
+  // Without healing, only the first attempt can succeed.
+  const b = await start('b', { retryJoin: [addressOf(a)], serf: { healIntervalMs: 0 } });
+
+  await vi.waitFor(() => expect(statuses(b)).toEqual({ a: 'alive', b: 'alive' }), soon);
+});
+
+test.each([
+  ['retryJoin', false],
+  ['retryJoin', true],
+  ['join', true],
+])('a wrong key is logged as a warning (%s, own address listed: %s)', async (option, isListed) => {
+  const keyOf = (byte: number) => Buffer.alloc(32, byte).toString('base64');
+  const a = await start('a', { encryptionKey: keyOf(1) });
+  const bind = `127.0.0.1:${await freePort()}`;
+  const logger = { debug() {}, info() {}, warn: vi.fn(), error() {} };
+  const addresses = isListed ? [addressOf(a), bind] : [addressOf(a)];
+
+  await start('b', { bind, [option]: addresses, encryptionKey: keyOf(2), logger });
+
+  const warning = expect.stringMatching(/No other member was joined: .*decrypt/);
+  await vi.waitFor(() => expect(logger.warn).toHaveBeenCalledWith(warning), soon);
+});
