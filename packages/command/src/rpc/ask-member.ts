@@ -16,7 +16,7 @@ const parallelLimit = 200;
 const timeoutMs = 3_000;
 
 /**
- * Returns a function that queries one member at a time, for commands that contact many members
+ * Returns a function that sends a query to one member, for commands that contact many members
  * individually. At most 200 queries run concurrently, and the rest are queued.
  */
 export function memberAsker<Query extends TwoWayQuery>(

@@ -9,7 +9,7 @@ export type Publishable = 'gossip' | 'rpc';
  * later.
  */
 export interface ClusterSettings {
-  /** An image whose entrypoint is `serf` or `tserf`. It is passed `agent` and the agent's flags. */
+  /** An image whose entrypoint runs `serf` or `tserf`. It is passed `agent` and its flags. */
   readonly image: string;
   /** Additional flags for each agent. Visible to anyone who can inspect the containers. */
   readonly agentArgs?: readonly string[] | undefined;
