@@ -237,8 +237,8 @@ function isNil(value: unknown): value is null | undefined {
 }
 
 function unexpected(expected: string, value: unknown): DecodeError {
-  // The sender controls the value, which may even have a `constructor` key, and this message is
-  // logged.
+  // This message is logged and the sender controls the value, so truncate it. For an object, take
+  // the type name from the prototype, because the object may have its own `constructor` key.
   const isObject = typeof value === 'object' && value !== null;
   const found = isObject
     ? Object.getPrototypeOf(value).constructor.name

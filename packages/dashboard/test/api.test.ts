@@ -299,7 +299,8 @@ test('a stream closes when its token is revoked, and the agent then stops pollin
 
   revoke();
   await ended;
-  // Speed up time a hundredfold, so that a view that is still open polls on every run.
+  // Speed up the clock a hundredfold, so that a view that was wrongly left open would poll on every
+  // tick.
   const now = performance.now.bind(performance);
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() * 100);
   onTestFinished(() => clock.mockRestore());

@@ -2,11 +2,11 @@ import { expect, test, vi } from 'vitest';
 import { describeFailure, randomScenario, simulate } from '../src/index.js';
 import { seedsFrom } from './runs.js';
 
-// Simulations are CPU-bound, so they are slow on a busy machine.
+// Use a long timeout, because simulations are CPU-bound and run slowly on a busy machine.
 vi.setConfig({ testTimeout: 400_000 });
 
-// The seeds are fixed, so that a change only fails because of its own bugs. `npm run test:nightly`
-// also tries 1,000 new ones.
+// The seeds are fixed, so that a change can't fail this test because of an unrelated bug that a new
+// seed happens to find. `npm run test:nightly` also tries 1,000 new seeds.
 const title = 'seed %i violates no invariant, and all nodes agree at the end';
 
 test.each(seedsFrom(1, 6))(title, checkSeed);

@@ -29,8 +29,8 @@ const launch = [
   'ec2:TerminateInstances',
 ];
 /**
- * Granted for a single role, because a user who can pass any role to an instance effectively has
- * the permissions of all roles.
+ * This permission is granted for a single role, because a user who can pass any role to an instance
+ * effectively has the permissions of all roles.
  */
 const passRole = 'iam:PassRole';
 

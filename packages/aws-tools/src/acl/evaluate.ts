@@ -49,14 +49,16 @@ function flowsOf(gossipPort: number): readonly Flow[] {
       ports: { first: 32_768, last: 65_535 },
       widePorts: { first: 1_024, last: 65_535 },
     },
-    // Listed after the return traffic, because a rule added for that also covers this port.
+    // This flow comes last, because a rule that is added for the return traffic also covers the
+    // gossip port.
     { what: 'gossip over TCP', protocol: 'tcp', ports },
   ];
 }
 
 function evaluateGossip(acl: NetworkAcl, view: AclView): RuleFinding<AclChange>[] {
   const networks = peersOf(acl, view.subnets);
-  // Individual low ports, such as a database port, are often denied on purpose.
+  // Check the wider port range against the allow rules only, because individual low ports (such as
+  // a database port) are often denied on purpose.
   const allowing = acl.rules.filter(({ isAllowed }) => isAllowed);
   const findings: RuleFinding<AclChange>[] = [];
   for (const direction of ['in', 'out'] as const) {

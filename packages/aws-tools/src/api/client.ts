@@ -75,7 +75,7 @@ export function connectAws({
   }
   const options = {
     maxAttempts,
-    // By default, the SDK waits forever.
+    // Set explicit timeouts, because the SDK waits forever by default.
     requestHandler: { connectionTimeout: connectTimeoutMs, socketTimeout: timeoutMs },
     customUserAgent: [['tserf', version]] as [string, string][],
     ...(region === undefined ? {} : { region }),

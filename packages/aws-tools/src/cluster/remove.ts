@@ -26,7 +26,8 @@ export async function removeClusterParts(
 ): Promise<void> {
   const { ec2, autoScaling } = aws;
   const ids = instances.map(({ id }) => id);
-  // AWS won't delete a group while a rule in another group references it.
+  // Collect the rules that reference other groups. They have to be removed first, because AWS won't
+  // delete a group that is still referenced.
   const links = securityGroups
     .flatMap(({ rules }) => rules)
     .filter(({ groupId, peer }) => peer.type === 'group' && peer.id !== groupId);
@@ -53,7 +54,7 @@ export async function removeClusterParts(
   for (const key of keys) await remove('delete', key.name, () => removeKeyPair(aws, key));
   for (const rule of links) await remove('delete', rule.id, () => removeRule(aws, rule));
   for (const group of securityGroups) {
-    // A group stays in use for a while after its last instance has terminated.
+    // Retry, because a group stays in use for a while after its last instance has terminated.
     await remove('delete', group.name, () =>
       retryWhile(isInUse, () => removeGroup(aws, group), options.signal),
     );
@@ -63,7 +64,10 @@ export async function removeClusterParts(
 const isInUse = ({ serviceCode }: { readonly serviceCode: string | undefined }) =>
   serviceCode === 'DependencyViolation';
 
-/** EC2 keeps listing some resources for a while after they have been deleted. */
+/**
+ * Ignores "not found" errors, because EC2 keeps listing some resources for a while after they have
+ * been deleted.
+ */
 function ignoreMissing(error: unknown): void {
   if (toOperationError(error).code !== 'NOT_FOUND') throw error;
 }

@@ -43,8 +43,8 @@ export const command = defineAwsCommand({
         try {
           return await tools.listInstances(inRegion(region), filter, signal);
         } catch (error) {
-          // Organizations often block some regions. That shouldn't hide the results from the
-          // others.
+          // Organizations often block some regions, so an error in one region shouldn't hide the
+          // results from the others.
           if (!isEverywhere || signal.aborted || !isOperationError(error)) throw error;
           problems.push(`${region}: ${error.message}`);
           return [];

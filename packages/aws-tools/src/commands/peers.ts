@@ -13,7 +13,7 @@ export const command = defineCommand({
     ],
   ],
   async run(context) {
-    // The shell splits an unquoted address into several arguments.
+    // Rejoin the arguments, because the shell splits an unquoted address at its spaces.
     const address = context.args.join(' ');
     return runOperation(context, 'nothing needs to be cleaned up.', async (signal) => {
       const { findAddresses } = await import('@tserf/agent');

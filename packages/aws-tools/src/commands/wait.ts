@@ -30,7 +30,8 @@ export const command = defineAwsCommand({
     const { args, flags, io } = context;
     const goal = flags.for;
     const found = await tools.findInstances(aws, selectionOf(context), signal);
-    // The cluster's instances may already have terminated.
+    // An empty result is fine when waiting for termination, because the instances may already be
+    // gone.
     if (found.length === 0 && goal !== 'terminated')
       throw new OperationError('NOT_FOUND', `there are no instances in "${flags.cluster}"`);
     const ids = found.map(({ id }) => id);

@@ -74,7 +74,7 @@ export async function createKeyPair(
     await file.sync();
     isSaved = true;
   } catch (error) {
-    // The key pair is useless without its private key.
+    // Delete the key pair, which is useless without its private key.
     if (isMade) await ec2.send(new DeleteKeyPairCommand({ KeyName: name })).catch(() => {});
     throw toOperationError(error);
   } finally {

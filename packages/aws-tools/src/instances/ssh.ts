@@ -47,7 +47,7 @@ export function sshArguments(
   { user = 'ubuntu', port = 22, identityFile, command = [] }: SshOptions,
 ): readonly string[] {
   const { id, state, publicAddress, privateAddress } = instance;
-  // Stopped instances keep their private address.
+  // Check the state explicitly, because stopped instances keep their private address.
   if (state !== 'running') {
     const remedy = state === 'stopped' ? `tserf aws start ${id}` : undefined;
     throw new OperationError('FAILED', `${labelOf(instance)} is ${state}`, { remedy });

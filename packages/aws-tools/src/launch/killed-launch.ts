@@ -38,8 +38,8 @@ export async function findKilledLaunch(
     if (settingsOfRun !== digest(settings) || instance.tags.has(tagKeys.launched)) continue;
     if (!isRunning(Number(pid))) runs.set(run, [...(runs.get(run) ?? []), instance]);
   }
-  // If some instances of a launch have been terminated in the meantime, someone has already cleaned
-  // up after it.
+  // Only resume a launch that still has all its instances. If some have been terminated, someone
+  // has already cleaned up after that launch.
   return [...runs.values()].find((instances) => instances.length === count) ?? [];
 }
 

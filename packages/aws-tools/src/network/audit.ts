@@ -74,8 +74,8 @@ export function planChanges<View, Change>(
   let view = start;
   for (;;) {
     const findings = evaluate(view);
-    // Findings about different resources are independent, so batch them to avoid slow
-    // reevaluations.
+    // Apply the changes for different resources in one batch. They are independent, and
+    // reevaluating after each one would be slow.
     const changed = new Set<string>();
     for (const { severity, change, subjects } of findings) {
       if (change === undefined || !isAtLeast(severity, from)) continue;

@@ -33,7 +33,10 @@ export function evaluateGroups(view: GroupView): RuleFinding<GroupChange>[] {
   return worstFirst([...new Map(findings.map((finding) => [finding.text, finding])).values()]);
 }
 
-/** Whether an interface has exactly these groups, or the group isn't attached anywhere yet. */
+/**
+ * Whether a group set needs evaluating on its own: either an interface has exactly these groups, or
+ * none of them is attached anywhere yet.
+ */
 function isInForce({ groups, interfaces }: GroupSet, view: GroupView): boolean {
   const isUsed = view.interfaces.some((each) => groups.some(({ id }) => each.groups.includes(id)));
   return interfaces.length > 0 || !isUsed;

@@ -138,7 +138,7 @@ async function createGroup(
     await dryRun(() => aws.ec2.send(new CreateSecurityGroupCommand({ ...request, DryRun: true })));
     return undefined;
   }
-  // Don't abort this request, because AWS might still create the group and we would leak it.
+  // Don't abort this request, because AWS might still create the group, which would then be leaked.
   const { GroupId: id = '' } = await aws.ec2.send(new CreateSecurityGroupCommand(request));
   try {
     // A new group already has a default rule that allows all outbound traffic.

@@ -207,7 +207,8 @@ function specProblem(spec: CallSpec): string | undefined {
   if (!isSchema(input)) return "'input' must be a schema, such as z.object({})";
   if (output !== undefined && !isSchema(output)) return "'output' must be a schema";
   if (signed === undefined) return undefined;
-  // Every refusal is written to the audit log, which a read-only client must not be able to fill.
+  // A signed call can't be open to read-only clients: every refusal is written to the audit log, so
+  // they could flood it.
   if (permission === 'read') return "a signed call cannot have the permission 'read'";
   if (typeof signed.action !== 'string' || !/^[a-z-]+$/.test(signed.action))
     return "'signed.action' must consist of lowercase letters and dashes";

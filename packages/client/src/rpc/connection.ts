@@ -182,8 +182,8 @@ export class Connection implements Link {
         const local = await dialLocal(address, attempt.signal);
         const socket = local ?? (await dial(address ?? defaultAddress, attempt.signal));
         connection = await greet(socket);
-        // During startup, an agent opens its TCP port before its Unix socket, but doesn't respond
-        // on the port until the socket exists. So look for the socket again now.
+        // Look for the Unix socket again, in case the agent was still starting up. An agent opens
+        // its TCP port first, but doesn't respond on it until the Unix socket exists.
         const opened = local ? undefined : await dialLocal(address, attempt.signal);
         if (opened !== undefined) connection = await greet(opened);
         else if (!local && address === undefined) await checkPortOwner(socket, serviceSocketDir);
@@ -237,8 +237,8 @@ export class Connection implements Link {
             else reject(new RpcError('REFUSED', error));
           },
           fail(error) {
-            // Only one of these calls takes effect, depending on whether the agent had accepted the
-            // subscription.
+            // The promise is rejected if the agent hadn't accepted the subscription yet. Otherwise,
+            // the sink is notified.
             reject(error ?? clientClosed());
             sink.end(error);
           },
@@ -298,7 +298,7 @@ export class Connection implements Link {
     const hasEnded = !this.#waiting.delete(seq);
     // The protocol has no way to cancel a query (protocol/rpc §8.9).
     if (hasEnded || this.#socket.destroyed || command === 'query') return;
-    // If the connection is lost, the stream has ended anyway.
+    // Ignore errors, because the stream has ended anyway if the connection was lost.
     await this.call('stop', { Stop: seq }).catch(() => undefined);
   }
 

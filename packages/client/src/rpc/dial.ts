@@ -38,7 +38,8 @@ export async function dial(address: string, signal: AbortSignal): Promise<Socket
 
 function connectTcp({ hostname, port }: URL): Socket {
   return connect({
-    // `localhost` also resolves to ::1, where any user could listen while the agent is running.
+    // Use 127.0.0.1 for `localhost`, which also resolves to ::1, where any other user could be
+    // listening.
     host: hostname === 'localhost' ? '127.0.0.1' : hostname.replace(/^\[(.*)\]$/, '$1'),
     port: Number(port || defaultPort),
     noDelay: true,

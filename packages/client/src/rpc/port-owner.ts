@@ -19,8 +19,8 @@ export async function checkPortOwner(socket: Socket, serviceSocketDir: string): 
   const tableOf = (name: string) => readFile(`/proc/net/${name}`, 'latin1').catch(() => undefined);
   const service = await stat(serviceSocketDir).catch(() => undefined);
   if (service === undefined) return;
-  // Check the established connection rather than the listener, which may be the real agent again by
-  // now.
+  // Check the owner of the established connection rather than of the listening socket, because the
+  // real agent may have taken the port back by now.
   const row = new RegExp(
     `${endpoint(remotePort)} ${endpoint(localPort)} 01 \\S+ \\S+ \\S+ +(\\d+)`,
   );

@@ -125,7 +125,8 @@ export class ReconnectingLink implements Link {
           void connection.close();
           throw error;
         }
-        // The agent accepted this subscription earlier, so a different agent must be running now.
+        // The subscription was accepted before the reconnect but is refused now, so this must be a
+        // different agent. Give up on the subscription.
         this.#subscriptions.delete(subscription);
         subscription.sink.end(error);
       }

@@ -104,8 +104,9 @@ export class RecordStream<T> implements AsyncIterable<T>, AsyncDisposable {
     this.#stopWatch = limit({ signal, timeoutMs: checkEveryMs }, async (reason) => {
       if (reason !== undefined) return this.#stop(reason);
       try {
-        // A no-op that every agent responds to immediately, because no subscription has sequence
-        // number 0 (protocol/rpc §8.9).
+        // Check that the agent is still responsive. Stopping stream 0 is a no-op that every agent
+        // answers immediately, because no subscription has that sequence number (protocol/rpc
+        // §8.9).
         await link.call('stop', { Stop: 0 }, { signal });
         this.#watch(link, signal, checkEveryMs);
       } catch (error) {

@@ -8,9 +8,10 @@ import { join } from 'node:path';
  */
 
 /**
- * Returns the token file of the agent that the current user runs at an address. Returns undefined
- * except for loopback addresses on Windows. If an agent listens on all addresses, Windows lets
- * another user bind 127.0.0.1 and receive the token.
+ * Returns the path of the token file for an agent that the current user runs at this address.
+ * Returns undefined unless the address is a loopback address on Windows. Wildcard addresses are
+ * excluded because Windows would let another user bind 127.0.0.1 on the same port and receive the
+ * token.
  */
 export function ownerTokenFile(host: string, port: number): string | undefined {
   if (process.platform !== 'win32' || !/^(127(\.\d+){3}|::1)$/.test(host)) return undefined;

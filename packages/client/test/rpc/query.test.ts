@@ -105,7 +105,7 @@ test('with a reply timeout, a query fails when the agent stops responding', asyn
   await using agent = await startFakeAgent(({ command, seq, socket }) => {
     commands.push(command);
     if (!isFrozen) say(socket, ok(seq));
-    // The agent responds to the first check and then hangs.
+    // The agent responds to the first liveness check (a `stop` request) and then hangs.
     if (command === 'stop') isFrozen = true;
   });
   await using client = await Client.connect({ ...agent, replyTimeoutMs: 500 });

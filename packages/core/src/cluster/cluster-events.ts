@@ -49,8 +49,8 @@ class Message {
     try {
       return JSON.parse(this.text);
     } catch {
-      // The parser's message quotes the payload, and handler errors can reach clients that aren't
-      // allowed to see payloads.
+      // Don't pass on the parser's message. It quotes the payload, and handler errors can reach
+      // clients that aren't allowed to see payloads.
       const reason = this.text === '' ? ': it is empty' : '';
       throw new SyntaxError(printable(`payload of ${this.toString()} is not JSON${reason}`));
     }

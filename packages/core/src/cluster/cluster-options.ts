@@ -37,9 +37,10 @@ export interface NodeOptions {
    */
   readonly retryJoin?: readonly string[];
   /**
-   * Addresses that this node contacts only to heal partitions, starting 30 seconds after startup:
-   * with exponential backoff, whenever it knows no live member there. Host names are resolved again
-   * on each attempt. The addresses in `join` and `retryJoin` are always included.
+   * Addresses that this node contacts only to heal partitions. Starting 30 seconds after startup,
+   * it retries each address with exponential backoff for as long as it knows no live member there.
+   * Host names are resolved again on each attempt. The addresses in `join` and `retryJoin` are
+   * always included.
    */
   readonly seeds?: readonly string[];
   /** This node's tags; at most 512 bytes when encoded. */

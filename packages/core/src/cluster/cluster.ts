@@ -151,7 +151,8 @@ export class Cluster extends EventEmitter<ClusterEvents> implements AsyncDisposa
     if (result.type !== 'joined') throw unexpected(result);
     const { contacted, errors, remedy } = result;
     if (contacted === 0 && errors.length > 0) throw withRemedy(new JoinError(errors), remedy);
-    // A list that all instances share includes this node, which always responds.
+    // Warn if this node only reached itself, which can happen when all instances share one address
+    // list.
     if (errors.length > 0 && this.members.length === 1) this.#warnAlone(errors);
     return contacted;
   }

@@ -140,7 +140,8 @@ export class Requests {
     const { responses, early } = await query.finished;
     const reply = responses.find(({ from }) => from === member);
     if (reply !== undefined) return responseOf(reply, failed);
-    // A hanging connection attempt is also abandoned at the deadline. That counts as a timeout.
+    // Report a connection attempt that was still hanging at the deadline as `TIMEOUT`, not as
+    // `UNREACHABLE`.
     if (undelivered !== undefined && Date.now() < query.deadline - 1)
       throw failed('UNREACHABLE', undelivered);
     if (early) throw failed('UNREACHABLE', 'the member failed or left before it responded');
@@ -168,8 +169,8 @@ export class Requests {
 
   /** Replies to a query whose name starts with `requestPrefix`. Never rejects. */
   async answer(query: QueryEvent): Promise<void> {
-    // The request expired while this thread was busy, and the sender may already have acted on the
-    // timeout.
+    // Skip a request that expired while this thread was busy, because the sender may already have
+    // acted on the timeout.
     if (Date.now() >= query.deadline) return;
     const { payload, from, deadline } = query;
     const name = query.name.slice(requestPrefix.length);
@@ -179,11 +180,12 @@ export class Requests {
     try {
       await query.respond(reply);
     } catch (error) {
-      // Serf's error message says "key query" for every kind of query.
+      // Strip the prefix of Serf's error message, which says "key query" for every kind of query.
       const reason = errorText(error).replace('failed to respond to key query: ', '');
       const notice = encodeReason('REMOTE_ERROR', `its response was not sent: ${reason}`);
-      // This error reply reaches the sender if the response was too large. If the deadline has
-      // passed, the sender is no longer listening.
+      // Tell the sender why the response wasn't sent, which helps if it was too large. If the
+      // deadline has passed, this reply fails as well, but the sender is no longer listening
+      // anyway.
       await query.respond(notice).catch(() => undefined);
     }
   }

@@ -66,7 +66,8 @@ export async function selectTargets(
   const { name, ...tags } = to;
   const whole = Object.entries(tags).map(([tag, pattern]) => [tag, `^(?:${pattern})$`]);
   const filterTags: Tags = Object.fromEntries(whole);
-  // Serf's filters have patterns for tags, but not for names.
+  // Serf's filters support patterns for tags but not for names, so list the matching names
+  // explicitly.
   return { names, filters: { filterNodes: name === undefined ? [] : names, filterTags } };
 }
 
@@ -77,8 +78,8 @@ export async function selectTargets(
 const isWord = (pattern: string) => !/[\\.+*?()|[\]{}^$]/.test(pattern);
 
 /**
- * Limits the total cost of the patterns. Each pattern has its own limit, but the sender also
- * controls how many there are.
+ * Rejects patterns whose combined compile cost is too high. Each pattern has its own limit, but the
+ * sender also controls how many patterns there are.
  */
 async function refuseCostly(patterns: readonly string[]): Promise<void> {
   if (patterns.length < 2) return;

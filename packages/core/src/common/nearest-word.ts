@@ -6,7 +6,8 @@ const maxDistance = 3;
  * similar.
  */
 export function nearestWord(typed: string, words: readonly string[]): string | undefined {
-  // A short word with two typos is usually a different word.
+  // Allow fewer edits for short words, because a short word with two typos is usually a different
+  // word.
   let allowed = Math.min(maxDistance, Math.floor(typed.length / 3));
   let nearest: string | undefined;
   for (const word of words) {
@@ -20,7 +21,7 @@ export function nearestWord(typed: string, words: readonly string[]): string | u
 
 /** Counts insertions, deletions, substitutions and transpositions of adjacent letters. */
 function editDistance(from: string, to: string): number {
-  // This also limits the work for a very long input.
+  // Return early if the lengths differ too much, which also limits the work for a very long input.
   if (Math.abs(from.length - to.length) > maxDistance) return Number.POSITIVE_INFINITY;
   let beforeLast: number[] = [];
   let last = Array.from({ length: to.length + 1 }, (_, column) => column);

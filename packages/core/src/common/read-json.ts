@@ -9,8 +9,8 @@ export function readJson<Value>(
   try {
     const text = typeof json === 'string' ? json : new TextDecoder().decode(json);
     const value: unknown = JSON.parse(text);
-    // `validate` stops at the first error. Collecting all errors in a megabyte of input can take
-    // hundreds of megabytes.
+    // Call `validate` first because it stops at the first error. Collecting all errors in a
+    // megabyte of input can take hundreds of megabytes of memory.
     return schema.validate(value) ? schema.parse(value) : undefined;
   } catch {
     return undefined;

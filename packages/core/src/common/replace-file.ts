@@ -103,8 +103,9 @@ async function setOwner(file: FileHandle, owner: Owner | undefined): Promise<voi
   try {
     await file.chown(isRoot() ? owner.uid : own.uid, owner.gid);
   } catch (error) {
-    // Only root can change a file's owner. If the file already belongs to this user, fall back to
-    // writing in place, which preserves its group.
+    // Only root can change a file's owner, so ignore the error if the file belongs to another user.
+    // If it belongs to this user, rethrow so that the caller falls back to writing in place, which
+    // preserves the file's group.
     if (own.uid === owner.uid) throw error;
   }
 }

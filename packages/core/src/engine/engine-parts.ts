@@ -74,8 +74,8 @@ export async function prepare(options: EngineOptions): Promise<EngineParts> {
   try {
     const choice = await chooseAddress(options, transport.port);
     const serf = serfOptions(options, seal, choice);
-    // This comes last, so that an agent started twice by accident doesn't modify the first
-    // instance's file.
+    // Open the snapshot last, so that a second agent started by accident fails before it can modify
+    // the first agent's file.
     const snapshot = await openSnapshot(options);
     return { options, serf, seal, transport, choice, snapshot };
   } catch (error) {

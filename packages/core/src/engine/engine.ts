@@ -281,7 +281,7 @@ export class Engine {
   /** Rejoins the members known before the restart (protocol/serf §10.8). */
   async #rejoin(previous: readonly KnownPeer[]): Promise<void> {
     const { options, choice } = this.#parts;
-    // Compare addresses as well, because this node may have been renamed.
+    // Recognize this node by its address as well as its name, because it may have been renamed.
     const isSelf = ({ name, endpoint }: KnownPeer) =>
       name === options.node || (endpoint.host === choice.host && endpoint.port === choice.port);
     const others = previous.filter((peer) => !isSelf(peer));

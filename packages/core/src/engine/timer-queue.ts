@@ -116,7 +116,8 @@ export class TimerQueue {
     }
     this.#isWaitingForPackets = false;
     const next = this.#heap[0];
-    // Node.js would run an already due timer before it polls the sockets.
+    // If the next timer is already due, wait for packets first. Node.js would otherwise run it
+    // before polling the sockets.
     if (next !== undefined && next.atMs <= this.#host.nowMs()) this.#afterPackets(1);
     else this.#arm();
   }

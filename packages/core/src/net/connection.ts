@@ -114,8 +114,8 @@ export class SocketConnection implements Connection {
   write(bytes: Uint8Array): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#socket.write(bytes, (cause) => {
-        // Node.js reports no error if the socket was destroyed in the meantime, although the bytes
-        // are lost.
+        // Check the socket as well, because Node.js reports no error if it was destroyed during the
+        // write, even though the bytes are lost.
         if (cause == null && !this.#socket.destroyed) resolve();
         else reject(this.#errorAt('write', cause));
       });

@@ -50,8 +50,8 @@ export class UdpSocket {
     const isIpv6 = host.includes(':');
     const socket = createSocket({
       type: isIpv6 ? 'udp6' : 'udp4',
-      // Hosts are always IP addresses. The default lookup would delay every send by an event loop
-      // iteration.
+      // Skip the DNS lookup, since hosts are always IP addresses here. The default lookup would
+      // delay every send by an event loop iteration.
       lookup: (name, _options, callback) =>
         callback(null, isIpv6 && !name.includes(':') ? `::ffff:${name}` : name, isIpv6 ? 6 : 4),
     });

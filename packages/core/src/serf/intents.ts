@@ -6,10 +6,10 @@ import { LamportClock } from './lamport-clock.js';
 import type { Members } from './members.js';
 
 /**
- * The minimum gap in Lamport time between two of this node's announcements, and between an
- * announcement and an intent from a push/pull. Members that consider this node to have left
- * increment its status time on every push/pull between them. The announcement must exceed that time
- * on every member, because an equal time has no effect.
+ * The minimum amount by which this node's join announcement advances the Lamport time, compared
+ * with its previous announcement or with an intent from a push/pull. Members that list this node as
+ * left increment its status time on every push/pull among themselves. The announcement only takes
+ * effect on a member if its time is strictly greater, so it needs a safety margin.
  */
 const announcementLeap = 64;
 
@@ -87,8 +87,8 @@ export class Intents {
 
   /**
    * Applies this node's own leave and returns the intent for the caller to queue. A repeated intent
-   * skips one extra tick, because members that learned of the first one through a push/pull stored
-   * its time plus one.
+   * advances the clock by one extra tick, because members that learned of the first intent through
+   * a push/pull stored that intent's time plus one.
    */
   announceOwnLeave(isRepeated: boolean): LeaveIntent {
     const { self } = this.#context;

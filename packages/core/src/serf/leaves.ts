@@ -63,13 +63,15 @@ export class Leaves {
       return;
     }
     const intent = this.#parts.intents.announceLeave(node, prune);
-    // An intent about this node has just been refuted, so only the refutation should spread.
+    // If the intent is about this node and the node is alive, `announceLeave` has already refuted
+    // it, so only the refutation should be broadcast.
     const isRefuted = node === this.#context.self && this.#context.state === 'alive';
     if (isRefuted || !this.#hasReceivers) {
       this.#done(request);
       return;
     }
-    // The member itself must also receive the intent, so that it can refute it if it is alive.
+    // Broadcast the intent. It must also reach the member that it names, so that the member can
+    // refute it if it is alive.
     this.#removals.add(request);
     this.#parts.queue.add(encodeSerfMessage(intent), { token: request });
     this.#scheduleTimeout(request);
@@ -144,9 +146,10 @@ export class Leaves {
   }
 
   /**
-   * Repeats the intent with a later time, in the same packets as the membership layer's message. A
-   * push/pull may have delivered the first intent's time before the intent itself. Members that
-   * interpreted that time as a join drop the intent as old, and would report this node as failed.
+   * Starts the membership layer's part of the leave, and repeats the leave intent with a later time
+   * so that both go out in the same packets. The repeat is needed because a push/pull may have
+   * delivered the first intent's time before the intent itself. Members that interpreted that time
+   * as a join drop the first intent as old, and would report this node as failed.
    */
   #leaveMembership(request: RequestId): void {
     const context = this.#context;

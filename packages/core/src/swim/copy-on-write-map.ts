@@ -32,7 +32,8 @@ export class CopyOnWriteMap<K, V extends object> {
   }
 
   values(): IterableIterator<V> {
-    // Without shared entries, there are no deletion markers either.
+    // If there are no shared entries, `#own` contains no deletion markers and can be iterated
+    // directly.
     if (this.#shared.size === 0) return this.#own.values() as IterableIterator<V>;
     return this.#merged();
   }

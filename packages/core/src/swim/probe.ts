@@ -233,15 +233,16 @@ export class Prober {
   }
 
   #succeed(round: Round): void {
-    // If the direct ping could not be sent and others reached the target, the result says nothing
-    // about this node's health.
+    // Leave this node's health score unchanged if the direct ping could not be sent and only other
+    // members reached the target.
     if (!round.sendFailed) this.#state.awareness.apply(-1);
     this.#end(round);
   }
 
   /**
-   * Handles a failed probe. Missing nacks suggest that the problem is on this node. If no nacks
-   * were expected, so does every failed probe (Lifeguard §IV-A).
+   * Handles a failed probe. Each missing nack suggests that the problem is on this node, and raises
+   * its health score. If no nacks were expected, the failure itself raises the score by one
+   * (Lifeguard §IV-A).
    */
   #fail(round: Round): void {
     this.#state.metrics.add('memberlist.degraded.probe');

@@ -96,8 +96,8 @@ export function relayNackDue(state: SwimState, sequence: number): void {
 }
 
 export function relayTimedOut(state: SwimState, sequence: number): void {
-  // Both timers may be due at the same time and fire in either order. The nack must be sent
-  // regardless.
+  // Send the nack first if it is still pending. The nack timer and this timer may be due at the
+  // same time and can fire in either order.
   relayNackDue(state, sequence);
   if (state.openPings.get(sequence)?.type === 'relay') state.openPings.close(sequence);
 }

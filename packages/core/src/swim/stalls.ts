@@ -17,7 +17,8 @@ export class Stalls {
   }
 
   /**
-   * Returns how much delay this timer reveals beyond what is already known about the stall, or 0.
+   * Records a late timer. `delayMs` is the stall time that earlier timers haven't already accounted
+   * for, and is 0 if this timer reveals none.
    */
   notice(dueMs: number, nowMs: number): { readonly delayMs: number; readonly isNew: boolean } {
     if (!this.isStall(dueMs, nowMs)) return { delayMs: 0, isNew: false };

@@ -38,7 +38,8 @@ export function suspicionDue(
   state: SwimState,
   { node, dueMs }: Extract<SwimTimer, { type: 'suspicion' }>,
 ) {
-  // After a stall, this extends the suspicion, which makes this timer stale.
+  // If the process was stalled, this call extends the suspicion, so the check below ignores the
+  // current timer as stale.
   checkForStall(state, dueMs);
   const suspicion = state.suspicions.get(node);
   if (suspicion?.timerMs !== dueMs) return;

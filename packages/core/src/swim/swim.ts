@@ -41,8 +41,8 @@ import { sendUser, spread } from './transmit.js';
 const encryptionBytes = 29;
 
 /**
- * More unsent messages than this indicate a push/pull merge, whose contents most members already
- * know.
+ * If more messages than this are unsent, none of them is spread immediately. Such a backlog
+ * indicates a push/pull merge, whose contents most members already know.
  */
 const freshLimit = 64;
 
@@ -201,8 +201,8 @@ export class Swim {
 
   #start() {
     const state = this.#state;
-    // Done before any message can arrive, so that only this node creates its own entry
-    // (protocol/membership §2, M14).
+    // Announce this node before any message can arrive, so that its own entry is never created by
+    // another member's message (protocol/membership §2, M14).
     announceSelf(state);
     const isEncrypted = state.packetOverheadBytes >= encryptionBytes;
     if (!isEncrypted && isPublicAddress(state.options.address)) {
@@ -316,7 +316,10 @@ function leave(state: SwimState, token: Token, timeoutMs: number): void {
   );
 }
 
-/** Announces this node's changed metadata. After a leave the other members would ignore it. */
+/**
+ * Announces this node's changed metadata. Does nothing after a leave, because the other members
+ * would ignore the announcement.
+ */
 function updateMeta(state: SwimState, token: Token, timeoutMs: number): void {
   if (state.hasLeft) {
     state.emit({ type: 'broadcastFinished', token, outcome: 'pruned' });

@@ -40,7 +40,8 @@ export class MsgpackWriter {
   finish(): Uint8Array {
     const result = this.view();
     this.#start = this.#end;
-    // Small results must not keep a large one in memory.
+    // Switch to a new buffer after a large result, so that later small results don't keep the large
+    // buffer in memory.
     if (this.#buffer.length > this.#chunkBytes) this.#replaceBuffer(noBytes);
     return result;
   }

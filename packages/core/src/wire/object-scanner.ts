@@ -124,8 +124,8 @@ export class ObjectScanner {
     else {
       const end = this.#received.length + this.#pending - kept;
       if (end > this.#store.length) {
-        // The old store can't be reused, because callers hold views of it. Reserving as much space
-        // as was copied keeps the total work linear.
+        // Allocate a new store, because callers still hold views of the old one. Reserve as much
+        // extra space as is being copied, which keeps the total work linear.
         const store = new Uint8Array(Math.max(1_024, this.#pending + kept));
         store.set(this.peek());
         this.#replace(store.subarray(0, kept), store);

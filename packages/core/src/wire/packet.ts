@@ -42,8 +42,8 @@ const noBytes = new Uint8Array(0);
  */
 const maxNesting = 8;
 /**
- * No agent sends more messages per packet than fit in one compound, or more data than a few
- * datagrams' worth.
+ * Limits on the contents of one packet. No agent sends more messages than fit in one compound, or
+ * more than a few datagrams' worth of data.
  */
 const maxMessagesPerPacket = 1024;
 const maxExpandedBytes = 1024 * 1024;

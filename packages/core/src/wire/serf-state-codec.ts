@@ -21,8 +21,8 @@ const maxStatusTimes = 131_072;
 
 /**
  * An out-of-range time is decoded as Infinity, which no clock accepts, so that the rest of the
- * state stays usable. One forged message can plant such a time in every Go agent's state for as
- * long as it knows the member.
+ * state stays usable. This matters because one forged message can plant such a time in every Go
+ * agent's state, where it stays until the agent forgets that member.
  */
 const lamportTime: Codec<number> = {
   ...uint(Number.MAX_SAFE_INTEGER),

@@ -104,8 +104,8 @@ test("a refused query rejects with Serf's message", async () => {
   });
 });
 
-// Untyped callers can pass invalid arguments. Without validation, these would look like an engine
-// crash.
+// Untyped callers can pass invalid arguments. Without validation, those would be reported as an
+// engine crash.
 test.each<[string, (cluster: Cluster) => Promise<unknown>]>([
   ['name must be a string, got number', (cluster) => cluster.event(wrong(5))],
   ['name must be a string, got undefined', (cluster) => cluster.query(wrong(undefined))],

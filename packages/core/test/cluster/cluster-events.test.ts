@@ -5,7 +5,8 @@ import { addressOf, shutDownAll, soon, start, startThree } from './nodes.js';
 
 afterEach(shutDownAll);
 
-// A worker thread that runs from source starts slowly on a busy machine.
+// Use a long timeout, because a worker thread that runs from source starts slowly on a busy
+// machine.
 vi.setConfig({ testTimeout: 60_000 });
 
 test('an event reaches every member exactly once, including its sender', async () => {
@@ -21,7 +22,7 @@ test('an event reaches every member exactly once, including its sender', async (
 
   for (const [index, member] of members.entries()) {
     await member.event(`from-${member.name}`, Uint8Array.of(0, 255, 10, index));
-    // The payloads differ, because events with the same name, payload and Lamport time are
+    // Use different payloads, because events with the same name, payload and Lamport time are
     // delivered only once.
     await member.event('same', member.name, { coalesce: true });
   }
@@ -44,7 +45,8 @@ test('a new member receives earlier events only with replay, and each event once
   const b = await start('b', { thread: false, join: [addressOf(a)] });
   await a.event('first', '1');
   await a.event('second', '2');
-  // Gossip that is still in flight could reach a new member before its join push/pull does.
+  // Wait for the event queues to drain. Otherwise, gossip could deliver the events to a new member
+  // before its join push/pull does.
   for (const member of [a, b]) {
     const isQuiet = async () => expect(await member.stats()).toMatchObject({ event_queue: '0' });
     await vi.waitFor(isQuiet, soon);
@@ -100,7 +102,7 @@ test('a query collects acks and responses from its targets, and finishes when al
     early: true,
   });
 
-  // A member that does not answer keeps the query open.
+  // Remove b's responder, so that the query stays open while it waits for b.
   b.offQuery('load');
   const query = await a.query('load', '15m', { requestAck: true, timeoutMs: 60_000 });
   const updates: string[] = [];

@@ -7,7 +7,8 @@ import { addressOf, shutDownAll, soon, start, startThree, statuses } from './nod
 
 afterEach(shutDownAll);
 
-// A worker thread that runs from source starts slowly on a busy machine.
+// Use a long timeout, because a worker thread that runs from source starts slowly on a busy
+// machine.
 vi.setConfig({ testTimeout: 60_000 });
 
 const hasIpv6 = await new Promise<boolean>((resolve) => {
@@ -241,7 +242,7 @@ test('a second node with the same name is shut down; the first one stays', async
 test('retryJoin joins right after startup', async () => {
   const a = await start('a');
 
-  // Without healing, only the first attempt can succeed.
+  // Disable healing, so that the test passes only if the first join attempt succeeds.
   const b = await start('b', { retryJoin: [addressOf(a)], serf: { healIntervalMs: 0 } });
 
   await vi.waitFor(() => expect(statuses(b)).toEqual({ a: 'alive', b: 'alive' }), soon);

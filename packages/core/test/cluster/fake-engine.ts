@@ -10,10 +10,10 @@ import type { IncomingEvent } from '../../src/serf/event.js';
 import type { MemberEvent, MemberStatus, SerfMember } from '../../src/serf/member.js';
 
 /*
- * A fake engine. Vitest mocks apply per file, so each test file must mock the real engine's module
- * itself: `vi.mock('../../src/engine/thread/host.js', async () => (await
- * import('./fake-engine.js')).fakeHosts)`. This module must not import `Cluster`, whose own imports
- * would be waiting for this module to load.
+ * Fake engines for tests. Vitest mocks apply per file, so each test file must mock the real
+ * engine's module itself: `vi.mock('../../src/engine/thread/host.js', async () => (await
+ * import('./fake-engine.js')).fakeHosts)`. This module must not import `Cluster`: that import would
+ * deadlock, because `Cluster` loads the mocked module, which waits for this one.
  */
 
 /** A fake engine that records commands and sends the notices that the test provides. */

@@ -15,7 +15,8 @@ async function start(node: string, options: ClusterOptions['swim'] = {}): Promis
 
 const soon = { timeout: 15_000, interval: 10 };
 
-// A worker thread that runs from source starts slowly on a busy machine.
+// Use a long timeout, because a worker thread that runs from source starts slowly on a busy
+// machine.
 vi.setConfig({ testTimeout: 60_000 });
 
 /** Reads a node's metrics: counter totals, gauge values and sample counts. */
@@ -29,8 +30,8 @@ async function read(cluster: Cluster): Promise<Record<string, number>> {
 }
 
 test('each operation is counted exactly once', async () => {
-  // On a slow machine, a late answer to a probe would cause another connection and another alive
-  // message.
+  // Disable probes and push/pulls. On a slow machine, a late ack would cause an extra connection
+  // and an extra alive message, which would change the counts.
   const quiet = { probeIntervalMs: 0, pushPullIntervalMs: 0 };
   const [a, b] = await Promise.all([start('a', quiet), start('b', quiet)]);
   const { address, port } = a.local;
@@ -39,7 +40,7 @@ test('each operation is counted exactly once', async () => {
   await a.event('deploy', 'now');
 
   await vi.waitFor(() => expect(a.member('b')?.status).toBe('alive'), soon);
-  // Gossip repeats each message several times.
+  // Wait for gossip to finish retransmitting, to check that duplicates aren't counted.
   await new Promise((resolve) => setTimeout(resolve, 1_000));
   expect(await read(a)).toMatchObject({
     'serf.events': 1,

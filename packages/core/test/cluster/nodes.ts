@@ -2,7 +2,8 @@ import { expect, vi } from 'vitest';
 import { Cluster, type ClusterOptions } from '../../src/cluster/cluster.js';
 import { joinHostPort } from '../../src/common/host-port.js';
 
-// Tests with real sockets and threads are slow. They only check that the parts work together.
+// Tests with real sockets and threads are slow, so they only check that the components work
+// together.
 
 const started: Cluster[] = [];
 
@@ -12,7 +13,7 @@ export async function shutDownAll(): Promise<void> {
 }
 
 export async function start(node: string, options: ClusterOptions = {}): Promise<Cluster> {
-  // This profile has a one-second stream timeout, which can be too short on a busy machine.
+  // Raise the profile's one-second stream timeout, which can be too short on a busy machine.
   const swim = { streamTimeoutMs: 10_000 };
   const bind = '127.0.0.1:0';
   const cluster = await Cluster.start({ node, bind, profile: 'local', swim, ...options });

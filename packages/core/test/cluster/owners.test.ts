@@ -27,7 +27,7 @@ describe('rendezvous hashing', () => {
       counts.set(pair, (counts.get(pair) ?? 0) + 1);
     }
 
-    // 111 are expected for each pair of an owner and its successor.
+    // Each of the 90 pairs of owner and successor should get about 111 keys.
     expect(counts.size).toBe(90);
     expect(Math.min(...counts.values())).toBeGreaterThan(70);
     expect(Math.max(...counts.values())).toBeLessThan(155);

@@ -138,15 +138,15 @@ describe('a request', { timeout: 30_000 }, () => {
   });
 
   test('works from and to a member that receives no UDP', async () => {
-    // The member advertises a port that only forwards TCP to it.
+    // The member advertises the port of a proxy that forwards TCP but not UDP.
     const forwarder = createServer((socket) => {
       pipeline(socket, connect(deaf.bind.port, '127.0.0.1'), socket, () => {});
     });
     await once(forwarder.listen(0, '127.0.0.1').unref(), 'listening');
     const advertise = `127.0.0.1:${(forwarder.address() as AddressInfo).port}`;
     const options = { thread: false, swim: { probeIntervalMs: 600_000 } };
-    // An advertised port only applies with a fixed `bind` port, so use another node to find a free
-    // one.
+    // The advertised port is only honored if `bind` has a fixed port, so start a temporary node to
+    // find a free port.
     const deaf = await vi.waitFor(async () => {
       const scout = await start('scout', options);
       await scout.shutdown();

@@ -5,7 +5,8 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Cluster, type ClusterOptions } from '../../src/cluster/cluster.js';
 import { logInto } from './log-lines.js';
 
-// Uses real sockets and files, but no worker thread, which makes startup faster.
+// These tests use real sockets and files. They run without a worker thread, so that nodes start
+// faster.
 
 vi.setConfig({ testTimeout: 60_000 });
 const soon = { timeout: 20_000, interval: 20 };

@@ -65,7 +65,10 @@ function setUp(options: Partial<ShellOptions> = {}) {
     world,
     (error) => failures.push(error),
   );
-  /** Makes the core return these outputs. */
+  /**
+   * Makes the fake core return these outputs, and feeds it an input so that the shell executes
+   * them.
+   */
   const perform = (...outputs: SerfOutput[]) => {
     core.answers.push(outputs);
     shell.feed({ type: 'start' });

@@ -19,7 +19,7 @@ describe.each([
         corpus: corpus.get(name) ?? [],
       });
 
-      // `npm run fuzz -- --target=NAME --seed=1` saves the input.
+      // If this fails, run `npm run fuzz -- --target=NAME --seed=1` to save the failing input.
       expect(finding?.problem).toBeUndefined();
     },
   );

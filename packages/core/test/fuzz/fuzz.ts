@@ -16,7 +16,7 @@ export interface FuzzOptions {
 
 export interface FuzzResult {
   readonly inputs: number;
-  /** The shortest input for each effect that no seed produces. */
+  /** For each effect that none of the seeds produces, the shortest input that produces it. */
   readonly corpus: readonly Uint8Array[];
   readonly finding: Finding | undefined;
 }
@@ -29,7 +29,7 @@ export interface Finding {
 
 /** Number of inputs fed to each instance. This is enough to fill a node's queues. */
 const sessionInputs = 1_000;
-/** An input that takes more CPU time than this blocks the engine for too long. */
+/** The CPU time limit per input. Anything slower would block the engine for too long. */
 const stallMs = 50;
 /**
  * The memory limit per input. The largest state on a stream is 40 MiB, and it is held in both
@@ -76,7 +76,7 @@ export async function fuzz(target: Target, options: FuzzOptions): Promise<FuzzRe
   return { inputs, corpus, finding };
 }
 
-/** Feeds the inputs to a new instance and returns the failure, if any. */
+/** Feeds the inputs to a new instance of the target and returns the failure, if any. */
 export async function problemOf(
   target: Target,
   inputs: readonly Uint8Array[],
@@ -109,8 +109,8 @@ async function attempt(
 }
 
 /**
- * Minimizes a finding. Returns `undefined` if it doesn't reproduce, which means that the machine
- * was just busy.
+ * Minimizes a finding. Returns `undefined` if the finding doesn't reproduce, in which case it was
+ * only caused by a busy machine.
  */
 async function reproduced(
   target: Target,
@@ -134,7 +134,10 @@ async function reproduced(
   return { problem: (await problemOf(target, shortest)) ?? 'fails now and then', inputs: shortest };
 }
 
-/** Removes chunks from a list, largest first, for as long as it still fails. */
+/**
+ * Shrinks a failing list by removing chunks, largest first, as long as the remaining list still
+ * fails.
+ */
 async function shortened<T>(
   list: readonly T[],
   untilMs: number,

@@ -15,8 +15,8 @@ import { VirtualWorld } from './virtual-world.js';
 /** Virtual time between two inputs. */
 const pauseMs = 1;
 /**
- * Maximum number of pending timers. The limits on pings, members and queries should keep a node
- * below it.
+ * Maximum number of pending timers. A node's limits on pings, members and queries should keep it
+ * below this number.
  */
 const timerLimit = 20_000;
 

@@ -37,7 +37,7 @@ export interface Target {
   readonly seeds: readonly Uint8Array[];
   /** Generates inputs that aren't mutations of the seeds. */
   readonly generate?: (random: Random) => Uint8Array;
-  /** Creates a fresh instance. */
+  /** Creates a fresh instance of the target. */
   readonly create: () => Take;
 }
 
@@ -74,7 +74,8 @@ export const targets: readonly Target[] = [
   }),
   decoder('decode-serf-message', serfMessages, (input) => {
     const message = decodeSerfMessage(input);
-    // The times in a state may be out of range, but no node re-encodes another node's state.
+    // Don't re-encode states. Their Lamport times may be out of range, and a node never re-encodes
+    // another node's state anyway.
     if (message.type !== 'state') encodeSerfMessage(message);
     return message;
   }),

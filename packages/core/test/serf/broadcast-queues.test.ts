@@ -36,8 +36,8 @@ test('a message that does not fit waits for the next packet', () => {
   queues.queries.add(message('q', 20));
   queues.intents.add(message('i', 10));
 
-  // The first two messages take 10 + 3 and 20 + 3 bytes. That leaves 43 of 79, which is exactly
-  // what the event needs.
+  // The first two messages take 10 + 3 and 20 + 3 bytes. With a limit of 79 bytes, that leaves
+  // exactly the 43 bytes that the event needs.
   expect(letters(queues.collect(1, all, 78))).toBe('iq');
   expect(letters(queues.collect(1, all, 79))).toBe('iqe');
 });

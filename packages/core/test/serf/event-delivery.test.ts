@@ -18,7 +18,7 @@ test('an event reaches every member exactly once, including the sender', () => {
   const { network, nodes } = clusterOf('alpha', 'beta', 'gamma', 'delta');
 
   send(nodes[1], 'deploy', 'v1');
-  // Gossip may miss a node; a push/pull does not.
+  // Run long enough for a push/pull, in case gossip misses a node.
   network.runFor(60_000);
 
   for (const node of nodes) {
@@ -74,7 +74,7 @@ test('another node joining during a join without replay does not suppress events
   const stranger = network.start('stranger');
   send(stranger, 'theirs');
 
-  // The push/pull of another node's join arrives in between.
+  // Merge the state of another node that is joining in the meantime.
   alpha.mergeState(stranger.state(), true);
 
   expect(alpha.userEvents.map(({ name }) => name)).toEqual(['theirs']);

@@ -79,8 +79,8 @@ describe('intents', () => {
     const [beta, quick, slow] = network.cluster('beta', 'quick', 'slow');
     if (beta === undefined || quick === undefined || slow === undefined) throw new Error('empty');
     const first = beta.state().statusLTimes.get('beta') ?? 0;
-    // Another node lists beta as left with its last announcement, so that the next push/pull raises
-    // its time by one.
+    // `quick` receives a state that lists beta as left at the time of beta's last announcement. It
+    // therefore stores that time plus one, which beta's next announcement has to exceed.
     quick.mergeState({ leftMembers: ['beta'], statusLTimes: new Map([['beta', first]]) });
     expect(quick.node.member('beta')?.status).toBe('leaving');
 

@@ -106,7 +106,7 @@ describe('a leave', () => {
 
   test('continues when its messages cannot be sent, and reports the incomplete step', () => {
     const { network, alpha } = pair();
-    // The membership layer no longer runs, so its queue is not emptied.
+    // Stop the node's timers, so that the membership layer never drains its queue.
     alpha.isUp = false;
     const feedTimer = (type: string) => {
       const wait = alpha.outputs.findLast(

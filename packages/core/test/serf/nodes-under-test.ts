@@ -181,7 +181,7 @@ export class NodeUnderTest {
     return runSync(decodeSerfState(runSync(sent.state.userState)));
   }
 
-  /** Merges a state from a node without members. */
+  /** Merges a push/pull state that has the given Serf fields and an empty member list. */
   mergeState(state: Partial<SerfState>, join = false): SerfOutput[] {
     const userState = encodeSerfMessage({
       type: 'state',

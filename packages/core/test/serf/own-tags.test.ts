@@ -63,7 +63,7 @@ describe('tags', () => {
   test('fail the request if they are never sent', () => {
     const network = new Network();
     const [alpha] = network.cluster('alpha', 'beta');
-    // No more packets are sent, and only the broadcast timeout fires.
+    // Stop the node so that it sends no more packets, then fire only the broadcast timeout.
     if (alpha === undefined) throw new Error('the cluster is empty');
     alpha.isUp = false;
     alpha.feed({ type: 'updateTags', request: 1, changes: { set: { role: 'db' } } });

@@ -277,8 +277,8 @@ describe('a received state', () => {
 
     under.mergeState({ eventLTime: 1_031, events });
 
-    // In slot order, the clock would reach 1031 before 600 arrived, and 600 is still within the
-    // window.
+    // The events are merged in Lamport order, not in slot order, which would put 1030 before 600.
+    // Time 600 is still within the window, so it is kept.
     expect(under.state().events).toEqual([group(600), group(1_026), group(1_030)]);
     expect(under.node.stats()['event_queue']).toBe('0');
   });
@@ -303,8 +303,8 @@ describe('a received state', () => {
     under.mergeState({ statusLTimes: new Map([['beta', 7]]) });
 
     expect(under.node.stats()).toMatchObject({ intent_queue: '1' });
-    // The time is high enough that push/pulls between members that list the node as left won't
-    // catch up with it.
+    // The new status time leaves a margin, so that it stays ahead of members that list this node as
+    // left and increment the time on each push/pull.
     expect(under.state().statusLTimes.get('beta')).toBe(72);
 
     under.mergeState({ statusLTimes: new Map([['beta', 72]]) });
@@ -366,7 +366,8 @@ test('a member that missed a leave intent about itself is alive again after an e
   const network = new Network();
   const [alpha, beta] = network.cluster('alpha', 'beta');
   if (alpha === undefined || beta === undefined) throw new Error('empty');
-  // Stop the node for longer than the leave is gossiped, but not long enough for it to fail.
+  // Pause the node until gossip about the leave has stopped, but not long enough for the node to be
+  // marked as failed.
   beta.isUp = false;
   alpha.receive({ type: 'leave', ltime: 30, node: 'beta', prune: false });
   network.runFor(1_500);

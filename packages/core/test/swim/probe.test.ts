@@ -281,7 +281,8 @@ describe('the loop', () => {
       engine.receive(ack(ping.sequence));
     }
 
-    // The first cycle starts in the middle of the list, which has grown since.
+    // Check each cycle separately. The first one starts in the middle of the list, because members
+    // were added after the node started.
     expect(new Set(probed.slice(0, 9)).size).toBe(9);
     expect(new Set(probed.slice(9)).size).toBe(9);
   });

@@ -225,7 +225,7 @@ describe('the loop', () => {
 
     const outputs = engine.runUntil(300_000);
 
-    // The suspect is contacted only before it is declared dead.
+    // Ignore push/pulls with the suspect, which only happen until it is declared dead.
     const regular = partners(outputs).filter((name) => name !== 'suspect');
     expect(regular).toEqual(Array.from({ length: 10 }, () => 'b'));
     expect(outputs).toContainEqual({

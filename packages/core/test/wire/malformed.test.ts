@@ -82,8 +82,8 @@ const isTaken = (vector: MalformedVector) =>
   outcomes.some(({ vector: other, outcome }) => other === vector && outcome.taken.length > 0);
 
 /**
- * Inputs that 0.9.4 responded to but that tserf rejects (protocol/wire §2.2, §10.4, §16;
- * protocol/membership M25).
+ * Inputs that Serf 0.9.4 responded to but that tserf deliberately rejects (protocol/wire §2.2,
+ * §10.4, §16; protocol/membership M25).
  */
 const refusedOnPurpose: Record<string, string> = {
   m017: 'ARRAY_BODY',
@@ -146,7 +146,7 @@ test('inputs that crashed a real agent are rejected, unless the codec cannot det
 
 test('an error reply is sent in exactly the cases where a real agent sent one, or crashed before it could', () => {
   const diedInstead = new Set(['m516', 'm522', 'm544']);
-  // The newest version limits the expanded size of a compressed message; 0.9.4 does not.
+  // The latest Serf limits the decompressed size of a message, whereas Serf 0.9.4 does not.
   const limited = new Set(['m523']);
   for (const { vector, label, outcome } of where(({ transport }) => transport === 'tcp')) {
     const wanted =

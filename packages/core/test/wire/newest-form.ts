@@ -2,13 +2,14 @@ import { MsgpackReader } from '../../src/wire/msgpack-reader.js';
 import { MsgpackWriter } from '../../src/wire/msgpack-writer.js';
 
 /*
- * 0.9.4 writes signed fields with unsigned widths, while the latest version uses signed ones
- * (protocol/wire §2.1). These helpers convert those numbers and keep all other bytes.
+ * Serf 0.9.4 encodes signed fields as unsigned integers, while the latest version encodes them as
+ * signed integers (protocol/wire §2.1). These helpers convert those numbers and leave all other
+ * bytes unchanged.
  */
 
 const signedFields = new Set(['Timeout', 'UserStateLen', 'Nodes', 'State', 'Status']);
 
-/** Converts a message from 0.9.4 to the encoding of the latest version. */
+/** Converts a message from the encoding of Serf 0.9.4 to that of the latest version. */
 export function inNewestForm(part: Uint8Array): Uint8Array {
   const out = new MsgpackWriter();
   let at = 1;
@@ -35,7 +36,7 @@ export function pushPullInNewestForm(message: Uint8Array): Uint8Array {
   return out.raw(reader.rest()).finish();
 }
 
-/** Whether the fields of a message are in the order that every Serf uses. */
+/** Whether the fields of a message are sorted, as they are in every Serf version. */
 export function hasSortedKeys(part: Uint8Array): boolean {
   const reader = new MsgpackReader(part, part[0] === 8 ? 2 : 1);
   const keys: string[] = [];

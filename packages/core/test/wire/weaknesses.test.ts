@@ -65,7 +65,7 @@ test('W11: an endless push/pull without encryption is refused at 40 MiB', () => 
   const state = (nodes: readonly (typeof node)[]) =>
     encodePushPull({ join: true, nodes, userState: new Uint8Array(0) });
   const one = state([node]).subarray(state([]).length);
-  // A header that announces the largest number of members, followed by endless members.
+  // A header that declares the maximum number of members, followed by an endless stream of members.
   const header = state(new Array(65_536).fill(node)).subarray(0, state([]).length + 4);
   const chunk = new Uint8Array(one.length * 64);
   for (let at = 0; at < chunk.length; at += one.length) chunk.set(one, at);

@@ -49,7 +49,7 @@ export class Watch {
   add(sighting: Sighting, afterMs = this.elapsedMs): void {
     const timed = { ...sighting, afterMs };
     this.sightings.push(timed);
-    // A suspicion may still be refuted.
+    // Don't record a suspicion as the latest status, because it may still be refuted.
     if (timed.status !== 'suspect') {
       this.#latest.set(`${timed.observer} ${timed.member}`, timed);
     }

@@ -29,8 +29,8 @@ const ownInit = /(^|\/)(tini|dumb-init|init)$/;
 export async function needsInit(docker: Docker, image: string): Promise<boolean | undefined> {
   try {
     const { Entrypoint } = (await docker.getImage(image).inspect()).Config;
-    // An image without an entrypoint can't run an agent. An init process would mask the engine's
-    // error message for that.
+    // Don't add an init process to an image without an entrypoint. Such an image can't run an
+    // agent, and the init process would mask the engine's error message.
     const [program] = [Entrypoint ?? []].flat();
     return program !== undefined && !ownInit.test(program);
   } catch (error) {
@@ -82,7 +82,8 @@ export function containerOptions(
       [labels.node]: name,
       [labels.settings]: JSON.stringify(settings),
     },
-    // Agents leave gracefully on SIGINT, whereas SIGTERM makes the others mark them as failed.
+    // Stop with SIGINT so that the agent leaves gracefully. After SIGTERM, the other members would
+    // mark it as failed.
     StopSignal: 'SIGINT',
     HostConfig: {
       Init: hasInit,

@@ -61,7 +61,8 @@ export async function waitForMembers(
         `after ${seconds} s, not all agents see ${nodes.length} members alive: ${seen}`,
       );
     }
-    // Poll all agents, because their views determine when an exited agent can be restarted.
+    // If any agent didn't respond, poll all of them again, because their views determine when an
+    // exited agent can be restarted.
     toPoll = views.size < nodes.length ? nodes : waiting;
     await pause(pollMs, signal);
     throwIfAborted(signal);

@@ -92,7 +92,7 @@ export async function inspectContainer(
   name: string,
 ): Promise<Docker.ContainerInspectInfo> {
   try {
-    // An empty name would make the engine list all containers.
+    // Don't send an empty name, which would make the engine list all containers.
     if (name !== '') return await docker.getContainer(name).inspect();
   } catch (error) {
     if (statusOf(error) !== 404) throw error;

@@ -44,7 +44,7 @@ export async function dropPackets(
 export async function restorePackets(docker: Docker, nodes: readonly ClusterNode[]): Promise<void> {
   await inParallel(nodes, 4, async (node) => {
     const pid = await pidOf(docker, node);
-    // If the rules can't be changed, we can't have added any in the first place.
+    // Ignore errors: if the rules can't be changed now, none can have been added earlier either.
     if (pid !== undefined) await setRules(pid, []).catch(() => {});
   });
 }

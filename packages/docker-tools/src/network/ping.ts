@@ -85,8 +85,8 @@ async function runPing(
     // With a TTY, the engine doesn't multiplex the output.
     Tty: true,
     Labels: { [labels.run]: randomUUID() },
-    // `ping` identifies its replies by PID. In separate PID namespaces, two instances would count
-    // each other's replies.
+    // Share the source container's PID namespace. `ping` identifies its replies by PID, so two
+    // instances in separate namespaces would count each other's replies.
     HostConfig: { NetworkMode: `container:${id}`, PidMode: `container:${id}` },
   });
   try {

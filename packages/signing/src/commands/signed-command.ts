@@ -42,8 +42,8 @@ export interface SignedCommand extends Subject {
  * never limited to a resource, because an admin can grant any role anyway.
  */
 export function roleFor({ action, resource }: Subject): string {
-  // The sender chooses the name of an event or query. An empty one must still match an exclusion
-  // such as `!event.*@tserf`.
+  // Events and queries always have a resource part, even if their name is empty. The sender chooses
+  // the name, and an empty one must still match an exclusion such as `!event.*@tserf`.
   const hasResource = resource !== '' || action === 'event' || action === 'query';
   return hasResource && action !== 'admin' ? `${action}.${resource}@tserf` : `${action}@tserf`;
 }
@@ -76,8 +76,8 @@ export function splitSignedText(text: string): {
 } {
   const [json = '', signature = ''] = text.split('\n', 2);
   const bytes = Buffer.from(signature, 'base64');
-  // Node.js skips invalid base64 characters, so a member could pad a genuine command until it no
-  // longer fits into later ones as evidence.
+  // Require canonical base64. Node.js skips invalid characters, so a member could otherwise pad a
+  // genuine command until it is too large to be embedded in later commands as evidence.
   return { json, signature: bytes.toString('base64') === signature ? bytes : Buffer.alloc(0) };
 }
 
@@ -96,7 +96,7 @@ export function parseCommand(json: string): SignedCommand | undefined {
     const fields: SignedCommand = JSON.parse(json);
     const { trustDomain, id, action, resource, to, atMs, expiresMs } = fields;
     const texts = [trustDomain, id, action, resource, ...Object.values(to)];
-    // With a dot in the action, two subjects could have the same role.
+    // Reject a dot in the action, because two different subjects could then map to the same role.
     const isValid = texts.every(isText) && typeof to === 'object' && /^[a-z-]+$/.test(action);
     return isValid && isTime(atMs) && isTime(expiresMs) ? fields : undefined;
   } catch {

@@ -91,8 +91,9 @@ function readOnlyKey(text: string): SshKey {
 }
 
 function readPrincipals(list: string, isAuthority: boolean): string {
-  // For an authority, the patterns select among the names in its certificates. Anywhere else, these
-  // markers look like a ban but would be treated as a name.
+  // Reject names that start with `@`, and `!` except on a certificate authority's line, where the
+  // patterns select among the names in its certificates. Otherwise, these markers would look like a
+  // ban but be treated as part of a name.
   if (/(^|,)@/.test(list) || (list.includes('!') && !isAuthority))
     throw new SshFormatError(
       'markers such as @revoked and ! are not supported (remove the line, or add the key to revoked_keys)',

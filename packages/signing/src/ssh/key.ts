@@ -140,7 +140,8 @@ function readCertificate(reader: SshReader, bytes: Buffer, owner: Owner): Certif
   for (const list = new SshReader(reader.string()); !list.isAtEnd; ) principals.push(list.text());
   const validAfterMs = reader.uint64() * 1_000;
   const validBeforeMs = reader.uint64() * 1_000;
-  // Critical options restrict the certificate in ways that cannot be enforced for a command.
+  // Reject critical options, which restrict the certificate in ways that cannot be enforced for a
+  // command.
   if (reader.string().length > 0)
     throw new SshFormatError('the certificate has critical options, such as force-command');
   reader.string(); // extensions

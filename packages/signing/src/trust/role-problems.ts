@@ -53,7 +53,8 @@ function intendedRoles(role: string, known: readonly string[]): string[] {
       return `${action}.${resource ?? '*'}${resource?.includes('/') ? '' : '/*'}@tserf`;
     return each === `${action}.*` ? `${action}.${resource ?? '*'}@tserf` : [];
   });
-  // `ACTION.RESOURCE` is missing the suffix, no matter which plugin it is for.
+  // A role of the form `ACTION.RESOURCE` is missing the `@tserf` suffix, no matter which plugin it
+  // is for.
   const lacksSuffix = resource !== undefined && suffix === undefined;
   return forms.length === 0 && lacksSuffix ? [`${role}@tserf`] : forms;
 }

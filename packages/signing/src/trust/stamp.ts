@@ -16,8 +16,8 @@ export interface Stamp {
   readonly isIntact: boolean;
 }
 
-// As in the parser, only a line feed ends a line. With the `m` flag, removing a stamp could turn
-// the rest of a comment into a key.
+// Only a line feed ends a line here, as in the parser. The `m` flag would also match at other line
+// terminators, so removing a stamp could turn the rest of a comment into a key.
 const stampLine = /(?<=^|\n)# tserf: (signed|edited) at (\S+) ?(\S*)/g;
 const preconditionLine = /(?<=^|\n)# tserf: unless changed after (\S+)/;
 const ownLines = /(?<=^|\n)# tserf: (signed at|edited at|unless changed after) [^\n]*\n?/g;

@@ -66,8 +66,8 @@ export function verifyCommand(
   try {
     const signature = readSignature(bytes);
     const key = fingerprintOf(signature.key);
-    // Check this first, so that an attacker cannot make this node verify with an expensive key of
-    // their choice.
+    // Check that the key is trusted before verifying the signature, so that an attacker cannot make
+    // this node verify with an expensive key of their choice.
     if (linesFor(signature.key, trust).length === 0)
       return { key, refusal: unknownKey(signature.key) };
     if (signature.lacksPresence)

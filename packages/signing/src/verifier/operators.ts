@@ -72,8 +72,9 @@ export class Operators {
   }
 
   /**
-   * Checks a command's signature, role and trust domain, regardless of its age or target nodes. Its
-   * signer may have expired since. Does not write to the audit log.
+   * Checks a command's signature, role and trust domain, regardless of its age or target nodes. The
+   * command passes even if its signer's key has expired since it was signed. Does not write to the
+   * audit log.
    */
   async verify(text: string, expected: Expected): Promise<Verdict> {
     const trust = await (this.#host.trust?.() ?? this.#readTrust()).catch(errorText);
@@ -99,8 +100,8 @@ export class Operators {
     let verdict = await this.verify(text, expected);
     const { command, signer = '', signerExpiry } = verdict;
     if (command !== undefined && verdict.refusal === undefined) {
-      // The signer chooses the command's timestamp, so only this node's clock can show that the key
-      // is still valid.
+      // Check the key's expiry against this node's clock, because the signer chooses the command's
+      // timestamp and could backdate it.
       const hasExpired = signerExpiry !== undefined && this.#clockMs() >= signerExpiry.atMs;
       const refusal = hasExpired
         ? signerExpiry.message

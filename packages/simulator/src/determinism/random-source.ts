@@ -26,7 +26,8 @@ export class RandomSource {
   }
 
   chance(probability: number): boolean {
-    // Skip the draw for impossible events, so that a rate of 0 gives the same history as no rate.
+    // Skip the draw for impossible events, so that a rate of 0 produces the same history as
+    // omitting the rate.
     return probability > 0 && this.next() < probability;
   }
 

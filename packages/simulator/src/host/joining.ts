@@ -62,10 +62,10 @@ export function soon(host: Machine, { time }: World, action: () => void): void {
 export function introduce(host: Machine, world: World, members: readonly PushPullNode[]): void {
   const { packetBudgetBytes, packetOverheadBytes } = host.options.swim;
   const state = { join: true, nodes: members, userState: new Uint8Array() };
-  // Temporarily leave no room in packets, so that no broadcasts are queued.
+  // Temporarily make the packet overhead fill the whole packet, so that no broadcasts are queued.
   host.feed({ type: 'packetOverhead', bytes: packetBudgetBytes });
   host.feed({ type: 'pushPullAnswer', exchange: 0, join: true, state });
-  // A large state is merged in several steps.
+  // Run all steps that are due now, because a large state is merged incrementally.
   while (world.time.step(world.time.nowMs));
   host.feed({ type: 'packetOverhead', bytes: packetOverheadBytes });
 }

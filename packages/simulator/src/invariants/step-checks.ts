@@ -291,7 +291,8 @@ function timerBound(
       const longestMs = swim.suspicionMaxTimeoutMult * swim.suspicionMult * swim.probeIntervalMs;
       return members * armings * Math.ceil(longestMs / swim.probeIntervalMs);
     }
-    // The rest belong to application requests, of which a scenario only has a few at a time.
+    // The remaining timers belong to application requests, and a scenario only has a few of those
+    // at a time.
     default:
       return 16;
   }

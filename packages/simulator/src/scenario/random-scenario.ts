@@ -36,7 +36,8 @@ export function randomScenario(seed: number): Scenario {
     encryption: random.chance(0.1),
     steps: steps.sort((one, other) => one.atMs - other.atMs),
     runMs,
-    // A leave that gossip failed to deliver only spreads by push/pull, which takes several minutes.
+    // Allow a long time to converge, because a leave that gossip failed to deliver only spreads by
+    // push/pull, which takes several minutes.
     settleMs: 900_000,
   };
 }

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { forecast, type Plan, runForecast } from '../../src/index.js';
 
-// Simulations are CPU-bound, so they are slow on a busy machine.
+// Use a long timeout, because simulations are CPU-bound and run slowly on a busy machine.
 vi.setConfig({ testTimeout: 400_000 });
 
 const plan: Plan = {

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { describeFailure, type Scenario, type Step, simulate } from '../../src/index.js';
 import { eventsOf, play } from '../runs.js';
 
-// Simulations are CPU-bound, so they are slow on a busy machine.
+// Use a long timeout, because simulations are CPU-bound and run slowly on a busy machine.
 vi.setConfig({ testTimeout: 400_000 });
 
 function five(steps: readonly Step[], changes: Partial<Scenario> = {}): Scenario {
@@ -39,7 +39,8 @@ test('a long pause loses the packets that do not fit into the socket buffer', {
   const flooded = play(
     five([{ atMs: 10_000, do: 'pause', node: 'n2' }], {
       runMs: 2_400_000,
-      // No suspicion expires during the test, so the others keep sending packets.
+      // Keep suspicions from expiring during the test, so that the other nodes keep sending
+      // packets.
       swim: { suspicionMult: 10_000 },
     }),
     1,

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { randomScenario, type Scenario, simulate } from '../../src/index.js';
 import { seedsFrom } from '../runs.js';
 
-// Simulations are CPU-bound, so they are slow on a busy machine.
+// Use a long timeout, because simulations are CPU-bound and run slowly on a busy machine.
 vi.setConfig({ testTimeout: 400_000 });
 
 const eventful: Scenario = {

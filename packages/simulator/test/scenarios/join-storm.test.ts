@@ -4,8 +4,8 @@ import type { Scenario } from '../../src/index.js';
 import { median, play } from '../runs.js';
 
 test('when 1,000 nodes join within 2 s, none fails and each knows most others 3 s later', () => {
-  // Stops before all nodes know each other, which takes half a minute of virtual time and minutes
-  // of real time.
+  // Stop the run before all nodes know each other, which would take half a minute of virtual time
+  // and minutes of real time.
   const scenario: Scenario = {
     name: 'a large join storm',
     nodes: 1_000,

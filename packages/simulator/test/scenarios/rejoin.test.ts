@@ -55,7 +55,8 @@ test('after a mass restart all nodes are alive, even though members list them as
       steps: nodeNames(20)
         .slice(4)
         .flatMap((node): Step[] => [
-          // A stall makes the node refute, so its incarnation is higher than after a restart.
+          // Pause the node so that it has to refute a suspicion. Its incarnation is then higher
+          // than the one it will restart with.
           { atMs: 10_000, do: 'pause', node, forMs: 3_000 },
           { atMs: 25_000, do: 'crash', node },
           { atMs: 120_000, do: 'start', node },

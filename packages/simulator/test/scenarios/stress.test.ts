@@ -81,7 +81,7 @@ function falseFailures(swim: Scenario['swim'], seed: number): number {
     { name: 'slow members', nodes, steps, runMs: 150_000, settleMs: 0, ...(swim && { swim }) },
     seed,
   );
-  // Failures of the slow members themselves are legitimate.
+  // Don't count the slow members themselves, since reporting them as failed is correct.
   return eventsOf(result, 'member-failed').filter(({ member }) => !slow.includes(member)).length;
 }
 

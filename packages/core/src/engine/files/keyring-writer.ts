@@ -75,7 +75,8 @@ export class KeyringWriter {
     const waiting = this.#waiting.splice(0);
     this.#writing = this.#write(this.#unsaved).then((error) => {
       this.#writing = undefined;
-      // The same keys may have been saved again in the meantime.
+      // If the same keys were saved again during the write, this attempt also counts for those
+      // callers.
       if (this.#unsaved === undefined) waiting.push(...this.#waiting.splice(0));
       if (!this.#isClosed) for (const onAttempt of waiting) onAttempt(error);
       if (this.#failures === 0) this.#writeNow();

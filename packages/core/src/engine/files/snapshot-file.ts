@@ -76,7 +76,8 @@ export class SnapshotFile implements SnapshotDisk {
   }
 
   async replace(text: string): Promise<void> {
-    // The handle would keep pointing to the old file, and Windows can't replace an open file.
+    // Close the file first. The handle would keep pointing to the old file, and Windows can't
+    // replace a file that is open.
     await this.close();
     await replaceFile(this.#path, text, mode);
     this.#sizeBytes = Buffer.byteLength(text);
@@ -98,7 +99,8 @@ export class SnapshotFile implements SnapshotDisk {
     this.#sizeBytes = content.lastIndexOf('\n') + 1;
     const lines = content.toString('utf8', 0, this.#sizeBytes).split(lineEnd);
     for (const text of lines.slice(0, -1)) line(text.slice(0, maxLineLength));
-    // On Windows, a handle opened for appending can't truncate.
+    // Truncate by path, because Windows can't truncate through a handle that was opened for
+    // appending.
     if (content.length > this.#sizeBytes) await truncate(this.#path, this.#sizeBytes);
   }
 }

@@ -40,8 +40,8 @@ export interface UserStream {
 }
 
 /**
- * Caps the deadline. The receiver chooses it, and could otherwise tie up a stream or the queue for
- * hours.
+ * Maximum time allowed for sending a message. The deadline comes from the message's receiver, which
+ * could otherwise tie up a stream or the queue for hours.
  */
 const maxUserStreamMs = 60_000;
 
@@ -188,7 +188,8 @@ export class DialedStreams {
       await connection.write(piece);
       if (piece !== message) freeBytes(piece);
     }
-    // A response has a single receiver, but a query's buffer may still be needed for other members.
+    // Free the buffer of a response, which has a single receiver. Keep the buffer of a query, which
+    // may still have to be sent to other members.
     if (message[0] === serfMessageType.queryResponse) freeBytes(message);
   }
 

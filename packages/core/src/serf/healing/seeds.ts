@@ -67,7 +67,8 @@ export class Seeds {
     const due: string[] = [];
     for (const [address, seed] of this.#byAddress) {
       if (seed.isResolving || nowMs < seed.nextMs) continue;
-      // Other members are missing the same seed, so only a random subset contacts it.
+      // The other members are missing the same seed, so contact it only with a probability that
+      // shrinks as the cluster grows.
       const isMissing = seed.endpoints.length > 0 && !areAllPresent(seed, presence);
       if (isMissing && this.#random() > seekersPerRound / presence.members) continue;
       seed.isResolving = true;

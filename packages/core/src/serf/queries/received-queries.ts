@@ -88,8 +88,8 @@ export class ReceivedQueries {
   take(query: QueryMessage): boolean {
     const { ltime, id, name, sourceNode } = query;
     const context = this.#context;
-    // A direct query needs no deduplication. It doesn't advance the clock, because the other
-    // members never see it and would fall behind.
+    // Direct queries need no deduplication. They also don't advance this node's query clock,
+    // because the other members never see them, so their clocks would fall behind.
     const isDirect = (query.flags & queryFlags.noBroadcast) !== 0;
     if (!isDirect && !this.seen.witness(ltime)) return false;
     // Limit the sender's name, because it stays in memory for as long as the query is open.

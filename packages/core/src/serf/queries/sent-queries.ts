@@ -42,7 +42,8 @@ const runningLimit = 1_024;
 const responsesPerMember = 2;
 const minResponseLimit = 64;
 /**
- * A direct query is sent over TCP, but receivers don't accept Serf messages larger than a packet.
+ * Maximum size of a direct query. Although it is sent over TCP, receivers don't accept Serf
+ * messages larger than a packet.
  */
 const directQueryLimitBytes = 60_000;
 /** Maximum total payload size of the responses to one query. */
@@ -285,8 +286,8 @@ export class SentQueries {
   #receivers(request: QueryRequest): Set<string> {
     const matches = memberFilter(request);
     const known = this.#parts.members;
-    // A rollout sends thousands of queries to single members, so avoid scanning the whole member
-    // list.
+    // Look up named members directly instead of scanning the whole member list, because a rollout
+    // sends thousands of queries to single members.
     const { filterNodes } = request;
     const members =
       filterNodes.length > 0 ? filterNodes.flatMap((name) => known.get(name) ?? []) : known.all();
@@ -349,8 +350,8 @@ export class SentQueries {
   }
 
   /**
-   * Finishes a query. It stays in the maps until its deadline, so that late duplicates are
-   * recognized.
+   * Finishes a query but keeps it in the maps until its deadline, so that late duplicate responses
+   * are still recognized.
    */
   #end(query: RunningQuery, early: boolean): void {
     if (query.isFinished) return;

@@ -20,7 +20,7 @@ const gatherMs = 2;
 /** Maximum number of packets per target in one burst. */
 const packetsPerBurst = 8;
 
-/** How long after a burst all feeders should have sent the same message to this node. */
+/** How long to wait after a burst for every feeder to send the same message to this node. */
 const silenceMs = 25;
 
 /** If the retransmit limit is below this, some transmissions are reserved for the gossip ticks. */
@@ -28,8 +28,9 @@ const fewTransmits = 6;
 const reservedTransmits = 2;
 
 /**
- * In larger clusters that include Serf members, queries are only sent on gossip ticks. Serf members
- * reply without jitter, and many replies would be lost if all of them arrived within milliseconds.
+ * Above this size, a cluster that includes Serf members sends queries only on gossip ticks. Serf
+ * members reply without jitter, and many replies would be lost if all of them arrived within
+ * milliseconds.
  */
 const queryBurstMembers = 200;
 
@@ -140,8 +141,9 @@ export class Spreader {
 
   /**
    * Returns messages to piggyback on a membership packet. Messages that spread in bursts are only
-   * retransmitted with probes and acks. In a small cluster, they have just one transmission per
-   * member, which must not be wasted on a random one.
+   * piggybacked as retransmissions, and only on probes and acks. In a small cluster they aren't
+   * piggybacked at all, because they have just one transmission per member, which must not be
+   * wasted on a random receiver.
    */
   fill(limitBytes: number, isProbe: boolean): Uint8Array[] {
     const { swim } = this.#context;
@@ -166,8 +168,8 @@ export class Spreader {
   }
 
   /**
-   * The queues whose messages are sent immediately. Leave intents aren't urgent, because the
-   * membership message that follows them also waits for the gossip interval.
+   * The queues whose messages are sent immediately. The intent queue isn't included: a leave intent
+   * is followed by a membership message that waits for the next gossip tick anyway.
    */
   get #burstQueues(): readonly BroadcastQueue[] {
     const { queries, events } = this.#queues;

@@ -8,9 +8,9 @@ export class FakeDisk implements SnapshotDisk {
   isClosed = false;
   /** If set, every write fails with this error. */
   broken: Error | undefined;
-  /** The number of characters that a failed append still writes. */
+  /** The number of characters that a failing append writes before it fails. */
   tornAt = 0;
-  /** Writes wait for this promise. */
+  /** Writes block until this promise resolves. */
   gate: Promise<void> = Promise.resolve();
 
   get sizeBytes(): number {

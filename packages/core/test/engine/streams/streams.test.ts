@@ -289,7 +289,8 @@ test.each([
 });
 
 /**
- * A large message with the type byte of a query, whose buffer must stay usable for other members.
+ * A large message with the type byte of a query. Its buffer must not be freed, because the query
+ * may also be sent to other members.
  */
 const large = new Uint8Array(200_000).fill(4);
 const toRemote = { to: remote, node: 'n9', deadlineMs: 9_000 };

@@ -34,7 +34,7 @@ test('a thread that crashes is reported with its cause', async () => {
   const ended = vi.fn();
   const host = workerHost({ notices: () => undefined, ended });
 
-  host.send(undefined as never); // not a command at all, which crashes the thread
+  host.send(undefined as never); // an invalid command, which crashes the thread
   await vi.waitFor(() => expect(ended).toHaveBeenCalled(), longTimeout);
 
   expect(ended.mock.calls[0]?.[0]).toBeInstanceOf(TypeError);
@@ -51,7 +51,7 @@ test.each([
     const ended = vi.fn();
     const host = makeHost({ notices: (batch) => notices.push(...batch), ended });
 
-    // Validated options never have this value, so it causes an internal error.
+    // Option validation would reject this value, so passing it directly causes an internal error.
     host.send({ type: 'start', options: { ...options, allowedNetworks: undefined as never } });
     await vi.waitFor(() => expect(ended).toHaveBeenCalled(), longTimeout);
 

@@ -69,7 +69,7 @@ test('a clock at 0 is not recorded (weakness 1)', () => {
 test('the time of a query for other members is recorded too (weakness 17)', () => {
   const { lines, clocks } = recording();
 
-  // Neither a query nor an event was delivered.
+  // Advance the clocks without delivering any query or event.
   clocks(1, 4, 9);
 
   expect(lines).toEqual(['event-clock: 3', 'query-clock: 8']);

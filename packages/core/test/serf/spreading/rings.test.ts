@@ -31,7 +31,7 @@ test('on one ring each member is the target of exactly one forwarder, its feeder
   const cluster = fc.uniqueArray(fc.record({ name: fc.string(), isForwarder: fc.boolean() }), {
     selector: ({ name }) => name,
     minLength: 2,
-    // With more members, nine targets might not reach the next forwarder.
+    // With more members, the next forwarder could lie beyond the limit of nine targets per ring.
     maxLength: 10,
   });
   fc.assert(

@@ -46,7 +46,8 @@ export async function* stream<Data>(path: string, options: Options): AsyncGenera
 
 async function send(path: string, { body, signal }: Options): Promise<Response> {
   const secret = token.peek();
-  // `fetch` would reject the header, and that error would look like an unreachable agent.
+  // Reject tokens that aren't printable ASCII here. `fetch` would throw on such a header, and that
+  // error would look like an unreachable agent.
   if (/[^ -~]/.test(secret)) throw new AgentError(401, 'invalid token');
   const response = await fetch(`api/${path}`, {
     headers: {

@@ -15,6 +15,6 @@ function storage(): Storage | undefined {
   try {
     return sessionStorage;
   } catch {
-    return undefined; // The browser blocks site data.
+    return undefined; // The browser is configured to block site data.
   }
 }

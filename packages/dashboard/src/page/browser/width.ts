@@ -8,7 +8,8 @@ export function useWidth() {
   const [width, setWidth] = useState(0);
   useLayoutEffect(() => {
     const observer = new ResizeObserver(() =>
-      // Changing the height inside the callback would trigger a ResizeObserver loop error.
+      // Defer the update, because changing the element's height inside the callback would trigger a
+      // ResizeObserver loop error.
       requestAnimationFrame(() => setWidth(element.current?.clientWidth ?? 0)),
     );
     if (element.current) observer.observe(element.current);

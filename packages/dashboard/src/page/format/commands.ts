@@ -32,7 +32,7 @@ export const toFlags = (to: Readonly<Record<string, string>>) =>
 
 function quoted(word: string): string {
   if (/^[\w/.-][\w@%+=:,./-]*$/.test(word)) return word;
-  // Terminals interpret control characters even inside quotes, and fish does the same with
-  // backslashes.
+  // Replace control characters and escape backslashes, because terminals interpret control
+  // characters even inside quotes, and fish interprets backslashes there.
   return `'${word.replace(/\p{C}/gu, '?').replace(/['\\]/g, "'\\$&'")}'`;
 }

@@ -45,7 +45,8 @@ export function layOut(
   const radiusOf = (ms: number) => radius * (0.2 + 0.8 * scale.place(ms));
   const groups = [...Map.groupBy(others, ({ member }) => tagOf(member, tag) ?? '')]
     .sort(([a], [b]) => naturalOrder(a, b))
-    // Nearby nodes need a wider angle, because inner rings have a smaller circumference.
+    // Give sectors with low-latency nodes a wider angle, because the inner rings have a smaller
+    // circumference.
     .map(([name, group]) => ({
       name,
       group,

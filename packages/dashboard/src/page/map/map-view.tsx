@@ -118,8 +118,8 @@ function TestMessage() {
 }
 
 /**
- * The map next to the overview of a cluster without services. It shows node health, except while a
- * message's spread is being replayed.
+ * The small map shown next to the overview when the cluster has no services. It displays node
+ * health, except while a message's spread is being replayed.
  */
 export function SmallMap() {
   const center = membersByName.value.get(ownName.value);

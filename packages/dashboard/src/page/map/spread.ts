@@ -8,7 +8,8 @@ export const spread = computed(() => {
   if (!run) return undefined;
   const confirmedMs = new Map(run.confirmed.map(({ node, ms }) => [node, ms]));
   const timesMs = [...confirmedMs.values()].sort((a, b) => a - b);
-  // A node that has just joined may also send an ack.
+  // Count every node that acked as a target, including one that joined just after the message was
+  // sent.
   const targets = new Set([...run.targets, ...confirmedMs.keys()]);
   return {
     run,

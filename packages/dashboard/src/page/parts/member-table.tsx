@@ -110,8 +110,9 @@ function Heading({ id, title, sortsDescending }: Column) {
 }
 
 /**
- * A row that stays in the viewport keeps its key. After a jump, the elements keep their order,
- * because moving them is slow.
+ * Returns the key of the first rendered row, chosen so that rows that stay in the viewport keep
+ * their keys. If the view jumps past all rendered rows, the key stays the same, so that the
+ * elements are reused in place instead of being reordered, which is slow.
  */
 function useFirstKey(start: number, size: number, capacity: number): number {
   const last = useRef({ start, key: 0 }).current;

@@ -27,7 +27,8 @@ export function QueryView() {
     payload: form.payload.value,
   };
   const { name, to, payload } = message;
-  // Targets only acknowledge an event if it is sent with -to.
+  // Add a match-all -to flag for events, because targets only acknowledge an event that is sent
+  // with -to.
   const flags = toFlags(kind === 'event' && Object.keys(to).length === 0 ? { name: '.*' } : to);
   const command = commandLine(kind, flags, name || 'NAME', ...(payload ? [payload] : []));
   const refusal = refusals.value[kind];

@@ -45,7 +45,10 @@ export function Actions({ resource }: { resource: Resource }) {
   );
 }
 
-/** The request identifies the spec or rollout that the user saw, so it can't affect a newer one. */
+/**
+ * Creates an action. Its request identifies the spec or rollout that the user saw, so it can't
+ * affect a newer one.
+ */
 const action = (label: string, path: string, body: RollbackRequest | RolloutRequest) =>
   ({
     needs: 'rollouts',
@@ -53,7 +56,7 @@ const action = (label: string, path: string, body: RollbackRequest | RolloutRequ
     run: () => request(path, { body }),
   }) as const;
 
-/** Like the request, the command identifies a specific rollout. */
+/** Builds the equivalent command line, which also identifies a specific rollout. */
 const controlCommand = (verb: string, { kind, name }: Resource, { id }: Rollout) =>
   kindCommand(kind.command, [verb, `-rollout=${id.slice(0, 8)}`], name);
 

@@ -110,7 +110,8 @@ function MigrationNote({ rollout: { migration, end } }: { rollout: Rollout }) {
 
 function NodeList(props: { mark: MarkName; nodes: readonly RolloutNode[]; hasEnded: boolean }) {
   const noteOf = ({ state, phase, reason }: RolloutNode) => {
-    // Failure reasons are long, so they get separate reports.
+    // Only show the reason for skipped and unreachable nodes. Failure reasons are long, so they are
+    // shown in separate reports.
     if (state === 'skipped' || state === 'unreachable') return reason;
     return props.hasEnded ? undefined : phase;
   };

@@ -55,7 +55,7 @@ function ReleaseRemedies(props: { service: Service; resource: Resource; node: st
   const isEverywhere = service.nodes.every(({ state }) => state === 'down');
   const to = isEverywhere ? [] : toFlags({ name: literalPattern(node) });
   const where = isEverywhere ? '' : ` on ${node}`;
-  // Only suspect a release if the problem started soon after it.
+  // Only treat a release as the likely cause if the problem started soon after it.
   const isSuspect = spec !== undefined && spec.at > service.sinceMs - hourMs;
   return (
     <>

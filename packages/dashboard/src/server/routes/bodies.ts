@@ -28,7 +28,7 @@ export async function readBody(request: IncomingMessage): Promise<unknown> {
 
 /** Sends a server-sent event. The first one starts the stream. */
 export function sendEvent(response: ServerResponse, event: string, data: unknown): void {
-  // Without the second header, nginx buffers the events.
+  // Without the `x-accel-buffering` header, nginx would buffer the events.
   if (!response.headersSent)
     response.writeHead(200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' });
   if (response.writableLength > unreadLimitBytes) response.destroy();

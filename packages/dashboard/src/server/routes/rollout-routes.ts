@@ -27,7 +27,7 @@ const action = { method: 'POST', output: outcomeSchema } as const;
  */
 type Command = (operator: Operator, requests: EngineRequests) => Promise<boolean>;
 
-/** An HTTP request can't stay open until other rollouts have finished. */
+/** Don't wait for other rollouts to finish, because an HTTP request can't stay open that long. */
 const noWait = { waits: false };
 
 /**
@@ -78,8 +78,8 @@ export const rolloutRoutes = {
         const { id, coordinator, pausedUntil, end } = seenRollout(resource, request);
         if (end?.result === 'succeeded') return undefined;
         if (end !== undefined) throw outdated(resource.name);
-        // Only the coordinator can distinguish an already promoted rollout from one that hasn't
-        // paused yet.
+        // Send the command even if the rollout isn't paused. Only the coordinator can tell whether
+        // it was already promoted or hasn't paused yet.
         return async (operator) => {
           await operator.control('promote', resource.name, { rollout: id, coordinator });
           return pausedUntil !== undefined;
@@ -111,7 +111,10 @@ function seenRollout({ name, rollout }: Resource, request: RolloutRequest): Roll
   return rollout;
 }
 
-/** Only the coordinator has the spec of a rollout that has not succeeded. */
+/**
+ * Returns a command that repeats a rollout. It fetches the spec from the coordinator, because no
+ * other node stores the spec of a rollout that has not succeeded.
+ */
 function repeat(resource: string, { id, coordinator, version }: Rollout): Command {
   return async (operator, requests) => {
     const progress = await requests.progress({ rollout: id, coordinator, offset: 0 });

@@ -56,7 +56,8 @@ async function send(call: Call, kind: Run['kind'], request: SendRequest) {
   void closed(response).then(stop);
   for (let reported = -1; !run.isOver; await within(reportMs, over, undefined)) {
     const arrived = run.confirmed.length + run.answers.length;
-    // A slow client gets fewer events, which is safe because each one supersedes the previous ones.
+    // Skip this event if nothing has changed or the client is slow. That is safe, because each
+    // event supersedes the previous ones.
     if (arrived === reported || response.writableNeedDrain) continue;
     sendEvent(response, 'run', run);
     reported = arrived;

@@ -191,8 +191,9 @@ export class ClusterView {
   }
 
   /**
-   * Each round depends on the previous one. Node reports list the rollout kinds, and both determine
-   * which entries to fetch.
+   * Runs the first three rounds of queries in order, because each depends on the earlier ones. The
+   * node reports list the rollout kinds, and the nodes and kinds together determine which entries
+   * to fetch.
    */
   async #start(): Promise<void> {
     await within(firstRepliesMs, this.#pollNodes(), undefined);

@@ -94,7 +94,8 @@ export class KindView {
   /** Computes `kind` and `resources` from the replies so far. */
   async update(): Promise<void> {
     const reports = [...this.reports.live()];
-    // These names appear in suggested commands, so prefer the local plugin's report.
+    // Prefer the local plugin's report, because the kind's names appear in the commands that the
+    // page suggests.
     const view = this.reports.of(this.#selfName) ?? reports[0]?.[1];
     const names = view?.kind;
     const kind = names && { ...names, plugin: this.#protocol.plugin };
@@ -128,8 +129,8 @@ export class KindView {
   }
 
   /**
-   * The coordinator has the details. If it is gone or has restarted, the history still has the
-   * result.
+   * Returns a resource's most recent rollout. The coordinator's report has the most detail. If the
+   * coordinator is gone or has restarted, the result is taken from the history instead.
    */
   #rolloutOf(name: string, byNode: ReadonlyMap<string, ReportedResource>): Rollout | undefined {
     const all: Rollout[] = [...byNode.values()].flatMap(({ rollout }) => rollout ?? []);
@@ -143,8 +144,8 @@ export class KindView {
 }
 
 /**
- * A spec without patterns selects no unresponsive members, because we can't know which of them run
- * the plugin.
+ * Returns a selector for the unresponsive members that a spec targets. For a spec without patterns
+ * it selects none, because we can't know which of those members run the plugin.
  */
 async function selectorOf({ to }: Spec): Promise<MemberSelector> {
   const none = () => false;

@@ -54,8 +54,8 @@ export class PluginEntries {
    */
   async fetch(newestIds: ReadonlyMap<string, string>): Promise<void> {
     this.#forgetRemovedMembers();
-    // Nodes take turns, so those that never reply or always have new entries cannot starve the
-    // others.
+    // Fetch from the nodes in turn, so that nodes that never reply or always have new entries
+    // cannot starve the others.
     const turns = new Map([...this.#attempts.keys()].map((node, turn) => [node, turn]));
     const due = [...newestIds]
       .filter(([node, id]) => {
@@ -79,7 +79,8 @@ export class PluginEntries {
     const stored = this.#byNode.get(node) ?? new Map<string, StoredEntry>();
     for (const each of reported) {
       const entry = stored.get(each.id)?.entry ?? entryOf(each, node);
-      // Reinsert the entry to keep the map in order when previously evicted entries return.
+      // Delete and reinsert the entry, so that the map stays in order even if the node resends
+      // older entries that were already evicted.
       stored.delete(each.id);
       stored.set(each.id, { entry, characters: JSON.stringify(entry).length });
     }

@@ -13,7 +13,10 @@ import { askNode, type QueryHost } from './survey.js';
 /** Reports from members are untrusted, so they are bounded. */
 const limits = { entries: 2_000, characters: 4_000_000, logsPerFetch: 16 };
 
-/** The backoff for a log that no member delivered, so that it can't starve the others. */
+/**
+ * How long to wait before retrying a log that no member delivered, so that the retries can't starve
+ * other logs.
+ */
 const retryMs = 15_000;
 
 /**

@@ -18,8 +18,8 @@ const heartbeatMs = 4_000;
 const entriesLimit = 200;
 
 /**
- * Returns the initial record of what listeners have received, as JSON, and of the entries still
- * pending.
+ * Creates the initial tracking state, which records what has been sent to listeners (as JSON) and
+ * which entries are still pending.
  */
 function nothingSent() {
   const nodes = new Map<string, string>();

@@ -31,7 +31,8 @@ function ratesBetween(last: Look | undefined, { status, atMs }: Look) {
   const rates = new Map<string, PacketRate>();
   for (const { name, veth, traffic } of status.nodes) {
     const before = last?.status.nodes.find((node) => node.name === name);
-    // A restarted container gets a new interface, whose counters start at zero.
+    // Only compare samples from the same interface. A restarted container gets a new one, whose
+    // counters start at zero.
     if (last === undefined || !traffic || !before?.traffic || before.veth !== veth) continue;
     const seconds = (atMs - last.atMs) / 1_000;
     const rate = (now: number, then: number) => Math.round((now - then) / seconds);
