@@ -199,7 +199,7 @@ describe('the root script', () => {
 
   test('is inaccessible to the tserf group', () => {
     expect(failureOf(one, 'runuser -u nobody -g tserf -- tserf unit log shop')).toContain(
-      'only root and the tserf user may use it',
+      'only root and the tserf user may use this socket',
     );
   });
 });

@@ -84,14 +84,14 @@ test.each([
     const { code, stderr } = await run(program, [name, ...args]);
 
     expect(stderr).toBe(
-      `Error: "tserf ${name}" needs the package ${tools}\nWhat to do: install it beside tserf: see docs/guides/install.md\n`,
+      `Error: "tserf ${name}" needs the package ${tools}\nWhat to do: install it alongside tserf: see docs/guides/install.md\n`,
     );
     expect(code).toBe(1);
 
     const address = `provider=${name} ${keys}`;
     const agent = await run(program, ['agent', '-rpc-addr=127.0.0.1:0', `-retry-join=${address}`]);
     expect(agent.stdout).toContain(
-      `'retry_join[0]': provider=${name} needs the package ${tools} (install it beside tserf: see docs/guides/install.md)`,
+      `'retry_join[0]': provider=${name} needs the package ${tools} (install it alongside tserf: see docs/guides/install.md)`,
     );
     expect(agent.code).toBe(1);
   },

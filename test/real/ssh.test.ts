@@ -218,7 +218,9 @@ test('explains why it cannot connect', async () => {
   expect(await reasonFor('stranger')).toMatch(/Permission denied.*could not connect or log in/s);
   expect(await reasonFor('bare')).toContain('ssh://bare: tserf is not installed on the server');
   expect(await reasonFor('nologin')).toContain('exited with 1): This account is not available.');
-  expect(await reasonFor('outsider')).toMatch(/cannot reach the agent there: .*connection refused/);
+  expect(await reasonFor('outsider')).toMatch(
+    /cannot reach the agent on the server: .*connection refused/,
+  );
   expect(await reasonFor('-oProxyCommand=id')).toContain('invalid SSH address');
   const withoutSsh = await run(`${dir}/bin/tserf`, ['members'], {
     PATH: join(dir, 'empty'),

@@ -63,7 +63,7 @@ test('every YAML block is a valid agent configuration', async () => {
     // A page may show an entry without the rest of the configuration, or one for a plugin that the
     // reader writes.
     const warnings = report?.warnings
-      .filter((text) => !text.endsWith('must set it'))
+      .filter((text) => !text.endsWith('must provide this setting'))
       // Every app that has hooks or runs in a container gets a note about the agent's privileges.
       .filter((text) => !text.startsWith('note: '));
     const unchecked = report?.unchecked.filter((text) => text.includes("'@tserf/"));

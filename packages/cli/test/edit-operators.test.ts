@@ -38,8 +38,8 @@ test.for([
   [['bob'], 'at least one -role'],
   [['-role=a" ssh-rsa', 'bob'], 'spaces or quotes'],
   [['-role=exec', 'bob\neve'], 'one word'],
-  [['-role=exec', '-until=2001-01-01', 'bob'], 'in the future'],
-  [['-role=exec', '-until=soon', 'bob'], 'in the future'],
+  [['-role=exec', '-until=2001-01-01', 'bob'], 'a future date'],
+  [['-role=exec', '-until=soon', 'bob'], 'a future date'],
 ] as const)('operators add %j is refused', async ([args, reason]) => {
   const { code, stderr } = await run(['operators', 'add', ...args, 'bob.pub']);
 

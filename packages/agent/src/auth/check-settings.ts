@@ -9,7 +9,7 @@ export function* accessProblems({ tokens = [] }: AccessSettings): Problems {
   for (const [index, token] of tokens.entries()) {
     const firstIndex = tokens.findIndex(({ sha256 }) => sha256 === token.sha256);
     if (firstIndex === index) continue;
-    const reason = `the same token as '${tokens[firstIndex]?.name}' (generate another with "tserf token new")`;
+    const reason = `has the same hash as the token '${tokens[firstIndex]?.name}' (generate a separate token with "tserf token new")`;
     yield conflict(
       ['tokens', String(index)],
       ['tokens', String(firstIndex)],

@@ -20,7 +20,7 @@ export const accessSettings = {
     choices: ['auto', 'all', 'read', 'none'],
     isReloadable: true,
     isOwn: true,
-    about: 'What clients may do over TCP without a token: all, read, none or auto.',
+    about: 'Permissions of TCP clients that present no token: all, read, none or auto.',
     more: '`auto` means `read` if `tokens` or a plugin such as `deploy` is configured, and `all` otherwise. If `rpc_auth` is set, the value is always `none`.',
   },
   tokens: {

@@ -6,7 +6,7 @@ export const discoverySettings = {
     type: 'texts',
     flag: 'join=ADDR',
     about: 'Members to join at startup. The agent exits with status 1 if none responds.',
-    more: 'If one of these addresses later has no known member, the agent resolves it again and tries to rejoin.',
+    more: 'If no known member is at one of these addresses later on, the agent resolves that address again and tries to rejoin.',
   },
   retry_join: {
     field: 'retryJoin',

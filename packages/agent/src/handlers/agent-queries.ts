@@ -40,7 +40,7 @@ const agentProtocol = defineProtocol({
 });
 
 const logNotShared =
-  '[WARN] This node does not share its log (disable_log_sharing). Open its own dashboard, or run "tserf monitor" on that node.';
+  '[WARN] This node does not share its log (disable_log_sharing). To read the log, open the dashboard of that node or run "tserf monitor" there.';
 
 /** Serves the declared queries that are addressed to the agent itself. */
 export function agentTarget(

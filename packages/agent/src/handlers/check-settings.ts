@@ -243,7 +243,8 @@ export function* signatureProblems(
   const optOut = takesSignedCommands?.unless;
   const hasOptedOut = optOut !== undefined && Object(options)[optOut] === true;
   if (hasOptedOut && hasOperators) {
-    const remedy = "remove it ('signatures: log' allows unsigned commands during a migration)";
+    const remedy =
+      "remove the option (to allow unsigned commands during a migration, set 'signatures: log')";
     yield {
       key: ['with', optOut],
       reason: `with this option, ${plugin} would ignore 'operators': ${remedy}`,
@@ -272,8 +273,8 @@ export function* signatureProblems(
   const unsigned = protocol.calls.filter(isUnsignedWrite).map((call) => `'${call.name}'`);
   if (handler.signed && unsigned.length > 0) {
     const remedy = takesSignedCommands
-      ? 'remove it, because the plugin verifies signatures itself'
-      : "remove it, or declare them as 'signed' in the plugin's protocol";
+      ? "remove 'signed', because the plugin verifies signatures itself"
+      : "remove 'signed', or declare these queries as 'signed' in the plugin's protocol";
     yield {
       key: ['signed'],
       reason: `would not cover these queries of ${plugin}: ${unsigned.join(', ')} (${remedy})`,

@@ -88,7 +88,7 @@ export class EventJournal {
   }
 
   #warn(what: string, file: string, error: unknown): void {
-    const text = `agent: Cannot ${what} ${file}, events may be handled again after a restart`;
+    const text = `agent: Cannot ${what} ${file}, so events may be handled again after a restart`;
     this.#rareLog.write('WARN', `${text}: ${systemErrorText(error)}`);
   }
 }

@@ -296,7 +296,10 @@ export class HandlerQueue {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     const what = `${this.#label} after ${formatGoDuration(longRunMs)}: ${eventText(event)}`;
-    this.#host.log('WARN', `agent: Still waiting for ${what} (set a timeout to limit this)`);
+    this.#host.log(
+      'WARN',
+      `agent: Still waiting for ${what} (set a timeout to limit how long it can run)`,
+    );
   }
 
   #markHung(): void {

@@ -51,7 +51,7 @@ const entry = z.strictObject({
     .boolean()
     .optional()
     .describe(
-      'Run the plugin in up to `concurrency` worker threads, which are terminated if it hangs. Default: false.',
+      'Run the plugin in up to `concurrency` worker threads, which are terminated if the plugin hangs. Default: false.',
     ),
   on: z
     .union([pattern, z.array(pattern).min(1, 'must name an event')])

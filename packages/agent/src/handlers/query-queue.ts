@@ -57,7 +57,7 @@ export class QueryQueue implements QueryTarget {
     // Configuration validation rejects this combination, but an embedding application can bypass
     // it.
     if (this.#options.signed && isUnsignedWrite(declared))
-      return failure('REFUSED', "the handler has 'signed: true', and this query cannot be signed");
+      return failure('REFUSED', "the handler has 'signed: true', but this query cannot be signed");
     const outcome = await this.#inLane(`query ${call.name}`, call, () => this.#run(call, declared));
     if (outcome === 'full') return failure('BUSY', 'too many queries are waiting for the plugin');
     if (outcome === 'expired')
@@ -73,7 +73,7 @@ export class QueryQueue implements QueryTarget {
     if (this.#options.signed)
       throw new RequestRefusal(
         'REFUSED',
-        "the handler has 'signed: true', and a request cannot be signed",
+        "the handler has 'signed: true', but a request cannot be signed",
       );
     const result = await this.#inLane(`request ${request.name}`, request, () =>
       this.#respond(request),

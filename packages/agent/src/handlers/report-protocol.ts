@@ -75,7 +75,9 @@ export type NodeReport = z.output<typeof nodeReportSchema>;
 export const handlerSummarySchema = z.object({
   name: text,
   kind: shortText,
-  state: shortText.describe('As in `tserf handlers`: idle, running, hung, inactive, problem, …'),
+  state: shortText.describe(
+    'Handler state, as shown by `tserf handlers`: idle, running, hung, inactive, problem, …',
+  ),
   problem: text.optional(),
   waiting: z.number(),
   succeeded: z.number(),

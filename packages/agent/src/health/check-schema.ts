@@ -37,7 +37,7 @@ export const checkTargetShape = {
     .record(z.string().max(100), z.string().max(2_048))
     .default({})
     .describe(
-      'Request headers for an `http` check, such as `Host` for a server with several sites. The certificate must then be valid for that name.',
+      'Request headers for an `http` check, such as `Host` for a server with several sites. If you set `Host`, the certificate must be valid for that name.',
     ),
   status: expectedStatusSchema
     .optional()
@@ -86,7 +86,7 @@ export const checkSchema = z
           .min(1)
           .optional()
           .describe(
-            "A PEM file with the certificates that an `http` check trusts instead of the system's. It may be the server's own certificate.",
+            "A PEM file with the certificates that an `http` check trusts instead of the system trust store. The file may contain the server's own certificate.",
           ),
         max_response_time: duration()
           .optional()
@@ -117,7 +117,7 @@ export const checkSchema = z
           .max(10)
           .optional()
           .describe(
-            'The number of other members that run this `http` or `tcp` check. The service is down when all of them agree. Only for the `uptime` plugin.',
+            'The number of other members that run this `http` or `tcp` check. The service is considered down when all of them report a failure. Applies only to the `uptime` plugin.',
           ),
       })
       .refine(({ http, tcp, command }) => [http, tcp, command].filter(Boolean).length === 1, {

@@ -17,7 +17,7 @@ export const healthGauges = {
   },
   warning: {
     labels: ['name'],
-    help: '1 for each active warning on this node, such as `disk`. Absent otherwise.',
+    help: 'Set to 1 for each active warning on this node, such as `disk`. Absent when the warning is not active.',
   },
 } as const;
 

@@ -335,7 +335,7 @@ export class NodeServices {
     if (await this.#setDrain(drainAll))
       return this.#logDrainProblem(`${problem}, so all its services are drained`);
     if (this.#drained === names) this.#drained = undefined;
-    this.#logDrainProblem(`${problem}, so it still receives requests`);
+    this.#logDrainProblem(`${problem}, so the node still receives requests`);
   }
 
   /** Resolves to whether the value fits. */
@@ -357,7 +357,7 @@ export class NodeServices {
     if (problem !== undefined && problem !== this.#drainProblem)
       this.#host.log(
         'ERR',
-        `agent: Cannot drain individual services: ${problem} (shorten its other tags)`,
+        `agent: Cannot drain individual services: ${problem} (shorten the node's other tags)`,
       );
     this.#drainProblem = problem;
   }

@@ -46,7 +46,7 @@ export class Warnings {
     if (message === before?.message) return;
     if (message === undefined) {
       this.#entries.delete(key);
-      this.#host.log.info(`the warning about ${name} is resolved`);
+      this.#host.log.info(`the warning about ${name} has been resolved`);
     } else {
       // Check warnings are already bounded by the number of services.
       if (source === 'plugin' && before === undefined && this.#entries.size >= serviceLimit)

@@ -24,7 +24,7 @@ export function* httpProblems({
     yield badValue(['http_addr'], `'http_addr': ${textWithRemedy(error)}`);
     return;
   }
-  const remedy = `create one with "tserf token new" and add it to 'tokens', or listen on 127.0.0.1:${usualPort}`;
+  const remedy = `create a token with "tserf token new" and add it to 'tokens', or listen on 127.0.0.1:${usualPort}`;
   yield badValue(['http_addr'], `HTTP at ${address} needs a token (${remedy})`);
 }
 

@@ -18,7 +18,7 @@ export const families = {
   },
   cluster_service_state: {
     labels: ['service', 'state'],
-    help: '1 for the current cluster-wide state of a service, such as `outage`, and 0 for the other states.',
+    help: 'Cluster-wide state of a service: 1 for the current state, such as `outage`, and 0 for all other states.',
   },
   cluster_service_serving: {
     labels: ['service'],
@@ -82,7 +82,7 @@ export const families = {
   round_trips_total: { labels: [], help: 'Probes that were answered directly and in time.' },
   round_trip_seconds_total: {
     labels: [],
-    help: 'Total duration of probes that were answered directly and in time. Divide by their count to get the mean response time of other members.',
+    help: 'Total duration of probes that were answered directly and in time. Divide by the number of such probes to get the mean response time of other members.',
   },
   state_exchanges_total: { labels: [], help: 'Push/pull exchanges started by this node.' },
   state_exchange_seconds_total: {

@@ -6,7 +6,7 @@ export const httpSettings = {
     type: 'text',
     default: '',
     about: 'Address of the dashboard, its API and the metrics: HOST:PORT, such as 127.0.0.1:7380.',
-    more: 'Disabled by default. An address that other machines can reach requires a token.',
+    more: 'Disabled by default. If other machines can reach this address, a token must be configured.',
   },
   health_addr: {
     field: 'healthAddr',

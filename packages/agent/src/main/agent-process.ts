@@ -44,7 +44,7 @@ const joinFailedRemedy =
 
 /** The kernel reparents orphans to PID 1, but Node.js can only reap its own children. */
 const pidOneWarning =
-  'agent: Running as PID 1, so background processes started by handlers become zombies (start the container with "docker run --init", or the agent with tini)';
+  'agent: Running as PID 1, so background processes started by handlers will become zombies (start the container with "docker run --init", or run the agent under tini)';
 
 export interface AgentProcessParts {
   readonly flags: AgentFlags;

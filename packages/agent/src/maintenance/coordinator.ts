@@ -70,7 +70,7 @@ function stalenessOf(command: NodeCommand, { result, verdict }: Judgment): strin
   if (command.untilMs <= Date.now())
     return 'according to the clock on this node, the maintenance window has already ended';
   if (expiry === undefined || command.untilMs <= expiry.atMs) return undefined;
-  return `maintenance cannot outlast the key of ${verdict.signer}, which expires at ${new Date(expiry.atMs).toISOString()}: use a shorter -for, or another key`;
+  return `the maintenance would end after the key of ${verdict.signer} expires at ${new Date(expiry.atMs).toISOString()}: use a shorter -for, or sign with another key`;
 }
 
 async function planFor(host: MaintenanceHost, intent: Intent): Promise<Plan | Obstacle> {

@@ -49,5 +49,5 @@ export async function setOwnTags(
     setTag(maintenanceTag, until),
   ]);
   if (drain.status === 'fulfilled' || !(drain.reason instanceof TagsSizeError)) return undefined;
-  return `${drainTag}=${drainAll} would exceed the size limit for its tags, so it still receives requests (shorten its other tags)`;
+  return `${drainTag}=${drainAll} would exceed the size limit for the node's tags, so the node still receives requests (shorten its other tags)`;
 }

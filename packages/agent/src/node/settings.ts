@@ -41,7 +41,7 @@ export const identitySettings = {
     isOwn: true,
     isVerbatim: true,
     about: 'Name of the cluster. Members of other clusters are rejected.',
-    more: "The name is sent as memberlist's label. Serf agents cannot set a label, so omit this setting if the cluster includes any.",
+    more: "The name is sent as memberlist's label. Serf agents cannot set a label, so omit this setting if the cluster includes any Serf agents.",
   },
   protocol: {
     field: 'protocol',

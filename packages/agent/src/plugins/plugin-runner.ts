@@ -324,7 +324,7 @@ export class PluginRunner {
     this.#peers.reset();
     void this.#removeTags();
     void this.services.clear();
-    this.#setupError = `its thread exited: ${reason} (the next event will start a new one)`;
+    this.#setupError = `its thread exited: ${reason} (the next event will start a new thread)`;
     this.#host.log('ERR', `agent: The thread of ${this.#label} exited: ${reason}`);
   }
 

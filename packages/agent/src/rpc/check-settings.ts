@@ -5,6 +5,6 @@ export function* rpcProblems({ rpc_socket }: RpcSettings, isForOtherHost: boolea
   if (!rpc_socket || isForOtherHost || process.platform !== 'win32') return;
   yield badValue(
     ['rpc_socket'],
-    "'rpc_socket' is not available on Windows (remove it: the agent's user needs no socket, and other users can use 'tokens')",
+    "'rpc_socket' is not available on Windows (remove the setting: the user that runs the agent does not need a socket, and other users can use 'tokens')",
   );
 }

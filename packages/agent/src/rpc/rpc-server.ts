@@ -140,7 +140,7 @@ export class RpcServer {
       this.#tokenFile = new OwnerTokenFile(this.#listener.address, access);
       this.#logOwnerAccess(`Wrote a token for this user to ${this.#tokenFile.path}`);
     } catch (error) {
-      const remedy = 'listen on 127.0.0.1, or create one with "tserf token new"';
+      const remedy = 'listen on 127.0.0.1, or create a token with "tserf token new"';
       log('WARN', `agent.ipc: Cannot write a token for this user: ${errorText(error)} (${remedy})`);
     }
   }

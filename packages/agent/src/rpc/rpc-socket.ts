@@ -109,7 +109,7 @@ async function checkPlace(path: string): Promise<void> {
   const { uid } = await stat(dirname(path));
   if (uid !== 0 && uid !== process.geteuid?.())
     throw new Error(
-      "other users can write to its directory (choose one that belongs to the agent's user)",
+      "other users can write to its directory (choose a directory that belongs to the agent's user)",
     );
   const existing = await lstat(path).catch(() => undefined);
   if (existing === undefined) return;
@@ -118,5 +118,5 @@ async function checkPlace(path: string): Promise<void> {
   const failure = await once(probe, 'connect').then(() => undefined, errorCode);
   probe.destroy();
   if (failure !== 'ECONNREFUSED')
-    throw new Error('another agent is using it (choose another path)');
+    throw new Error('another agent is using this socket (choose another path)');
 }

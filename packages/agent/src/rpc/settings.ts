@@ -13,7 +13,7 @@ export const rpcSettings = {
     type: 'file',
     flag: 'rpc-socket=FILE',
     isOwn: true,
-    about: "Unix socket for RPC. It gives the agent's user and group full access.",
+    about: "Unix socket for RPC. The agent's user and group have full access through this socket.",
     more: 'See [access](access.md#the-socket).',
   },
 } as const satisfies SettingTable;

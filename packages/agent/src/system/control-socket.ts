@@ -21,8 +21,8 @@ export class ControlError extends Error {
 }
 
 const remedies: Readonly<Record<string, string>> = {
-  ENOENT: ' (the tserf service provides it: see docs/guides/service.md)',
-  EACCES: ' (only root and the tserf user may use it)',
+  ENOENT: ' (the tserf service provides this socket: see docs/guides/service.md)',
+  EACCES: ' (only root and the tserf user may use this socket)',
 };
 
 /** Number of trailing output lines to include in an error. */

@@ -41,7 +41,7 @@ export function rootRefusal(path: string): string | undefined {
   const user = untrustedUser();
   const part = user && writablePart(path, user);
   if (part === undefined) return undefined;
-  return `this command is running as root, but the user tserf can modify ${part} (run it as that user: runuser --pty -u tserf -- tserf …)`;
+  return `this command is running as root, but the user tserf can modify ${part} (run the command as that user: runuser --pty -u tserf -- tserf …)`;
 }
 
 /**

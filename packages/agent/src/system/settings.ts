@@ -43,7 +43,7 @@ export const logSettings = {
     isOwn: true,
     isReloadable: true,
     about: 'Do not share recent log lines with the dashboards of other members.',
-    more: 'Any member can request these lines, and they include the output of failed scripts.',
+    more: 'Otherwise, any member can request these lines, which include the output of failed scripts.',
   },
 } as const satisfies SettingTable;
 

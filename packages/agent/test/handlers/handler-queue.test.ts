@@ -218,7 +218,7 @@ test('a long run without a timeout is logged once', async () => {
 
     await vi.advanceTimersByTimeAsync(30_000);
 
-    const what = "script 'n' after 30s: user-event: u (set a timeout to limit this)";
+    const what = "script 'n' after 30s: user-event: u (set a timeout to limit how long it can run)";
     expect(log).toEqual([`[WARN] agent: Still waiting for ${what}`]);
     expect(limited.log).toEqual([]);
   } finally {

@@ -111,7 +111,7 @@ describe('the drain tag', () => {
     const deploy = plugin();
 
     await deploy.declare([drained('shop')]);
-    expect(log).toEqual([expect.stringContaining('so it still receives requests')]);
+    expect(log).toEqual([expect.stringContaining('so the node still receives requests')]);
     await operator({}, ['big']);
     await deploy.declare([drained('shop')]);
 

@@ -109,7 +109,7 @@ test('maintenance that would outlast its key is refused', async () => {
   cluster.operators = withBobUntil(Date.now() + 10 * minute);
 
   expect(await cluster.web(1).submit(command('start', 'web-2', { signer: bob }))).toMatchObject({
-    reason: expect.stringContaining('cannot outlast the key of bob'),
+    reason: expect.stringContaining('would end after the key of bob'),
   });
 });
 

@@ -34,7 +34,7 @@ test('the socket is accessible to the user and group, needs no token, and is rem
 
 test('the socket of a crashed agent is replaced, but not that of a running one', async () => {
   const first = await open();
-  await expect(open()).rejects.toThrow('another agent is using it');
+  await expect(open()).rejects.toThrow('another agent is using this socket');
 
   first.server.close();
 

@@ -54,6 +54,6 @@ test.each([
 
 test('without the service, the error says what provides the socket', async () => {
   await expect(requestControl(['unit', 'restart', 'shop'], { socketPath })).rejects.toThrow(
-    /no such file or directory \(the tserf service provides it/,
+    /no such file or directory \(the tserf service provides this socket/,
   );
 });

@@ -20,7 +20,7 @@ const configCheck = defineCommand({
   usage: 'config check [options] file ...',
   description: [
     'Checks configuration files, or directories of them, without starting an agent. Prints one line per error, with the file, line and column. Multiple files are also checked in combination. The plugins and providers named in the files are loaded and their code runs, even with -elsewhere. As root, the command refuses to load code that the tserf user can modify.',
-    'Exits with 0 if the configuration is valid, and with 1 if it is not. With -elsewhere, 2 means that no error was found, but a plugin or provider is not installed here, so its options were not checked.',
+    'Exits with 0 if the configuration is valid, and with 1 if it is not. With -elsewhere, exits with 2 if no errors were found but the options of a plugin or provider could not be checked because it is not installed on this machine.',
   ],
   argument: 'file',
   flags: {
@@ -34,7 +34,10 @@ const configCheck = defineCommand({
     ['tserf config check /etc/serf', 'Check all files in a directory.'],
     ['tserf config check base.yaml web.yaml', 'Check each file, then both together.'],
     ['tserf config check -elsewhere web.yaml', 'Check a file meant for another machine.'],
-    ['tserf config check -with=new/web.yaml /etc/serf', 'Check a file before copying it there.'],
+    [
+      'tserf config check -with=new/web.yaml /etc/serf',
+      'Check a new file before copying it into the directory.',
+    ],
   ],
   async run({ flags, args, io }) {
     const { checkConfigFiles } = await import('@tserf/agent');

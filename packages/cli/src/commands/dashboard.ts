@@ -77,7 +77,7 @@ export const command = defineAgentCommand({
     } else if (isLoopback(shown)) {
       printLine(
         io.stderr,
-        'To open it, run this on your own machine: tserf dashboard -rpc-addr=ssh://…',
+        'To open the dashboard, run this on your own machine: tserf dashboard -rpc-addr=ssh://…',
       );
     }
     return 0;

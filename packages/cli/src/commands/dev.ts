@@ -9,7 +9,7 @@ const MAX_NODES = 9;
 export const command = defineCommand({
   usage: 'dev [options]',
   description: [
-    'Runs a small cluster in this terminal and shows its members and events live, here and in the dashboard. The agents are real and listen on 127.0.0.1, so other terminals and your application can use them.',
+    'Runs a small cluster and shows its members and events live, both in this terminal and in the dashboard. The cluster consists of real agents that listen on 127.0.0.1, so you can connect to them from other terminals and from your application.',
     'Press 1 to 9 to crash or restart an agent. Ctrl-C stops all agents.',
   ],
   flags: {
@@ -34,7 +34,7 @@ export const command = defineCommand({
       'PLUGIN',
       'A handler plugin to run on all agents. A local file is reloaded when it changes.',
     ),
-    with: text('JSON', 'The options of that plugin.'),
+    with: text('JSON', 'Options for the plugin given with -use.'),
     plain: bool('Print plain lines instead of the full-screen view.', false),
   },
   examples: [

@@ -26,7 +26,7 @@ const flags = {
     false,
   ),
   coalesce: bool(
-    'When events with this name arrive within a second of each other, let handlers skip all but the newest. Default: true; false with -to, -wait and -sign.',
+    'If several events with this name arrive within a second of each other, let handlers skip all but the newest. Default: true, or false with -to, -wait or -sign.',
     true,
   ),
   ...signFlags,
@@ -44,7 +44,7 @@ interface Event {
 export const command = defineCommand({
   usage: 'event [options] name [payload]',
   description: [
-    'Sends a user event to all members of the cluster, or to the tserf members selected by -to (Serf members never receive targeted events). Agents run their event handlers and forward it to "tserf monitor" and other RPC clients.',
+    'Sends a user event to all members of the cluster, or to the tserf members selected by -to (Serf members never receive targeted events). Each agent runs its event handlers and forwards the event to "tserf monitor" and other RPC clients.',
     'The name and payload together are limited to about 500 bytes, unless the agents are configured otherwise.',
   ],
   flags,

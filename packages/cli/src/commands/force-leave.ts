@@ -3,7 +3,7 @@ import { bool, defineAgentCommand, showValue } from '@tserf/command';
 export const command = defineAgentCommand({
   usage: 'force-leave [options] name',
   description: [
-    'Marks a failed member as left, so that the cluster stops trying to reach it. A member that has failed or shut down is then no longer reported as missing. A live member would rejoin immediately, so run "tserf leave" on that member instead.',
+    'Marks a failed member as left, so that the cluster stops trying to reach it. A member that has failed or shut down is then no longer reported as missing. A live member would rejoin immediately; to remove one, run "tserf leave" on that member instead.',
     'Prints nothing on success, even when there is no such member.',
   ],
   argument: 'node',

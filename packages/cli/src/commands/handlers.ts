@@ -84,7 +84,10 @@ async function askAll(client: RpcClient, io: Io): Promise<Map<string, MemberHand
       const { from } = update;
       if (update.type === 'response') byMember.set(from, parseHandlers(update));
       else if (typeof byMember.get(from) !== 'object')
-        byMember.set(from, 'sent no list: it is not a tserf agent, or a plugin blocks it');
+        byMember.set(
+          from,
+          'did not list its handlers: it is not a tserf agent, or a plugin is blocking the agent',
+        );
     },
   });
   return end === 'interrupted' ? undefined : byMember;

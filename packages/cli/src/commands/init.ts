@@ -45,12 +45,12 @@ const initFlags = {
   join: bool('Join an existing cluster, reading its invitation from standard input.', false),
   'dry-run': bool('With -join: only show what the invitation grants.', false),
   'replace-key': bool(
-    'With -join, on a member that has missed a key rotation: adopt the key from the invitation.',
+    "With -join: replace this machine's key with the key from the invitation. Use this on a member that has missed a key rotation.",
     false,
   ),
   bind: text(
     'ADDR',
-    'The address at which the other members reach this machine. Default: a private address; with -join, the one that routes to the cluster.',
+    'The address at which the other members reach this machine. Default: a private address or, with -join, the local address that routes to the cluster.',
   ),
   'config-dir': text(
     'DIR',
@@ -64,7 +64,7 @@ type Context = CommandContext<typeof initFlags>;
 export const command = defineCommand({
   usage: 'init [options]',
   description: [
-    'Sets up the first machine of a cluster: writes agent.yaml, a keyring with a new encryption key, the file "operators" with your SSH keys, and config-push.yaml, which lets you push changes to that file. It then prints the command to run on each additional machine.',
+    'Sets up the first machine of a cluster. Writes agent.yaml, a keyring with a new encryption key, an "operators" file with your SSH keys, and config-push.yaml, which lets you push changes to the operators file. Then prints the command to run on each additional machine.',
     "Edited files are never overwritten. On a machine that is already set up, the join command is printed again, with the current key and operators. When setting up the system service, every run also signs the node's secrets key with the SSH host key.",
   ],
   flags: initFlags,
@@ -74,7 +74,7 @@ export const command = defineCommand({
     ['tserf init -trust-domain=production', 'Create a cluster.'],
     [
       'tserf init -operator ~/.ssh/authorized_keys',
-      'Let the people who log in here sign commands.',
+      'Let everyone who can log in to this account sign commands.',
     ],
   ],
   check({ flags }) {
@@ -83,7 +83,7 @@ export const command = defineCommand({
         ? '-dry-run and -replace-key need -join'
         : undefined;
     return (flags['trust-domain'] ?? flags.operator[0]) !== undefined
-      ? 'with -join, the name and the operators come from the invitation'
+      ? 'with -join, the cluster name and the operators come from the invitation'
       : undefined;
   },
   run: (context) =>
@@ -147,7 +147,7 @@ function describe({ name, join, trust }: Invitation): Result & { readonly text: 
   const operators = grantsOf(trust);
   const text = [
     `The invitation is for the cluster ${showValue(name)}, at ${showValue(join.join(', '))}.`,
-    'It lets these keys sign commands for this machine. Compare them with "ssh-keygen -lf KEY.pub":',
+    'If you accept it, this machine will trust commands signed by these keys. Check their fingerprints against the output of "ssh-keygen -lf KEY.pub":',
     ...operators.map((grant) => `  ${grantText(grant)}`),
   ].join('\n');
   return { text, json: toJson({ trustDomain: name, join, operators }) };

@@ -14,7 +14,7 @@ import { rotateKey } from '../keys/rotation.js';
 export const command = defineAgentCommand({
   usage: 'keys rotate [options]',
   description: [
-    'Replaces the gossip key: installs a new one on all members, switches to it, and removes all others. Stops if a member does not confirm a step, and lists the members that would miss the new key or lose it on restart. The command is safe to interrupt and to rerun.',
+    'Replaces the gossip key: installs a new key on all members, switches to it, and removes all other keys. Lists the members that would miss the new key or lose it on restart, and stops if a member does not confirm a step. The command is safe to interrupt and to rerun.',
     "The new key is sent encrypted with the old one. If the old key was stolen, block the attacker's network access first.",
   ],
   flags: {
@@ -22,7 +22,10 @@ export const command = defineAgentCommand({
   },
   examples: [
     ['tserf keys rotate', 'Replace the key. Earlier invitations stop working.'],
-    ['tserf keys rotate -force', 'Lock out the members that are listed as failed.'],
+    [
+      'tserf keys rotate -force',
+      'Rotate anyway, locking out the members that are listed as failed.',
+    ],
   ],
   failure: 'Error rotating the key',
   async run(context, client) {
@@ -37,7 +40,7 @@ export const command = defineAgentCommand({
     const key = randomBytes(32).toString('base64');
     const removedKeys = await rotateKey({ client, nodes, progress }, key);
     return {
-      text: 'Earlier invitations no longer work. "tserf init" prints one with the new key.',
+      text: 'Earlier invitations no longer work. Run "tserf init" to print an invitation with the new key.',
       json: toJson({ nodes: nodes.sort(), removedKeys, warnings: risks }),
     };
   },

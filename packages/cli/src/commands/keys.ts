@@ -92,7 +92,7 @@ const singleStep = defineCommand({
 
 export const command = defineCommandGroup({
   name: 'keys',
-  description: 'To change the key, prefer the command below, which verifies each step.',
+  description: 'To change the key, prefer the "rotate" command below, which verifies each step.',
   otherwise: singleStep,
   commands: commandTable({
     rotate: ['Replaces the key on all members', () => import('./keys-rotate.js')],

@@ -25,16 +25,16 @@ const start = defineAgentCommand({
   usage: 'maintenance [options] node',
   description: [
     'Drains a node and silences its alerts for a set time, even across reboots. The node may already be offline. Run the command again to change the duration.',
-    'Waits for any running rollout, and refuses to drain the last node serving a service. Requires the role maintenance.NODE@tserf.',
+    'Waits for any running rollout to finish, and refuses to drain the last node serving a service. Requires the role maintenance.NODE@tserf.',
   ],
   argument: 'node',
   flags: {
     for: duration(
       'DURATION',
-      'How long the maintenance lasts, starting now, up to 720h.',
+      'Duration of the maintenance, starting now (maximum 720h).',
       3_600_000,
     ),
-    reason: text('TEXT', 'The reason, shown to other operators.'),
+    reason: text('TEXT', 'Reason for the maintenance, shown to other operators.'),
     ...allowDowntimeFlag,
     ...signerFlags,
   },

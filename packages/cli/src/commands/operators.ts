@@ -28,7 +28,7 @@ export function operatorsCommand(catalog: Catalog): Command {
       add: ['Grants roles to a key on all nodes', change('addCommand')],
       remove: ['Removes a person or an authority from all nodes', change('removeCommand')],
       revoke: ['Revokes a key, with all its certificates', change('revokeCommand')],
-      sign: ["Sends this agent's operators to all nodes again", change('signCommand')],
+      sign: ["Resends this agent's operators file to all nodes", change('signCommand')],
     }),
     otherwise: listCommand,
   });

@@ -23,7 +23,7 @@ export const command = defineCommand({
   usage: 'relay [options]',
   description: [
     "Connects standard input and output to the local agent, with this user's permissions.",
-    'Commands with -rpc-addr=ssh://USER@HOST run this command on the remote host. You only need to use it directly to restrict a key in authorized_keys.',
+    'Commands with -rpc-addr=ssh://USER@HOST run "tserf relay" on the remote host automatically. You only need to name it yourself to restrict a key in authorized_keys.',
   ],
   flags,
   examples: [
@@ -42,7 +42,7 @@ export const command = defineCommand({
       await (context.flags.http ? relayHttp(target, context) : relayRpc(target, io));
       return 0;
     } catch (error) {
-      const reason = `cannot reach the agent there: ${failureText(error)} (it must be running, and only the tserf group can open its socket)`;
+      const reason = `cannot reach the agent on the server: ${failureText(error)} (the agent must be running, and only the tserf group can open its socket)`;
       io.stdout.write(greetingLine({ status: 'failed', reason }));
       return 1;
     }
@@ -67,7 +67,7 @@ async function relayHttp(
   const client = await connect(target);
   const stats = await client.stats().finally(() => client.close());
   const address = stats['http']?.['address'];
-  if (address === undefined) throw new CommandError("it has no 'http_addr' setting");
+  if (address === undefined) throw new CommandError("the agent has no 'http_addr' setting");
   const { host, port } = splitHostPort(address);
   const isWildcard = host === '0.0.0.0' || host === '::';
   io.stdout.write(greetingLine({ status: 'http' }));

@@ -5,7 +5,7 @@ import { submitIntent } from '../maintenance/submit.js';
 
 const reminder = [
   'Power the machine off or wipe it: its apps may still be running, and it still has the gossip key and its secrets.',
-  'If it leaves your control, run "tserf keys rotate", change those secrets, and remove it from your recipients. For details, see:',
+  'If the machine leaves your control, run "tserf keys rotate", change those secrets, and remove the node from your recipients. For details, see:',
   'docs/guides/security.md#a-compromised-server',
 ];
 
@@ -13,7 +13,7 @@ export const command = defineAgentCommand({
   usage: 'retire [options] node',
   description: [
     'Removes a node permanently, so that it no longer counts toward any service or triggers alerts. A live node is drained and leaves the cluster, and its agent refuses to start again. A new machine can reuse the name.',
-    'Waits for any running rollout, and refuses to remove the last node serving a service. Requires the role retire.NODE@tserf.',
+    'Waits for any running rollout to finish, and refuses to remove the last node serving a service. Requires the role retire.NODE@tserf.',
   ],
   argument: 'node',
   flags: { ...allowDowntimeFlag, ...signerFlags },

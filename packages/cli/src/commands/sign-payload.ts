@@ -11,7 +11,7 @@ import type { Unsigned } from '@tserf/command/signing';
 /** Flags for commands where signing is optional. */
 export const signFlags = {
   sign: bool(
-    'Sign the payload with your SSH key, for handlers with "signed: true". Members that run Serf only forward it.',
+    'Sign the payload with your SSH key, for handlers with "signed: true". Members that run Serf only forward the payload.',
     false,
   ),
   ...signerFlags,

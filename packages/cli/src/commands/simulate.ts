@@ -24,7 +24,7 @@ export const command = defineCommand({
     loss: text('PERCENT', 'Percentage of packets lost.', '0%'),
     latency: duration('TIME', 'One-way network latency. Default: 0.5ms.', 0.5),
     events: integer('N', 'Number of events, sent one per second.', 10),
-    join: integer('N', 'How many of the nodes join later, all at once.', 1),
+    join: integer('N', 'Number of nodes that join later, all at the same time.', 1),
     kill: integer('N', 'Number of nodes that are killed at the same time.', 1),
     profile: choice('PROFILE', 'Timing profile: "lan", "wan" or "local".', ['lan', 'wan', 'local']),
     seed: integer('N', 'Random seed. The same seed gives the same result.', 1),

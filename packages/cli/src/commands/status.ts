@@ -16,7 +16,7 @@ const directLimit = 50;
 export const command = defineAgentCommand({
   usage: 'status [options]',
   description: [
-    'Shows whether everything is OK: each service with its version and how many nodes serve it, then the nodes that need attention, then running rollouts. "tserf uptime" has the details for each node.',
+    'Shows the health of the cluster: each service with its version and the number of nodes serving it, the nodes that need attention, and any running rollouts. For details on each node, run "tserf uptime".',
     'Exits with 2 when a service is down on all its nodes. Exits with 1 when a service is degraded or starting, a node has failed or shut down, or the agent is unreachable. Maintenance and warnings do not affect the exit code.',
   ],
   flags: {

@@ -20,7 +20,7 @@ const parsePermissions = (given: readonly string[]) =>
 const create = defineCommand({
   usage: 'token new [options] name',
   description:
-    "Prints a new token, and its entry for the agent's configuration. The entry contains no secret. The token is not stored anywhere.",
+    "Prints a new token and the entry to add to the agent's configuration. The entry contains only a hash of the token; the token itself is not stored anywhere.",
   flags: { permissions: permissionsFlag, ...formatFlag },
   examples: [
     ['tserf token new -permissions=read,plugin:deploy ci', 'Create a token that lets CI deploy.'],
@@ -57,7 +57,7 @@ const temporary = defineAgentCommand({
   examples: [
     [
       'SERF_RPC_AUTH=$(tserf token temporary -permissions=event) serf event restart',
-      "Use Serf's command line, which cannot open the agent's socket.",
+      "Use Serf's CLI, which needs a token because it cannot open the agent's socket.",
     ],
   ],
   failure: 'Error creating a token',

@@ -44,11 +44,11 @@ const log = defineCommand({
 export const command = defineCommandGroup({
   name: 'unit',
   description:
-    'Lets handlers control the systemd services that root has listed in /etc/tserf-control/units. Only root and the tserf user can run it.',
+    'Lets handlers control the systemd services that root has listed in /etc/tserf-control/units. Only root and the tserf user can run this command.',
   commands: commandTable({
     reload: ['Reloads a service', async () => reload],
     restart: ['Restarts a service', async () => restart],
-    log: ["Prints the end of a service's log", async () => log],
+    log: ["Prints a service's most recent log entries", async () => log],
   }),
 });
 

@@ -141,7 +141,7 @@ function commandRows(nodes: readonly DevNode[], env: Io['env'], paint: Paint): C
   const addresses = `-rpc-addr=${HOST}:${last.rpcPort + 1} -join=${HOST}:${first.gossipPort}`;
   const rows = [
     [`${executable} members${to(first)}`, 'list the members'],
-    [`${executable} event${to(first)} hello world`, 'send an event to all'],
+    [`${executable} event${to(first)} hello world`, 'broadcast an event'],
     [`${executable} leave${to(last)}`, `make ${last.name} leave`],
     [`${executable} members -tag role=web${to(first)}`, 'list the web servers'],
     [`${executable} monitor${to(first)}`, `watch the log of ${first.name}`],

@@ -67,7 +67,7 @@ export class Catalog {
     for (const { name, summary, group, packageName } of optionalCommands) {
       if (named([...found.commands, ...found.broken], name) !== undefined) continue;
       const message = `"tserf ${name}" needs the package ${packageName}`;
-      const remedy = 'install it beside tserf: see docs/guides/install.md';
+      const remedy = 'install it alongside tserf: see docs/guides/install.md';
       found.commands.push({ ...failing(name, summary, message, remedy), group });
     }
     this.#builtIn = found;

@@ -18,7 +18,7 @@ export async function editWarnings({ operators, revokedKeys }: AgentConfig): Pro
         ? `differs from the file that was signed at ${new Date(stamp.atMs).toISOString()}`
         : 'was changed by hand';
     warnings.push(
-      `Warning: ${path} ${change}, and the invitation includes those changes ("tserf operators" compares it with the other members)`,
+      `Warning: ${path} ${change}, and the invitation includes those changes (run "tserf operators" to compare the file with the copies on other members)`,
     );
   }
   return warnings;

@@ -36,7 +36,7 @@ export function decodeInvitation(text: string): Invitation {
   if (!isInvitation(value)) throw incomplete();
   if (value.join.some(namesProviderFile))
     throw new CommandError(
-      "the invitation would run a file as a provider (on the member, name only addresses and packages in 'retry_join')",
+      "the invitation would run a file as a provider (on the member that printed it, list only addresses and packages in 'retry_join')",
     );
   return value;
 }

@@ -23,15 +23,15 @@ const rules: Readonly<Record<RiskCode, Rule>> = {
   },
   failed: {
     needs: 'force',
-    text: 'failed, and will need the new key to rejoin (if it is gone permanently: tserf force-leave)',
+    text: 'failed, and will need the new key to rejoin (if it is gone permanently, run "tserf force-leave")',
   },
   no_keyring: {
     needs: 'force',
-    text: 'no keyring_file, so a restart brings back the old key (replace encrypt_key with keyring_file)',
+    text: 'no keyring_file, so a restart would restore the old key (replace encrypt_key with keyring_file)',
   },
   unknown_keyring: {
     needs: 'nothing',
-    text: 'runs Serf or did not respond; without a keyring_file, a restart brings back the old key',
+    text: 'runs Serf or did not respond; if it has no keyring_file, a restart would restore the old key',
   },
   left: { needs: 'nothing', text: 'has left, and will need the new key to rejoin' },
 };

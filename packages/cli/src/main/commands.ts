@@ -34,7 +34,7 @@ export const ownCommands = (catalog: () => Catalog): readonly CommandEntry[] =>
     keys: ['Manages the encryption keys of the cluster', () => import('../commands/keys.js')],
     leave: ['Makes the agent leave the cluster and exit', () => import('../commands/leave.js')],
     maintenance: [
-      'Drains a node and silences its alerts for a while',
+      'Temporarily drains a node and silences its alerts',
       () => import('../commands/maintenance.js'),
     ],
     members: ['Lists the members of the cluster', () => import('../commands/members.js')],

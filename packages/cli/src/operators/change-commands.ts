@@ -50,21 +50,25 @@ export const addCommand = (push: Command): Command =>
     check({ args: [name = ''], flags: { role, until } }) {
       if (!/^[^\s"#][^\s"]*$/.test(name))
         return 'the name must be one word, such as bob@example.com';
-      if (role.length === 0) return 'specify at least one -role ("*" grants all)';
+      if (role.length === 0) return 'specify at least one -role ("*" grants all roles)';
       if (!rolesOf(role).every((each) => /^[^\s"]+$/.test(each)))
         return 'a role cannot be empty, or contain spaces or quotes';
       if (until === undefined || timeOf(until) > Date.now()) return undefined;
-      return '-until must be in the future, such as 2030-12-31 or 8h';
+      return '-until must be a future date or a duration, such as 2030-12-31 or 8h';
     },
     async run(context, client) {
       const { flags, args } = context;
       const [name = '', source = ''] = args;
       const key = await readPublicKey(source);
       if (key.certificate !== undefined)
-        throw new CommandError('this is a certificate: add its authority, with -cert-authority');
+        throw new CommandError(
+          'this is a certificate: add its certificate authority instead, with -cert-authority',
+        );
       const current = await askFiles(context, client);
       if (includesKey(parseTrust(current.texts).revoked, key))
-        throw new CommandError('this key is revoked, so it cannot have roles (use a new one)');
+        throw new CommandError(
+          'this key is revoked, so it cannot be granted roles (use a new key)',
+        );
       const grant = {
         name,
         key,
@@ -81,7 +85,7 @@ export const removeCommand = (push: Command): Command =>
   defineAgentCommand({
     usage: 'operators remove [options] who',
     description: [
-      'Removes a person or a certificate authority: every line whose key matches the given name, fingerprint or .pub file. You cannot remove your own key; another admin has to do that.',
+      'Removes a person or a certificate authority by deleting every line whose key matches the given name, fingerprint or .pub file. You cannot remove your own key; another admin has to do that.',
       effect,
     ],
     flags: changeFlags,

@@ -34,7 +34,10 @@ export const changeFlags = {
     'Replace the file even on nodes whose copy differs from the one on this agent.',
     false,
   ),
-  path: text('PATH', "The file's path for config-push, if the plugin's 'root' option changes it."),
+  path: text(
+    'PATH',
+    "Path under which config-push knows the file. Only needed if that plugin's 'root' option changes the path.",
+  ),
   yes: bool('Do not prompt for confirmation.', false),
   ...signerFlags,
 } satisfies FlagTable;
@@ -111,7 +114,7 @@ export async function pushChange(
     for (const line of differences.slice(0, differencesLimit))
       printLine(io.stderr, showValue(line));
     throw new CommandError(
-      'the nodes have different files, so nothing was changed (connect to the agent that has the correct file and add -overwrite; or select nodes with -to)',
+      'the nodes have different files, so nothing was changed (connect to the agent that has the correct file and add -overwrite, or select nodes with -to)',
     );
   }
 

@@ -140,7 +140,7 @@ test('-all prints a line for each handler, and names the members whose handlers 
   expect(stdout).toBe(`web-1  deploy  idle  waiting 0  succeeded 0  failed 0  timed out 0
 web-1  x       idle  waiting 0  succeeded 0  failed 0  timed out 2  no nginx
 odd: sent a list that this version of tserf cannot read
-serf-1: sent no list: it is not a tserf agent, or a plugin blocks it
+serf-1: did not list its handlers: it is not a tserf agent, or a plugin is blocking the agent
 silent: did not respond
 web-2: no handlers
 `);
@@ -156,7 +156,8 @@ test('-all as JSON gives the reason for a missing list', async () => {
     {
       node: 'serf-1',
       handlers: null,
-      reason: 'sent no list: it is not a tserf agent, or a plugin blocks it',
+      reason:
+        'did not list its handlers: it is not a tserf agent, or a plugin is blocking the agent',
     },
     { node: 'silent', handlers: null, reason: 'did not respond' },
     { node: 'web-1', handlers: [{ name: 'deploy' }, { name: 'x', problem: 'no nginx' }] },

@@ -44,7 +44,7 @@ test('the screen shows members, stopped agents, the newest events, commands to t
     '',
     ' Try in another terminal',
     ' tserf members                                    list the members',
-    ' tserf event hello world                          send an event to all',
+    ' tserf event hello world                          broadcast an event',
     ' tserf leave -rpc-addr=127.0.0.1:7375             make dev-3 leave',
     ' tserf members -tag role=web                      list the web servers',
     ' tserf monitor                                    watch the log of dev-1',

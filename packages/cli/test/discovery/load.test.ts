@@ -111,7 +111,7 @@ test.each([
   ['escapes', /^Error: cannot load "tserf escapes" from escapes: \S+ is outside of /],
   [
     'docker',
-    /^Error: "tserf docker" needs the package \S+\nWhat to do: install it beside tserf.*\n$/,
+    /^Error: "tserf docker" needs the package \S+\nWhat to do: install it alongside tserf.*\n$/,
   ],
 ])('tserf %s says why it cannot run', (name, reason) => {
   expect(tserf([name])).toEqual({ code: 1, stdout: '', stderr: expect.stringMatching(reason) });

@@ -7,7 +7,7 @@ import { CommandError } from '../output/output.js';
 export const toFlag = {
   to: patterns(
     'KEY=PATTERN',
-    'Target only members whose tag KEY matches; name=PATTERN selects by name. The pattern is a regular expression that must match the whole value, such as "web|api". All patterns must match.',
+    'Target only members whose tag KEY matches PATTERN, a regular expression that must match the whole value, such as "web|api". Use name=PATTERN to select by name. If several patterns are given, all must match.',
   ),
 } satisfies FlagTable;
 

@@ -9,7 +9,7 @@ export const signerFlags = {
   ),
   'trust-domain': text(
     'NAME',
-    'The trust domain to sign the command for. Default: $TSERF_TRUST_DOMAIN, else the one that the agent reports.',
+    'The trust domain to sign the command for. Default: $TSERF_TRUST_DOMAIN, else the trust domain that the agent reports.',
   ),
 } satisfies FlagTable;
 

@@ -3,7 +3,7 @@ import { badValue, type ConfigError, missingSetting } from '../../config/config-
 import type { OperatorSettings } from './settings.js';
 
 export const needsOperators =
-  "needs the 'operators' setting, a file with the SSH keys of the people who may sign commands ('tserf init' writes one)";
+  "needs the 'operators' setting, which names a file with the SSH keys of the people who may sign commands ('tserf init' creates this file)";
 
 /** The operator settings, plus the settings that depend on them. */
 interface CheckedSettings extends OperatorSettings {

@@ -34,7 +34,7 @@ export class ReplayLog {
     const lines = text.split(/(?<=\n)/);
     if (lines.length !== limit || lines.some(({ length }) => length !== lineBytes))
       throw new Error(
-        `${path} is corrupt: delete it once ten minutes have passed since the last signed command`,
+        `${path} is corrupt: wait until ten minutes have passed since the last signed command, then delete the file`,
       );
     return new ReplayLog(path, lines);
   }

@@ -68,7 +68,7 @@ export async function startResponder(options: ResponderOptions): Promise<{ stop(
     throw withRemedy(
       new DiscoveryError(reasons, { cause: failures[0] }),
       isTaken
-        ? 'another process has exclusive use of UDP port 5353: stop it, or remove -discover'
+        ? 'another process has exclusive use of UDP port 5353: stop that process, or remove -discover'
         : 'choose a network interface that supports multicast with -mdns-iface, or remove -discover',
     );
   }

@@ -192,10 +192,12 @@ export class Scheduler {
     for (const member of ahead) {
       const reply = await this.#exchange(member);
       if (reply === 'silent')
-        this.#warn(`is waiting for '${member}', which is not responding (it is down or runs Serf)`);
+        this.#warn(
+          `is waiting for '${member}', which is not responding (that member is down or runs Serf)`,
+        );
       if (reply !== 'absent') return false;
     }
-    const remedy = "configure it on every member that matches 'where'";
+    const remedy = "configure the handler on every member that matches 'where'";
     this.#warn(
       `is running late because its owner '${ahead[0]}' does not have this handler (${remedy})`,
     );

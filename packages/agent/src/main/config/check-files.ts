@@ -106,7 +106,9 @@ export async function checkConfigFiles(
         ...(layer === undefined ? [] : await fileWarnings(file, layer, isForOtherHost)),
         ...(layer === withOperators ? roleProblems.map((text) => `${file}: ${text}`) : []),
         ...(layer === withHandlers ? notes.map((text) => `note: ${text}`) : []),
-        ...textsOf('warning').map((text) => `${text}; another file on that machine must set it`),
+        ...textsOf('warning').map(
+          (text) => `${text}; another file on the target machine must provide this setting`,
+        ),
       ],
       unchecked: textsOf('unchecked').map((text) => `${text}; its options were not checked`),
     });

@@ -89,7 +89,7 @@ function wrongKind(value: unknown, expected: string): TagsFileError {
 function unusable(message: string, cause?: unknown): TagsFileError {
   return withRemedy(
     new TagsFileError(message, { cause }),
-    'it must be a readable JSON object with string values',
+    'the file must be readable and contain a JSON object with string values',
   );
 }
 
