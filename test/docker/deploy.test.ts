@@ -172,7 +172,9 @@ test('a target refuses a digest that does not match the tag, unless an operator 
   const { content } = await resolved('1.0');
   const forged = specFor('1.2', content);
 
-  await expect(open().prepare(forged, context)).rejects.toThrow('choose the image with -checksum');
+  await expect(open().prepare(forged, context)).rejects.toThrow(
+    'use -checksum to specify which image',
+  );
   await open().prepare(specFor('1.2', { digest: content['digest'] }), context);
 });
 

@@ -73,7 +73,9 @@ test('pushing the operators file warns about a role that never matches, and abou
   expect(await push(`bob namespaces="deploy.shop" ${TestKey.make(dir, 'bob').line}\n`)).toEqual([
     expect.stringContaining('"deploy.shop" of bob never matches'),
   ]);
-  expect(await push('')).toEqual([expect.stringMatching(/last signed by bob .* new nodes/)]);
+  expect(await push('')).toEqual([
+    expect.stringMatching(/a key for bob is being removed, so new nodes/),
+  ]);
 });
 
 test('a rotated key survives a restart, and new invitations carry it', async () => {

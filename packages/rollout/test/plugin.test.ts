@@ -216,7 +216,7 @@ test('a rollout to all members reports those that are down', async () => {
 
   expect(result).toMatchObject({
     code: 0,
-    stderr: 'Not reached, and updated later if they have the plugin: b\n',
+    stderr: 'Not reached, and will be updated later if they have the plugin: b\n',
   });
 }, 60_000);
 

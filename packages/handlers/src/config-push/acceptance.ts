@@ -93,7 +93,7 @@ function notAllowed(path: string, context: Context): string {
   const operators = context.operators?.policy.files.operators;
   const hint =
     operators && basename(operators) === basename(path)
-      ? `; its operators are in ${operators}`
+      ? `; the operators file on this node is ${operators}`
       : '';
   return `this node does not accept ${path} (its 'files' option allows: ${allowed}${hint})`;
 }

@@ -131,7 +131,7 @@ export class Draft {
     const hasSameAccess = draft.mode === existing?.mode && (owner === undefined || hasSameOwner);
     if (this.#new.isSecret && !hasSameAccess)
       throw new Error(
-        `${this.#target} can only be written in place: first set its mode and owner to those requested for the secret`,
+        `${this.#target} can only be overwritten in place, so first change its mode and owner to the ones requested for the secret`,
       );
     const file = await open(this.#target, 'r+');
     try {
@@ -177,7 +177,7 @@ export class Draft {
     await rm(this.path, { force: true });
     const file = await open(this.path, 'wx', 0o600).catch((cause) => {
       if (errorCode(cause) !== 'ENOENT') throw cause;
-      throw new Error(`there is no directory ${dirname(this.path)}`);
+      throw new Error(`the directory ${dirname(this.path)} does not exist`);
     });
     try {
       // Set the attributes before writing, so that only users who may read the target can read the

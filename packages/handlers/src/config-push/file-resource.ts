@@ -86,7 +86,7 @@ class FileResource implements Resource {
     const { data, error } = fileContentSchema.safeParse(content);
     if (error !== undefined) return `this node cannot read the spec: ${problemsOf(error)}`;
     if (data.isTemplate && this.#isTrustFile)
-      return `${this.#name} cannot be a template, because members choose their own tags`;
+      return `${this.#name} cannot be a template, because members choose their own tags and could inject content`;
     const { destination, rules } = this.#accepted;
     // Which rules apply to a directory depends on its files, so `prepare` checks those.
     const refusals = rules.map((rule) => commandRefusal(data, rule));
@@ -129,7 +129,7 @@ class FileResource implements Resource {
       // keys that were being removed.
       if (wouldChange && this.#isTrustFile)
         throw new Error(
-          'this file is never rolled back automatically (push the version that you want)',
+          'this file is never rolled back automatically (push the version that you want to restore)',
         );
       if (step.isReconciling) await this.#refuseToLoseEdits(undefined, [], step);
       // Prefer the backups, because a template may render differently by now.
@@ -160,7 +160,7 @@ class FileResource implements Resource {
 
   async difference(): Promise<string | undefined> {
     if (this.#files.state.journal?.isComplete === false)
-      return 'the last change is incomplete: push again';
+      return 'the last change did not complete: push again';
     const changes = (await this.#files.manualEdits()).map(({ path, isDeleted }) => {
       const name = path === this.#name ? '' : `${this.#relative(path)} `;
       return `${name}${isDeleted ? 'deleted' : 'changed'} by hand`;
@@ -203,7 +203,7 @@ class FileResource implements Resource {
     if (mode?.endsWith('0') === false)
       return `the mode ${mode} would expose the secret to all users (use 600 or 640)`;
     if (hasHint(secretFor, (await key()).publicKey)) return undefined;
-    return 'the secret is not encrypted for this node (push it again with -secret, and confirm its key)';
+    return "the secret is not encrypted for this node (push it again with -secret, and confirm the node's key)";
   }
 
   /**

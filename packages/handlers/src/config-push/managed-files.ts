@@ -271,7 +271,9 @@ export class ManagedFiles {
       const owner = this.#host.states.ownerOf(path, this.#resource);
       if (owner === undefined) continue;
       const what = owner === path ? 'was pushed on its own' : `belongs to the push of ${owner}`;
-      throw new Error(`${path} ${what}: push it that way, or run "tserf push forget '${owner}'"`);
+      throw new Error(
+        `${path} ${what}: update it with the same kind of push, or first run "tserf push forget '${owner}'"`,
+      );
     }
   }
 

@@ -110,7 +110,8 @@ function reportShadowed(files: Rule[], { addIssue }: z.RefinementCtx): void {
       .slice(0, index)
       .find((rule) => samples.every((sample) => matches(rule.path, sample)));
     if (earlier === undefined) continue;
-    const remedy = 'put this one first; configuration files are read in lexical order';
+    const remedy =
+      'move this entry before it; note that configuration files are read in lexical order';
     const message = `never applies, because the earlier entry '${earlier.path}' matches first (${remedy})`;
     addIssue({ code: 'custom', path: [index, 'path'], message });
   }

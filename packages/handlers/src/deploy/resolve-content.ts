@@ -27,7 +27,7 @@ export async function resolveContent(
   if (image !== undefined) return image;
   if (nodes.length > 0)
     throw new Error(
-      `no node has kept ${app} ${version}: specify its directory, archive or URL (write a directory with a slash, as in ./build)`,
+      `no node has kept ${app} ${version}: specify its directory, archive or URL (a directory path must contain a slash, as in ./build)`,
     );
   const known = (await rollouts.status()).map(({ resource }) => resource);
   if (known.includes(app))

@@ -112,7 +112,7 @@ export const options = z
       )
       .default({})
       .describe(
-        'The service behind each role, such as `{ web: shop }`. A member is left out of the role while that service is down or drained. If a role has no entry, a member is left out while the check named after the role is failing, or while any of its services is drained.',
+        "Maps each role to the service that provides it, such as `{ web: shop }`. A member is left out of the role's records while that service is down or drained. If a role has no entry, a member is left out while the check named after the role is failing, or while any of its services is drained.",
       ),
     ttl: seconds.default(10).describe('How many seconds resolvers may cache a record.'),
     listen: z
@@ -143,7 +143,8 @@ export const options = z
     context.addIssue({
       code: 'custom',
       path: [listen === undefined ? 'port' : 'listen'],
-      message: 'has no effect together with update; to do both, configure the plugin twice',
+      message:
+        'has no effect together with update; to both answer queries and send updates, configure the plugin twice',
     });
   });
 

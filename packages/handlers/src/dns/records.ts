@@ -164,7 +164,7 @@ function assignLabels(names: readonly string[]) {
       problems.push(`'${name}' has no DNS name, because it contains no ASCII letters or digits`);
     } else if (owner !== undefined) {
       problems.push(
-        `'${name}' has no DNS name, because '${owner}' already has the name '${label}'; rename one`,
+        `'${name}' has no DNS name, because '${owner}' already has the name '${label}'; rename one of them`,
       );
     } else {
       owners.set(label, name);

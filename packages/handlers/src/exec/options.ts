@@ -11,7 +11,7 @@ export const optionsSchema = z.strictObject({
     .boolean()
     .optional()
     .describe(
-      'Whether commands may receive standard input. An allowed executable could read additional commands from it. Default: `true` unless `allow` is set.',
+      'Whether commands may receive standard input. This can bypass `allow`, because an allowed executable might read additional commands from its input. Default: `true` unless `allow` is set.',
     ),
   time_limit: duration('1h').describe(
     'How long a command may run before it is killed. The `-timeout` flag can only shorten this limit.',

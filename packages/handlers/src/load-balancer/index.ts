@@ -49,7 +49,7 @@ const options = z
           ),
         reload: z.string().default('nginx -s reload').describe('A command that reloads nginx.'),
         weight_interval: duration('1m').describe(
-          'The minimum time since the last reload before nginx is reloaded just to change weights.',
+          'If only weights have changed, nginx is not reloaded until this much time has passed since the last reload.',
         ),
       })
       .optional()

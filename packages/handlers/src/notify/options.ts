@@ -15,13 +15,13 @@ export const optionsSchema = z
         'Whether to send alerts about services, nodes and warnings. With `false`, only events are sent.',
       ),
     group_wait: duration('10s').describe(
-      'How long to wait for related changes before sending an alert, so that one cause produces one message. Raise it if your checks run less often than every 10 seconds.',
+      'How long to wait for related changes before sending an alert, so that changes with a common cause are reported in a single message. Raise it if your checks run less often than every 10 seconds.',
     ),
     failed_for: duration('1m').describe(
       'How long a node must be down before it is reported. This delay does not apply if the failure takes a service down.',
     ),
     repeat_window: duration('5m').describe(
-      'The window for flap detection and deduplication. A problem that recurs within this window is reported as flapping, and its recovery is reported only after it has been resolved for this long. Events with the same text are sent once per window, and the next message says how often they occurred.',
+      'The window for flap detection and deduplication. A problem that recurs within this window is reported as flapping, and its recovery is reported only after it has stayed resolved for this long. Events with the same text are sent once per window, and the next message says how often they occurred.',
     ),
     joins: z.boolean().default(false).describe('Whether to also report nodes that join.'),
   })

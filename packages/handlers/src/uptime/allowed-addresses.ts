@@ -54,5 +54,6 @@ export function refusalFor(gossipAddress: string, networks: readonly string[]): 
 export function refusalForContent(gossipAddress: string): AddressRefusal {
   const refusal = refusalFor(gossipAddress, []);
   return (address) =>
-    refusal(address) && "'contains' with 'from' needs a public address of another machine";
+    refusal(address) &&
+    "using 'contains' together with 'from' requires a public address of another machine";
 }

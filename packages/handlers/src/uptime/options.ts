@@ -28,6 +28,6 @@ export const optionsSchema = z.strictObject({
     .union([z.boolean(), z.array(network)])
     .default(true)
     .describe(
-      'Whether this node runs checks on behalf of other members. `true` allows public addresses only. A list of networks, such as `[10.0.0.0/8]`, allows those too.',
+      'Whether this node runs checks on behalf of other members. `true` allows public addresses only. A list of networks, such as `[10.0.0.0/8]`, also allows addresses in those networks.',
     ),
 });

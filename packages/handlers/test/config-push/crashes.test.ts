@@ -140,7 +140,7 @@ test('a push leaves no trace of an earlier, interrupted one', async () => {
   });
   await expect(node.push(second).finally(vi.restoreAllMocks)).rejects.toThrow('no space left');
   expect(node.files()).toMatchObject({ foreign: '2' });
-  expect(await node.open(second).difference?.(second)).toContain('incomplete');
+  expect(await node.open(second).difference?.(second)).toContain('did not complete');
 
   await node.push(specFor('/etc/', { changed: '3' }));
 

@@ -90,7 +90,7 @@ test('writes a secret in place only if the file is already private', async () =>
   await files.writeFile(path, 'old');
   await files.chmod(path, 0o644);
   refuseRename('EBUSY');
-  await expect(replace(path, secret)).rejects.toThrow('first set its mode and owner');
+  await expect(replace(path, secret)).rejects.toThrow('first change its mode and owner');
   expect(await files.readFile(path, 'utf8')).toBe('old');
 
   await files.chmod(path, 0o600);
@@ -100,7 +100,9 @@ test('writes a secret in place only if the file is already private', async () =>
 });
 
 test('says what is blocking the write', async () => {
-  await expect(replace(join(dir, 'none', 'app.conf'))).rejects.toThrow('there is no directory');
+  await expect(replace(join(dir, 'none', 'app.conf'))).rejects.toThrow(
+    /the directory .*none does not exist/,
+  );
   await expect(replace(dir)).rejects.toThrow(`${dir} is not a file`);
   await expect(replace(join(dir, 'a'), { owner: 'no-such-user' })).rejects.toThrow('chown');
   refuseRename('EXDEV');

@@ -131,7 +131,7 @@ test('reports that a full disk prevented the rollback, until the next push', asy
   await expect((await open()).activate(good, back)).rejects.toThrow('no space');
   vi.mocked(fs.rename).mockReset();
 
-  expect(await (await open()).difference?.(good)).toContain('incomplete');
+  expect(await (await open()).difference?.(good)).toContain('did not complete');
 
   await apply(await open(), good);
   expect([await read(), await (await open()).difference?.(good)]).toEqual(['good', undefined]);

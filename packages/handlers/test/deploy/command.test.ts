@@ -85,8 +85,8 @@ test.for<[string, () => string[]]>([
   ['/dev/null is not a directory or an archive', () => ['1', '/dev/null']],
   [`has the checksum sha256:${sha256Of(archive)}, not`, () => ['1', archiveFile(), wrongChecksum]],
   ['is not in a Git checkout with a commit: specify the version', () => [archiveFile()]],
-  ['the version comes before the source', () => ['./shop', '2.0']],
-  ['the subcommand comes first: tserf deploy rollback shop', () => ['rollback']],
+  ['the version must come before the source', () => ['./shop', '2.0']],
+  ['the subcommand must come first: tserf deploy rollback shop', () => ['rollback']],
   ['specify the version before the URL', () => ['https://127.0.0.1:1/a.tgz']],
 ])('says: %s', async ([message, args]) => {
   expect(await deploy(...args())).toEqual(refusal(message));

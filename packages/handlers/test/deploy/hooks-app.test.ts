@@ -241,7 +241,7 @@ test('a version identifies one set of files, unless the node rolled back from it
   await resource.prune([good, bad]);
 
   expect(await resource.refuses(specFor('1', 'changed'))).toBe(
-    '1 already exists here with different content: choose a new version (tserf deploy shop VERSION SOURCE)',
+    '1 already exists on this node with different content: choose a new version (tserf deploy shop VERSION SOURCE)',
   );
   await deploy(resource, specFor('2', 'repaired'));
   expect(runs()).toBe('repaired');

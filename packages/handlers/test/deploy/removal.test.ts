@@ -129,7 +129,7 @@ test('reports a node that is offline or no longer has the app configured, and fi
   const partial = await command(ci, 'remove', 'shop');
 
   expect(partial).toMatchObject(failure('shop was removed from 1 of 3 nodes'));
-  expect(partial.stdout).toMatch(/b: .*rerun this command when it is back/);
+  expect(partial.stdout).toMatch(/b: .*rerun this command when the node is back/);
   expect(partial.stdout).toMatch(/c: .*restore its entry/);
 
   await cluster.node('b').start();

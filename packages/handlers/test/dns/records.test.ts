@@ -85,7 +85,7 @@ test('when members have the same DNS name, all agents choose the same one and re
   expect(records.map(recordText)).toContain('web-1.node.cluster.test A 10.0.0.2');
   expect(records.map(recordText)).not.toContain('web-1.node.cluster.test A 10.0.0.1');
   expect(problems).toEqual([
-    "member 'web_1' has no DNS name, because 'web-1' already has the name 'web-1'; rename one",
+    "member 'web_1' has no DNS name, because 'web-1' already has the name 'web-1'; rename one of them",
     "member '東京' has no DNS name, because it contains no ASCII letters or digits",
   ]);
 });
@@ -102,7 +102,7 @@ test('roles with the same DNS name are not mixed', () => {
     'web-api.cluster.test A 10.0.0.2',
   ]);
   expect(problems).toEqual([
-    "role 'web.api' has no DNS name, because 'web-api' already has the name 'web-api'; rename one",
+    "role 'web.api' has no DNS name, because 'web-api' already has the name 'web-api'; rename one of them",
   ]);
 });
 

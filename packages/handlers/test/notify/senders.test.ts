@@ -172,7 +172,7 @@ test.each(['balancer', 'web-3'])('%s says once that it is cut off', async (node)
   expect(cluster.takeMessages()).toEqual([
     expect.stringContaining(`${node} failed 1 minute ago`),
     expect.stringMatching(
-      /^\S+ cannot reach any other node \(.*db-1.*\): it is cut off, or they are down$/,
+      /^\S+ cannot reach any other node \(.*db-1.*\): either it is cut off from the network, or they are all down$/,
     ),
   ]);
   await cluster.boot(node);

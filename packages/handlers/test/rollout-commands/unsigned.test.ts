@@ -204,7 +204,9 @@ test('unreachable members are listed', async () => {
   );
 
   expect(stdout).toContain('shop 1.2 succeeded on 1 of 2 nodes\n  web-2  skipped: it has failed\n');
-  expect(stderr).toBe('Not reached, and updated later if they have the plugin: web-4 and 2 more\n');
+  expect(stderr).toBe(
+    'Not reached, and will be updated later if they have the plugin: web-4 and 2 more\n',
+  );
 });
 
 test("a terminal shows each node's progress, even across an agent restart", async () => {

@@ -224,7 +224,7 @@ test('does not search private pages for other members, even in an allowed networ
   const request = { timeout: 1_000, http: address.replace('127.0.0.1', '0.0.0.0'), contains: 'a' };
 
   expect(await handler.ask(protocol.queries.check, request)).toMatchObject({
-    output: { problem: expect.stringContaining('needs a public address') },
+    output: { problem: expect.stringContaining('requires a public address') },
   });
 });
 

@@ -35,7 +35,7 @@ export const controlTexts = {
   },
   unlock: {
     description:
-      'Revokes the leases of a rollout, even if its coordinator is unresponsive. Its nodes finish their current step, and then return to the desired state. Prefer cancel. The leases of a dead coordinator expire automatically after 30 seconds.',
+      'Revokes the leases of a rollout, even if its coordinator is unresponsive. Its nodes finish their current step, and then return to the desired state. Use cancel instead if possible. The leases of a dead coordinator expire automatically after 30 seconds.',
     example: 'Release the nodes held by a stuck rollout.',
     failure: 'Error unlocking',
   },

@@ -133,7 +133,7 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
   return defineAgentCommand({
     usage: `${kind.command} rollback [options] ${kind.noun} [version]`,
     description:
-      'Restores the previous version on all nodes that the last rollout targeted. A second rollback changes nothing. Failed rollouts are rolled back automatically, so if the last rollout failed, this command does nothing and exits with 1 unless you specify the previous version.',
+      'Restores the previous version on all nodes that the last rollout targeted. A second rollback changes nothing. Failed rollouts are rolled back automatically. If the last rollout failed, this command therefore does nothing and exits with 1, unless you specify the version to restore.',
     flags: { ...paceFlags, ...signerFlags },
     examples: example(kind, definition, 'rollback', 'Restore the previous version.'),
     failure: 'Error rolling back',
@@ -157,7 +157,7 @@ function restartCommand(kind: RolloutKind, definition: Definition): Command {
     description:
       'Restarts the installed version on each node, with the same batches, drain and health checks as a rollout. If a node fails, it is restored to its previous state and no more nodes are restarted. Nodes without a version are skipped.',
     flags: restartFlags,
-    examples: example(kind, definition, 'restart', 'Restart it everywhere, a batch at a time.'),
+    examples: example(kind, definition, 'restart', 'Restart on all nodes, one batch at a time.'),
     failure: 'Error restarting',
     check: ({ flags }) => restartProblem(flags),
     async run(context, client) {

@@ -45,7 +45,7 @@ export function dryRunResult(resource: string, version: string, dryRun: DryRun):
     migration === undefined ? [] : [migrationTexts[migration]],
     batchLines(dryRun),
     [
-      ...(behind === undefined ? [] : [showValue(`It would wait for ${behind}.`)]),
+      ...(behind === undefined ? [] : [showValue(`The rollout would wait for ${behind}.`)]),
       `Nothing has changed.${ok ? '' : ' The rollout would not succeed on all targets.'}`,
     ],
   ];
@@ -93,7 +93,7 @@ function batchLines({ batches, laterCount, lastServingNode }: DryRun): string[] 
   );
   const heading = lines.length > 0 ? ['Batches:'] : [];
   if (lastServingNode !== undefined) {
-    const stop = `It would stop to avoid downtime: ${showValue(lastServingNode)} is the last serving node (see -allow-downtime).`;
+    const stop = `The rollout would stop to avoid downtime: ${showValue(lastServingNode)} is the last serving node (see -allow-downtime).`;
     return [...heading, ...lines, stop];
   }
   return [...heading, ...lines, ...(laterCount > 0 ? [`  then ${countNodes(laterCount)}`] : [])];

@@ -42,8 +42,8 @@ export const command = defineCommand({
     if (flags.verify)
       return args.length > 0
         ? undefined
-        : '-verify needs the files to check ("tserf info" on a node shows its audit_log)';
-    if (args.length > 0) return `unexpected argument "${args[0]}" (files are for -verify)`;
+        : '-verify requires at least one audit log file (run "tserf info" on a node to find its audit_log path)';
+    if (args.length > 0) return `unexpected argument "${args[0]}" (file arguments require -verify)`;
     const flag = given.find(({ name }) => name !== 'verify' && name in verifyFlags);
     return flag && `-${flag.name} needs -verify`;
   },
@@ -68,7 +68,7 @@ async function show(
       : [],
   );
   if (requests.length === 0)
-    throw new CommandError('this agent has no rollout plugin: use an agent that has one');
+    throw new CommandError('this agent has no rollout plugin: connect to an agent that has one');
   const histories = await Promise.all(requests);
   const omitted = histories.reduce((sum, history) => sum + history.omitted, 0);
   const entries = histories

@@ -135,7 +135,8 @@ export function unknownNote({ action, end, unknown }: Progress): string | undefi
   if (end?.result !== 'succeeded' || unknown.count === 0) return undefined;
   const more =
     unknown.count > unknown.names.length ? ` and ${unknown.count - unknown.names.length} more` : '';
-  const outlook = action === 'restart' ? 'not restarted' : 'updated later if they have the plugin';
+  const outlook =
+    action === 'restart' ? 'not restarted' : 'will be updated later if they have the plugin';
   return `Not reached, and ${outlook}: ${unknown.names.map(showValue).join(', ')}${more}`;
 }
 
@@ -198,7 +199,9 @@ function outlookOf({ nodes, end, version, action, spec }: Progress): readonly st
   if (end?.code === 'migration-interrupted') return [];
   if (action === 'restart')
     return end?.result === 'interrupted'
-      ? ['The nodes finish their current step. To restart the others, repeat the command.']
+      ? [
+          'The nodes will finish their current step. To restart the remaining nodes, repeat the command.',
+        ]
       : [];
   if (end?.result === 'interrupted') {
     const isFirst = action === 'update' && spec.before === undefined;
@@ -206,7 +209,7 @@ function outlookOf({ nodes, end, version, action, spec }: Progress): readonly st
       ? 'keep their current state, because there is no earlier version'
       : 'then return to the desired state';
     return [
-      `The nodes finish their current step, and ${next}. To retry the rollout, repeat the command.`,
+      `The nodes will finish their current step, and ${next}. To retry the rollout, repeat the command.`,
     ];
   }
   if (end?.result === 'succeeded') {
@@ -217,13 +220,13 @@ function outlookOf({ nodes, end, version, action, spec }: Progress): readonly st
     if (action === 'rollback' || failed <= spec.plan.maxFailures) return [outlook];
     return [
       outlook,
-      `Exiting with 1 because some live nodes lack it. To tolerate this, use -max-failures ${failed}.`,
+      `Exiting with 1 because some live nodes do not have this version. To tolerate this, use -max-failures ${failed}.`,
     ];
   }
   const kept = nodes.filter(({ state }) => state === 'done').map(({ name }) => showValue(name));
   if (kept.length === 0) return [];
   return [
-    `Still on ${showValue(version)}: ${kept.slice(0, problemsLimit).join(', ')}. A node that is unreachable, or the last one serving, rolls back automatically once it is safe to do so.`,
+    `Still on ${showValue(version)}: ${kept.slice(0, problemsLimit).join(', ')}. Nodes that are unreachable, or are the last ones serving, will roll back automatically once it is safe to do so.`,
   ];
 }
 
@@ -231,7 +234,7 @@ function outlookOf({ nodes, end, version, action, spec }: Progress): readonly st
 function migrationNoteOf({ migration, end, version }: Progress): readonly string[] {
   if (migration === undefined || end?.result === 'succeeded') return [];
   const { node, state } = migration;
-  const unknown = `The outcome of the migration on ${node} is unknown, and it may still be running. Check it first: it is never retried automatically, but repeating the command runs it again.`;
+  const unknown = `The outcome of the migration on ${node} is unknown, and it may still be running. Check its state before you retry. It is never retried automatically, but repeating the command runs it again.`;
   const notes = {
     succeeded: `The migration of ${version} has run on ${node}, and was not undone. Repeating the command does not run it again.`,
     failed:

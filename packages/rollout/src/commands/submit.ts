@@ -169,7 +169,7 @@ export class Submitter {
       .catch(asCommandError);
     if (isAttached)
       this.#report(
-        `This rollout is already running, coordinated by ${rollout.coordinator}. Following it; its original options apply.`,
+        `This rollout is already running, coordinated by ${rollout.coordinator}. Following its progress; the options it was started with still apply.`,
       );
     return rollout;
   }
@@ -181,7 +181,7 @@ export class Submitter {
 
 function asCommandError(error: unknown): never {
   if (error instanceof BusyError)
-    throw new CommandError(`${error.message} (without -no-wait, this command waits)`);
+    throw new CommandError(`${error.message} (omit -no-wait to wait for it)`);
   const isFinal = error instanceof OperatorError && !(error instanceof NoReleaseError);
   throw isFinal ? new CommandError(error.message) : error;
 }

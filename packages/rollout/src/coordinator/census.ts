@@ -135,7 +135,9 @@ export class CensusTaker {
     if (targets.size === 0) throw new Error(whyNoTargets(inspected));
     const services = [...new Set([...targets.values()].flatMap(({ service }) => service ?? []))];
     if (services.length > servicesLimit)
-      throw new Error(`${resource} belongs to more than ${servicesLimit} services: narrow -to`);
+      throw new Error(
+        `${resource} belongs to more than ${servicesLimit} services: narrow the selection with -to`,
+      );
 
     const scope = scopeOf(host, resource, services);
     const isSilent = (name: string) => inspected.get(name)?.failure === 'silent';
@@ -286,5 +288,5 @@ function whyNoTargets(
   }
   const silent = [...inspected].find(([, { failure }]) => failure === 'silent');
   const hint = silent === undefined ? '' : ` (${silent[0]} is not responding)`;
-  return `no live member has these tags and the plugin${hint}`;
+  return `no live member both matches these tags and runs the plugin${hint}`;
 }

@@ -121,7 +121,11 @@ export class Migration {
    */
   close(): void {
     if (this.#record?.state === 'running')
-      this.#record = { ...this.#record, state: 'unknown', reason: 'it was still migrating' };
+      this.#record = {
+        ...this.#record,
+        state: 'unknown',
+        reason: 'the migration was still running when the rollout ended',
+      };
   }
 
   /**
@@ -220,7 +224,7 @@ export class Migration {
       if (reply === undefined && (node.isGone || host.nowMs() - lastHeardMs > pluginSilenceMs))
         return {
           status: 'failed',
-          reason: 'it stopped responding during the migration',
+          reason: 'the node stopped responding during the migration',
           isInterrupted: true,
         };
       if (reply?.status === 'running') this.#phase = reply.phase && clipReason(reply.phase);

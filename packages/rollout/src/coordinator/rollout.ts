@@ -107,7 +107,7 @@ export class Rollout {
     this.#state.restarts += 1;
     await this.#save();
     if (awayMs > leaseTtlMs) {
-      const reason = 'its coordinator was down until its leases expired';
+      const reason = 'the coordinator was down for so long that its leases expired';
       this.#stopWith(new RolloutError('interrupted', 'coordinator-restarted', reason));
     }
     for (const node of this.#roster.all) {

@@ -47,7 +47,7 @@ export function messageHandlers(parts: EngineParts): MessageHandlers {
     const wasLeased = await target.unlock(control);
     if (reply !== undefined) return reply;
     if (wasLeased) return { status: 'ok' };
-    return rejected('unknown-rollout', 'the rollout holds no lease here');
+    return rejected('unknown-rollout', 'the rollout holds no lease on this node');
   }
 
   return {

@@ -92,7 +92,9 @@ async function forget(parts: EngineParts, envelopes: readonly Envelope[]): Promi
     const [reply] = await store.learn([spec.envelope]);
     if (reply?.status === 'rejected') throw new Error(reply.message);
     if (!store.of(spec.resource).some(({ id }) => id === spec.id))
-      throw new Error(`a newer spec for ${spec.resource} has arrived: repeat the command`);
+      throw new Error(
+        `a newer spec for ${spec.resource} has arrived in the meantime: repeat the command`,
+      );
     await verifier.record(spec, 'succeeded', 'forget');
     await askAll(host, 'commit', { envelope: spec.envelope });
   }

@@ -169,5 +169,5 @@ export class Executors {
  */
 function expiredText({ spec, message }: ExpiredSpec): string {
   const what = spec.content === undefined ? '"forget"' : spec.version;
-  return `${what} must be signed again: ${message} (if the signer confirms issuing it, repeat the command; otherwise revoke the key)`;
+  return `${what} must be signed again: ${message} (if the signer confirms that they issued the command, repeat it; otherwise revoke their key)`;
 }

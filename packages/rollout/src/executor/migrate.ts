@@ -16,7 +16,8 @@ export async function migrate(
   const { resource } = change;
   if (actionOf(spec) !== 'update')
     throw new StepError(`a ${actionOf(spec)} does not run migrations`);
-  if (resource.migrate === undefined) throw new StepError('it no longer has a migration');
+  if (resource.migrate === undefined)
+    throw new StepError('the resource no longer has a migration configured');
   if (migrations.has(spec)) return;
   await migrations.begin(spec);
   change.enter('migrating');
@@ -38,7 +39,7 @@ export function recoveredOutcome(spec: Spec, migrations: Migrations): StepOutcom
   if (migrations.has(spec)) return { status: 'done' };
   return {
     status: 'failed',
-    reason: 'its agent stopped during the migration',
+    reason: 'the agent stopped during the migration',
     isInterrupted: true,
   };
 }

@@ -35,7 +35,7 @@ export function authorize(claim: Claim, facts: Facts): Rejection | undefined {
   if (['commit', 'abort', 'migrated'].includes(claim.type)) return undefined;
 
   if (desired !== undefined && compare(desired, spec) > 0)
-    return rejected('superseded', `a newer spec requires ${desired.version} here`);
+    return rejected('superseded', `a newer spec requires ${desired.version} on this node`);
   if (isFinished || desired?.id === spec.id)
     return rejected('finished', 'the rollout has already finished');
   if (!isLeased) return rejected('lease-expired', "the rollout does not hold this node's lease");

@@ -126,7 +126,7 @@ export class Clearance {
     const obstacle = results.find((result) => typeof result === 'object');
     if (obstacle !== undefined) return obstacle;
     if (service === undefined || !found.isShared || results.includes('serving')) return undefined;
-    const reason = `waiting, because this is the last node that serves ${service} (fix another one, or roll out ${this.#spec.version} with -allow-downtime)`;
+    const reason = `waiting, because this is the last node that serves ${service} (bring another node back, or roll out ${this.#spec.version} with -allow-downtime)`;
     return { code: 'last-serving-node', reason };
   }
 

@@ -29,7 +29,7 @@ export async function uninstall(
   for (const untilMs = host.nowMs() + waitLimitMs; ; await host.pause(pollMs)) {
     const { desired } = executor;
     if (desired?.content !== undefined)
-      throw new Error(`${name} ${desired.version} is still the desired state here`);
+      throw new Error(`${name} ${desired.version} is still the desired state on this node`);
     const obstacle = host.leases.holderOf(keys)?.description ?? ownObstacle(executor);
     if (obstacle === undefined) return executor.uninstall(work);
     if (host.nowMs() > untilMs) throw new Error(`${obstacle} is still in progress`);

@@ -76,7 +76,7 @@ export function readDirectory(
       return { path, type: 'directory', mode: isWindows ? 0o755 : directoryMode(stats) };
     if (!stats.isSymbolicLink())
       throw new ManifestError(
-        `${join(dir, path)} is not a file, directory or link (list it in ${ignoreFile})`,
+        `${join(dir, path)} is not a file, directory or link (to skip it, list it in ${ignoreFile})`,
       );
     const target = reading(dir, path, (link) => readlinkSync(link));
     return { path, type: 'link', target: target.replaceAll(sep, '/') };

@@ -74,7 +74,7 @@ export class ChunkStore {
     const pack = this.#packByChunk.get(sha256);
     const bytes = pack && this.#unpack(pack)?.parts.get(sha256);
     if (bytes !== undefined) return bytes;
-    throw new MissingChunkError(`its copy in ${this.#dir} is missing or damaged`);
+    throw new MissingChunkError(`the stored copy in ${this.#dir} is missing or damaged`);
   }
 
   /**

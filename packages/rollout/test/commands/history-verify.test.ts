@@ -55,7 +55,7 @@ test.each([
   ["the resource is '\\x1b'", { resource: '\x1b' }],
   ["for the trust domain 'staging'", signed(ada.sign({ trustDomain: 'staging' }))],
   ['multiple lines', { command: `${good.command}\n${good.signature}\n{}` }],
-  ['executed although it expired', { result: 'tolerated', reason: 'it expired' }],
+  ['executed even though it expired', { result: 'tolerated', reason: 'it expired' }],
   ['not a valid audit record', { command: 5 }],
 ])('reports an invalid record with its line number: %s', async (problem, changes) => {
   const { code, stdout } = await verify(changes, '-trust-domain=test');
@@ -74,5 +74,5 @@ test('fails without a file, instead of reporting no invalid records', async () =
   const { code, stdout, stderr } = await invokeCommand(command, ['-verify']);
 
   expect(code).toBe(1);
-  expect(stdout + stderr).toContain('needs the files');
+  expect(stdout + stderr).toContain('requires at least one audit log file');
 });

@@ -183,7 +183,7 @@ test('a large file is assembled from intact chunks in the previous release and t
   rmSync(join(storeDir, packId(files.chunks.slice(2, 3))));
 
   expect(verify(install('2', dir, files), files)).toEqual([]);
-  expect(() => install('3', undefined, files)).toThrow('cannot write large: its copy in');
+  expect(() => install('3', undefined, files)).toThrow('cannot write large: the stored copy in');
 });
 
 test('a repair keeps added files, and moves what it replaces aside', () => {

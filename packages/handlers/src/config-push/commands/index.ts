@@ -20,7 +20,7 @@ export const command = defineRolloutCommand(kind, {
   arguments: 'file ...',
   description: [
     'Writes a file in batches to the nodes that accept its path. Each node validates the file, replaces the old one atomically, reloads its service, and runs a health check. If a node fails, all nodes roll back to their previous file. Nodes that are offline or join later get the file automatically. Exits with 0 when all live nodes have it.',
-    'With several files, or one directory, -path is a directory. All files are validated, then all are replaced before a single reload, and the change succeeds or is rolled back as a unit. Files from an earlier push of the directory are removed if it no longer contains them. In a directory, .tserfignore works like .gitignore.',
+    'With several files, or one directory, -path is a directory. All files are validated, then all are replaced before a single reload, and the change succeeds or is rolled back as a unit. Previously pushed files that are no longer in the directory are removed from the nodes. In a directory, .tserfignore works like .gitignore.',
     'The agents must run the config-push plugin, whose configuration lists the files that they accept.',
   ],
   flags: {

@@ -38,7 +38,7 @@ export async function withMissedNodes(progress: Progress, client: RpcClient): Pr
   return { ...progress, nodes: [...nodes.values()], nodeCount: nodes.size };
 }
 
-const downReason = 'it is down (see "tserf operators" once it is back)';
+const downReason = 'it is down (check it with "tserf operators" once it is back)';
 
 /** Strips comments, because every push adds one with its timestamp. */
 const rulesOf = (text = '') => text.replace(/^#.*\n?/gm, '').trim();
@@ -46,5 +46,5 @@ const rulesOf = (text = '') => text.replace(/^#.*\n?/gm, '').trim();
 function whyMissed(path: string, own: readonly string[]): string {
   return own.includes(path)
     ? 'its config-push plugin did not respond'
-    : `it has ${own.join(' and ')} instead (push to that path, through its agent)`;
+    : `it uses ${own.join(' and ')} instead (connect to that node's agent and push to that path)`;
 }

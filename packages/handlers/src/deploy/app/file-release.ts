@@ -32,7 +32,7 @@ export function reuseProblem(
 ): string | undefined {
   const isReplaceable = known.state !== 'good' && running !== spec.version;
   if (isReplaceable || manifestOf(known) === manifestOf(spec)) return undefined;
-  return `${spec.version} already exists here with different content: choose a new version (tserf deploy ${spec.resource} VERSION SOURCE)`;
+  return `${spec.version} already exists on this node with different content: choose a new version (tserf deploy ${spec.resource} VERSION SOURCE)`;
 }
 
 /** Whether this version is fully installed, with the same files. */

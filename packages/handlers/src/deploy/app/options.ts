@@ -103,7 +103,7 @@ const appFieldsSchema = z.strictObject({
       "Directories that persist across releases, such as `[uploads, var/log]`. With `image`, they are absolute paths in the container, and each is a Docker volume. A new volume inherits the image's files and owner at that path, so create the directory in the image if the app does not run as root.",
     ),
   before: commandSchema.describe(
-    'A command that runs once per release on each node, after the node is drained and before it switches. Use `migrate` for databases. Only for apps with `dir` or `image`. With `image`, it runs on the node with `DEPLOY_IMAGE` set and, like `after`, `health` and `log`, gets neither `env` nor secrets.',
+    'A command that runs once per release on each node, after the node is drained and before it switches. Use `migrate` for databases. Only for apps with `dir` or `image`. With `image`, it runs on the host with `DEPLOY_IMAGE` set. In that case it does not receive `env` or secrets, and neither do `after`, `health` and `log`.',
   ),
   after: commandSchema.describe(
     'A command that runs after each switch, including a rollback. With `dir`, it restarts or reloads the app. Only for apps with `dir` or `image`.',
@@ -214,7 +214,7 @@ export const optionsSchema = z
       })
       .prefault({})
       .describe(
-        'Size limits for the releases of all apps. The limits of the coordinating agent also apply.',
+        'Size limits for the releases of all apps. A release must also fit the limits of the agent that coordinates the deploy.',
       ),
     apps: z
       .record(appNameSchema, appSchema)
@@ -234,7 +234,7 @@ export const optionsSchema = z
   )
   .superRefine(({ apps }, context) => {
     const message =
-      "an app with 'run' gets its own user, so its name must be up to 21 lowercase letters, digits and dashes, starting with a letter";
+      "an app with 'run' runs as its own system user, so the app name must be up to 21 lowercase letters, digits and dashes, starting with a letter";
     for (const [name, { run }] of Object.entries(apps))
       if (run !== undefined && !supervisedNamePattern.test(name))
         context.addIssue({ code: 'custom', path: ['apps', name], message });

@@ -131,7 +131,7 @@ export class AppSettings {
     const lost = (['run', 'image'] as const).find((key) => active?.[key] && !this.#options[key]);
     if (lost === undefined) return undefined;
     const { name } = this.#context;
-    return `${name} was started with '${lost}', and would keep running: restore its previous entry, reload the agent, run "tserf deploy remove ${name}", and then change the entry`;
+    return `${name} was started with '${lost}', and would keep running after this change: restore its previous configuration entry, reload the agent, run "tserf deploy remove ${name}", and then change the entry`;
   }
 
   /** @throws {Error} If there is a `kindProblem`. */

@@ -14,9 +14,9 @@ export const command = defineRolloutCommand(kind, {
   arguments: 'app [version] [source]',
   argument: 'file',
   description: [
-    'Installs a release of an app in batches, on the nodes that have the app in their deploy plugin configuration. It stops rather than take down the last node serving the app. If a node fails, all nodes roll back to their previous release. Nodes that are offline or join later get the release automatically. The agent coordinates the deploy, which continues even if this command is interrupted. Exits with 0 when all live targets run the release.',
+    'Installs a release of an app in batches, on the nodes that have the app in their deploy plugin configuration. The deploy stops if it would take down the last node serving the app. If a node fails, all nodes roll back to their previous release. Nodes that are offline or join later get the release automatically. The agent coordinates the deploy, which continues even if this command is interrupted. Exits with 0 when all live targets run the release.',
     'The source is a directory, an archive (.tar, .tar.gz or .zip), or the http or https URL of an archive. Only changed data is sent. In a directory, .tserfignore works like .gitignore. In a Git checkout, the version defaults to the commit; in that case, write the source with a slash, as in ./build.',
-    'No source is needed for a container, or for a release that the nodes have kept. Repeating a deploy repairs a damaged release.',
+    'No source is needed for a container, or for a release that is still stored on the nodes. Repeating a deploy repairs a damaged release.',
   ],
   flags: {
     checksum: text('sha256:HEX', 'The expected SHA-256 of the archive, or the image digest.'),
@@ -26,16 +26,16 @@ export const command = defineRolloutCommand(kind, {
     ['tserf deploy shop 1.8 ./build -to role=web', 'Deploy a directory to the web servers.'],
     ['tserf deploy shop . -dry-run', 'Show what deploying this checkout would change.'],
     ['tserf deploy shop 1.9 https://ci.example/shop.tar.gz', 'Deploy an archive.'],
-    ['tserf deploy shop 1.7', 'Return to a release that the nodes have kept.'],
+    ['tserf deploy shop 1.7', 'Redeploy a release that is still on the nodes.'],
   ],
   failure: 'Error deploying',
   check({ args, flags }) {
     const { version, source } = argumentsOf(args);
     if (version === undefined && source === undefined) return 'missing argument: version or source';
     if (source === undefined && subcommands.includes(version ?? ''))
-      return `the subcommand comes first: tserf deploy ${version} ${args[0]}`;
+      return `the subcommand must come first: tserf deploy ${version} ${args[0]}`;
     if (version !== undefined && looksLikeSource(version))
-      return 'the version comes before the source';
+      return 'the version must come before the source';
     if (flags.checksum !== undefined && hashIn(flags.checksum) === undefined)
       return '-checksum must be sha256: followed by 64 hexadecimal digits';
     return flags['keep-top-dir'] && source === undefined
@@ -82,7 +82,7 @@ function signedImage(offered: Content, printNote: (note: string) => void): Conte
   const image = imageContentSchema.safeParse(offered).data;
   if (image !== undefined)
     printNote(
-      `Image ${image.digest} (nodes that have kept this version keep its original image; see -checksum)`,
+      `Image ${image.digest} (nodes that already have this version will keep using its original image; see -checksum)`,
     );
   return image?.isFromTag ? image : undefined;
 }

@@ -92,7 +92,7 @@ export class Images {
     const found = await this.lookUp(spec.version, signal);
     if (found === digestOf(spec)) return;
     throw new StepError(
-      `the tag ${spec.version} points to ${found} on this node, but the deploy expects ${digestOf(spec)}: choose the image with -checksum`,
+      `the tag ${spec.version} points to ${found} on this node, but the deploy expects ${digestOf(spec)}: use -checksum to specify which image to deploy`,
     );
   }
 

@@ -23,7 +23,7 @@ export async function runMigration(
   const name = migrationName(release.app);
   if (await docker.isRunning(name, signal))
     throw new StepError(
-      `an earlier migration is still running in the container ${name}: wait for it, or stop it`,
+      `an earlier migration is still running in the container ${name}: wait for it to finish, or stop it`,
     );
   const [entrypoint, ...command] = commandWords(line);
   const options = [

@@ -97,7 +97,7 @@ export const removeCommand = defineAgentCommand({
       }),
     );
     const keepsSecrets = !request.deletesData && (await secretNames(client, app)).length > 0;
-    const note = keepsSecrets ? `Its secrets were kept (see "tserf secret list ${app}")` : '';
+    const note = keepsSecrets ? `The app's secrets were kept (see "tserf secret list ${app}")` : '';
     return { ...resultOf(request, outcomes), note };
   },
 });
@@ -154,7 +154,7 @@ async function refuseDuringRollout(client: RpcClient, app: string): Promise<void
   const rollout = status.flatMap(({ nodes }) => nodes).find(({ leasedTo }) => leasedTo)?.leasedTo;
   if (rollout !== undefined)
     throw new CommandError(
-      `a rollout of ${app} is running, coordinated by ${rollout.coordinator}: wait for it, or run "tserf deploy cancel ${app}"`,
+      `a rollout of ${app} is running, coordinated by ${rollout.coordinator}: wait for it to finish, or run "tserf deploy cancel ${app}"`,
     );
 }
 
@@ -162,7 +162,7 @@ function skippedNodes(app: string, { orphaned, unreachable }: AppNodes): Map<str
   const outcomes = new Map<string, NodeOutcome>();
   for (const name of orphaned) outcomes.set(name, { isRemoved: false, reason: orphanText(app) });
   for (const { name, reason } of unreachable) {
-    const remedy = 'it may still have the app; rerun this command when it is back';
+    const remedy = 'the app may still be installed there; rerun this command when the node is back';
     outcomes.set(name, { isRemoved: false, reason: `${reason} (${remedy})` });
   }
   return outcomes;
@@ -179,7 +179,7 @@ function absenceText(app: string, { orphaned, unreachable }: AppNodes): string {
  * doesn't know where the app is installed, and doesn't let operators act on it.
  */
 function orphanText(app: string): string {
-  return `${app} is still installed, but no longer in the 'apps' option: restore its entry, run "tserf reload" there, and rerun this command`;
+  return `${app} is still installed, but is no longer in the 'apps' option: restore its entry, run "tserf reload" on that node, and rerun this command`;
 }
 
 function resultOf({ app }: RemovalRequest, outcomes: ReadonlyMap<string, NodeOutcome>): Result {

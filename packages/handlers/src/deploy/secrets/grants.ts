@@ -84,7 +84,7 @@ export async function fetchFileKey(
     }
   }
   throw new ContentUnavailableError(
-    'no live node can share this secret (start one that has it, or set it again)',
+    'no live node can share this secret (start a node that has it, or set the secret again)',
   );
 }
 

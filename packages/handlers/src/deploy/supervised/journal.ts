@@ -25,7 +25,7 @@ export async function* readJournal(
     for await (const line of controlLines(request, { signal })) {
       const entry = readJson(entrySchema, line);
       const isCut = entry === undefined && line.startsWith('{') && !line.endsWith('}');
-      if (isCut) yield { text: '(a message is too long to show)', isFromSystemd: false };
+      if (isCut) yield { text: '(message too long to show)', isFromSystemd: false };
       if (entry === undefined) continue;
       const { MESSAGE: message } = entry;
       yield {

@@ -9,7 +9,7 @@ function explainSignature({ error, serverTime }: SignatureReport, key: TsigKey):
     case 17:
       return `the server has no key '${key.name}' for ${key.algorithm} (BADKEY): compare update.key.name and update.key.algorithm with the server's configuration`;
     case 18:
-      return `the clocks of this machine and of the server differ${differenceTo(serverTime)} (BADTIME): correct the one that is off, for example with NTP`;
+      return `the clocks of this machine and of the server differ${differenceTo(serverTime)} (BADTIME): correct whichever clock is wrong, for example with NTP`;
     default:
       return `the server rejected the signature (TSIG error ${error})`;
   }

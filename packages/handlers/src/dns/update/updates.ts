@@ -85,7 +85,9 @@ export function startUpdates(
         for (const name of foreign)
           notes.push(`'${name}' was skipped: it has records that this cluster did not write`);
         for (const group of new Set(omitted.map(groupOf)))
-          notes.push(`not all records fit in '${group}' (update.max_records)`);
+          notes.push(
+            `some records for '${group}' were omitted (the limit is set by update.max_records)`,
+          );
       } catch (error) {
         if (signal.aborted) return false;
         const reason = errorText(error);

@@ -26,7 +26,7 @@ import { readStdin, stdinFlag } from './stdin.js';
 export const command = defineAgentCommand({
   usage: 'exec [options] command ...',
   description: [
-    'Runs a command on all or selected nodes, and shows its output live. Identical output from several nodes is shown once. Put -- before the command. A single argument is run by the shell; several are run as an executable and its arguments.',
+    'Runs a command on all or selected nodes, and shows its output live. Identical output from several nodes is shown once. Put -- before the command. A single argument is run by the shell; multiple arguments are treated as an executable and its arguments.',
     'Standard input from a pipe or a file goes to the command on every node, up to 32 KiB. In a "while read" loop, use -stdin=none.',
     'The nodes must run the "@tserf/handlers/exec" plugin, and your SSH key needs the role exec@tserf.',
     'Ctrl-C kills the command everywhere. Exits with 0 if it succeeded on all selected nodes, with 130 after Ctrl-C, and otherwise with 1.',
@@ -60,7 +60,7 @@ export const command = defineAgentCommand({
     const commandLine = args.length === 1 ? args.join('') : [...args];
     if (Buffer.byteLength(args.join(' ')) > commandLimitBytes)
       throw new CommandError(
-        `it is longer than ${commandLimitBytes} bytes (send a script with "tserf push")`,
+        `the command is longer than ${commandLimitBytes} bytes (send it as a script with "tserf push")`,
       );
     const stdin = await readStdin(flags.stdin, io);
     const { ticketKey, ticketFor } = newTickets();

@@ -29,7 +29,7 @@ export async function readStdin(mode: 'auto' | 'wait' | 'none', io: Io): Promise
   const giveUp = () =>
     input.destroy(
       new Error(
-        `it is open, but no data has arrived for ${silenceLimitMs / 1_000} s (use -stdin=none to ignore it, or -stdin=wait to keep waiting)`,
+        `the stream is open, but no data has arrived for ${silenceLimitMs / 1_000} s (use -stdin=none to ignore it, or -stdin=wait to keep waiting)`,
       ),
     );
   const watch = () => (mode === 'auto' ? after(silenceLimitMs, giveUp) : undefined);

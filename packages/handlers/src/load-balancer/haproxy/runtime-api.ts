@@ -26,7 +26,7 @@ export async function askHaproxy(
     // HAProxy closes the connection after responding.
     for await (const text of socket) {
       response += text;
-      if (response.length > responseLimitCharacters) throw new Error('its response is too long');
+      if (response.length > responseLimitCharacters) throw new Error('the response is too long');
     }
     return response;
   } catch (cause) {

@@ -39,7 +39,7 @@ export function alertLines(
   });
   const isolationLines = ofType(opened, 'isolation').map(({ subject: { node } }) => {
     const others = [...nodes.keys()].filter((name) => name !== node);
-    return `${plainName(node)} cannot reach any other node (${nameList(others)}): it is cut off, or they are down`;
+    return `${plainName(node)} cannot reach any other node (${nameList(others)}): either it is cut off from the network, or they are all down`;
   });
   const nodeLines = batches(ofType(opened, 'node'), ({ subject }) => verbOf(subject.node)).map(
     (all) => {

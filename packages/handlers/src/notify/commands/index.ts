@@ -10,7 +10,7 @@ import { protocol } from '../protocol.js';
 const test = defineAgentCommand({
   usage: 'notify test [options] [handler]',
   description:
-    'Sends a test message to each channel of the agent\'s notify plugin, and shows whether it was accepted. Exits with 1 if any was not. If the agent has several notify handlers, name one as shown by "tserf handlers".',
+    'Sends a test message to each channel of the agent\'s notify plugin, and shows whether each channel accepted it. Exits with 1 if any channel did not. If the agent has several notify handlers, specify one by the name shown in "tserf handlers".',
   flags: {},
   examples: [['tserf notify test', 'Send a test message to all channels.']],
   failure: 'Error sending a test message',

@@ -52,7 +52,7 @@ export class BackEndTable {
       const remedy = isGone ? ' (if they are gone for good, run tserf force-leave NAME)' : '';
       const size = alive.length + lost.length;
       problems.push(
-        `${lost.length} of ${size} servers failed at the same time, so they stay in the pool${remedy}`,
+        `${lost.length} of ${size} servers failed at the same time, so they are being kept in the pool${remedy}`,
       );
     }
     const next = dedupeByAddress(alive, lost, problems);
@@ -75,7 +75,9 @@ export class BackEndTable {
   #emptyProblem(): string {
     const tags = Object.entries(this.#options.select).map(([tag, value]) => `${tag}=${value}`);
     const reason = `no live member with ${tags.join(', ') || 'any tags'} can serve`;
-    return this.#backEnds.length === 0 ? reason : `${reason}; the last servers stay in the pool`;
+    return this.#backEnds.length === 0
+      ? reason
+      : `${reason}; keeping the last known servers in the pool`;
   }
 }
 

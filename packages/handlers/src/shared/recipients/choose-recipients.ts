@@ -25,7 +25,7 @@ export const recipientsFlags = {
   ),
   'new-recipients': choice(
     'WHAT',
-    'How to handle nodes that are not in the recipients file: "ask", "skip", or "accept". Accepting trusts every member that claims the tags.',
+    'How to handle nodes that are not in the recipients file: "ask", "skip", or "accept". With "accept", any member that advertises the selected tags is trusted.',
     ['ask', 'skip', 'accept'],
   ),
   'known-hosts': text(
@@ -80,14 +80,14 @@ export async function chooseRecipients(
   for (const { node, key } of unknown) {
     if (!known.some((each) => each.node === node)) continue;
     const warning = `THE KEY OF ${node} HAS CHANGED to ${word(key)}. Another member may be using its name.`;
-    const remedy = `If "${keyCommand}" on that machine prints this key, delete its lines in ${file}. Otherwise, use -new-recipients=skip.`;
+    const remedy = `If "${keyCommand}" on that machine prints this key, delete the node's lines from ${file}. Otherwise, use -new-recipients=skip.`;
     if (!skips) throw new CommandError(showValue(`${warning} ${remedy}`));
     printNote(warning);
   }
   for (const { node } of known)
     if (!claimed.claims.some((each) => each.node === node))
       printNote(
-        `${node} did not respond, but can read the secret. To revoke its access, delete it from ${file}`,
+        `${node} did not respond, but will still be able to read the secret. To revoke its access, remove the node from ${file}`,
       );
   if (unknown.length > 0) {
     const proofs = skips ? [] : await checkHosts(context, cluster, unknown);
@@ -160,14 +160,14 @@ function clusterOf(
   if (named) return named;
   if (all.every((each) => each.cluster === cluster)) return cluster;
   throw new CommandError(
-    'the recipients file lists other clusters: name this one with -trust-domain or $TSERF_TRUST_DOMAIN',
+    'the recipients file lists other clusters: specify the name of this cluster with -trust-domain or $TSERF_TRUST_DOMAIN',
   );
 }
 
 async function confirm(context: RecipientsContext, count: number, unsigned: number) {
   const { io, keyCommand, confirmCommand } = context;
   const how = confirmCommand === undefined ? '' : ` (as with "${confirmCommand}")`;
-  const compare = `No known SSH host has signed the key for ${countNodes(unsigned)}: compare it with the output of "${keyCommand}" there.`;
+  const compare = `No known SSH host has signed the key for ${countNodes(unsigned)}: compare each key with the output of "${keyCommand}" on its node.`;
   if (unsigned > 0) printLine(io.stderr, compare);
   printLine(
     io.stderr,
@@ -177,7 +177,7 @@ async function confirm(context: RecipientsContext, count: number, unsigned: numb
     return;
   throw new CommandError(
     io.onKey
-      ? 'nothing was sent (with -new-recipients=skip, only the nodes that you have confirmed get it)'
+      ? 'nothing was sent (with -new-recipients=skip, the secret is sent only to nodes that you have already confirmed)'
       : `nothing was sent: confirm the new recipients in a terminal${how}, or use -new-recipients=skip or -new-recipients=accept`,
   );
 }

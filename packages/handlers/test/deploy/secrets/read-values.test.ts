@@ -64,7 +64,7 @@ test('the prompt does not echo, and handles backspace, Ctrl-U and Ctrl-C', async
 
   expect(texts(await type('old\x15swordfix\x7fsh\r'))).toEqual({ A: 'swordfish' });
   await expect(type('sword\x03')).rejects.toThrow('nothing was changed');
-  await expect(type('sword\rfish\r')).rejects.toThrow('several lines');
+  await expect(type('sword\rfish\r')).rejects.toThrow('multiple lines');
   expect(terminal.stdout() + terminal.stderr()).toBe('Value of A (hidden): \n'.repeat(3));
 });
 

@@ -122,7 +122,7 @@ test('a member whose service is down leaves the pool, unless it is down on most 
   const pool = update(byRole, 'web', 'web', '');
   expect(names(pool)).toEqual(['web-0', 'web-1', 'web-2']);
   expect(pool.problems).toEqual([
-    '2 of 3 servers failed at the same time, so they stay in the pool',
+    '2 of 3 servers failed at the same time, so they are being kept in the pool',
   ]);
 
   expect(names(update(byRole, '', 'web', ''))).toEqual(['web-0', 'web-2']);
@@ -149,7 +149,7 @@ test('keeps the last servers when no member is left', () => {
 
   expect(names(pool)).toEqual(['web-2']);
   expect(pool.problems).toEqual([
-    'no live member with role=web can serve; the last servers stay in the pool',
+    'no live member with role=web can serve; keeping the last known servers in the pool',
   ]);
 });
 

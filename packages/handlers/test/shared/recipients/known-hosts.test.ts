@@ -151,7 +151,7 @@ test('a signed key still needs confirmation, and no flag accepts an invalid sign
 
   await expect(choose('ask', { ...claim, proof: [] })).rejects.toThrow('nothing was sent');
   expect(stderr()).toMatch(
-    /UNPROVEN +age1db {2}db-1\n.*1 node: compare it with the output of "tserf push key"/,
+    /UNPROVEN +age1db {2}db-1\n.*1 node: compare each key with the output of "tserf push key"/,
   );
 
   const other = { ...claim, cluster: 'test', proof: await signed('db', { cluster: 'test' }) };

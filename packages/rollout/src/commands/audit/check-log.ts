@@ -74,7 +74,7 @@ async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<strin
 function problemOf(record: AuditRecord, { trust, trustDomain }: Rules): string | undefined {
   const isRefused = record.result === 'refused';
   if (isRefused && record.signer === undefined) return undefined;
-  if (record.result === 'tolerated') return `executed although ${record.reason}`;
+  if (record.result === 'tolerated') return `executed even though ${record.reason}`;
   // Additional lines would not be covered by the signature.
   if (record.command.includes('\n')) return 'the command spans multiple lines';
   const { command, signer, key, refusal } = verifyCommand(

@@ -85,7 +85,7 @@ export const unsetCommand = defineAgentCommand({
 function namesProblem(names: readonly string[]): string | undefined {
   if (names.some((name) => name.includes('=')))
     return 'a value must not be an argument, because it would be visible to other users and in the shell history: pass only the name';
-  if (new Set(names).size < names.length) return 'a name is given twice';
+  if (new Set(names).size < names.length) return 'the same name was specified more than once';
   return names.map(nameProblem).find((problem) => problem !== undefined);
 }
 

@@ -26,7 +26,7 @@ export const grantCommand = defineAgentCommand({
     'Exits with 0 when all live nodes of the app have all its secrets. For an app without secrets, it only confirms the keys.',
   ],
   flags: { ...recipientsFlags, ...signerFlags },
-  examples: [['tserf secret grant notes', 'Give a new server the secrets of an app.']],
+  examples: [['tserf secret grant notes', 'Share the secrets of an app with a new server.']],
   failure: 'Error granting the secrets',
   async run(context, client) {
     const [app = ''] = context.args;
@@ -91,7 +91,7 @@ function resultOf(
 ): Result {
   const lacking = lackingNodes(overview);
   for (const node of nodes)
-    if (!overview.nodes.includes(node)) lacking.set(node, 'it did not respond');
+    if (!overview.nodes.includes(node)) lacking.set(node, 'the node did not respond');
   const granted = nodes.filter((node) => !lacking.has(node));
   const leftOut = [...lacking].flatMap(([node, reason]) => (isLive(node) ? { node, reason } : []));
   const lines = leftOut.map(({ node, reason }) => `Not on ${node}: ${reason}`);

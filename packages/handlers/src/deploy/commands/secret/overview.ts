@@ -43,7 +43,9 @@ export async function askOverview(client: RpcClient, app: string): Promise<Overv
     const stored = states.find((each) => each.resource === resource)?.nodes ?? [];
     const missingOn = nodes.flatMap((node) => {
       const report = stored.find(({ name }) => name === node);
-      return report?.isCurrent ? [] : { node, reason: report?.problem ?? 'it has not arrived yet' };
+      return report?.isCurrent
+        ? []
+        : { node, reason: report?.problem ?? 'the secret has not arrived yet' };
     });
     return { ...secret, missingOn, warning: stored.find(({ warning }) => warning)?.warning };
   });

@@ -79,7 +79,9 @@ async function prompt(name: string, onKey: NonNullable<Io['onKey']>, io: Io): Pr
   const end = keys.findIndex(isEnd);
   if (keys[end] === '\x03') throw new CommandError('nothing was changed');
   if (!keys.slice(end).every(isEnd))
-    throw new CommandError('the value has several lines: redirect standard input from a file');
+    throw new CommandError(
+      'the value spans multiple lines: to set it, redirect standard input from a file',
+    );
   let typed: string[] = [];
   for (const key of keys.slice(0, end)) {
     if (key === '\x7f' || key === '\b') typed.pop();
@@ -101,6 +103,7 @@ async function readAll(stream: AsyncIterable<Uint8Array>, source: string): Promi
   } catch (error) {
     throw new CommandError(`cannot read ${source}: ${systemErrorText(error)}`);
   }
-  if (sizeBytes > inputLimitBytes) throw new CommandError(`${source} is too large for secrets`);
+  if (sizeBytes > inputLimitBytes)
+    throw new CommandError(`${source} is too large to be used for secrets`);
   return Buffer.concat(chunks);
 }

@@ -122,7 +122,10 @@ export class Transaction {
 
     for (const { writer, value } of changes) if (value === undefined) await writer.forget();
     if (progress === undefined)
-      return { ok: false, lines: [`The restart continues: see "tserf deploy status ${app}"`] };
+      return {
+        ok: false,
+        lines: [`The restart continues in the background: see "tserf deploy status ${app}"`],
+      };
     if (progress === 'none') {
       const pending = `To apply the change, run "tserf deploy restart ${app}"`;
       const unreleased = `${app} has no release yet, so nothing was restarted`;
@@ -211,7 +214,7 @@ export class Transaction {
     const names = showValue(nodes.join(', '));
     if (typeof progress === 'object' && progress.end?.result === 'succeeded')
       return `Restarted again with the previous values: ${names}`;
-    return `May still be running with the new values: ${names} (see "tserf deploy status ${this.#session.app}")`;
+    return `These nodes may still be running with the new values: ${names} (see "tserf deploy status ${this.#session.app}")`;
   }
 }
 

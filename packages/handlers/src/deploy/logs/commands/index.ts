@@ -72,7 +72,7 @@ export const command = defineAgentCommand({
         const { result, reason } = await follow(node, sessions);
         if (result !== 'succeeded') reportProblem(node, `${result}: ${reason}`);
         else if (terms.follows && !sessions.signal?.aborted)
-          reportProblem(node, 'its log has ended');
+          reportProblem(node, 'log stream ended');
       }),
     );
     if (sessions.signal?.aborted && !terms.follows) return 130;
