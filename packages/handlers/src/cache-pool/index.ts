@@ -97,8 +97,8 @@ function twemproxyFile(
   { pool, listen, redis, settings }: Options,
   backEnds: readonly BackEnd[],
 ): string {
-  // twemproxy's default hash, fnv1a_64, puts keys that differ only in their last characters on the
-  // same server.
+  // Use murmur, because twemproxy's default hash (fnv1a_64) maps keys that differ only in their
+  // last characters to the same server.
   const all = { listen, redis, hash: 'murmur', distribution: 'ketama', ...settings };
   const lines = Object.entries(all).map(([name, value]) => `  ${name}: ${JSON.stringify(value)}\n`);
   // twemproxy wants IPv6 addresses without brackets, so the entries must be quoted.

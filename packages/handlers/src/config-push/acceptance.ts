@@ -17,7 +17,10 @@ export interface Accepted {
   /** The rules for its files. For a directory, every rule that could apply to a file in it. */
   readonly rules: readonly Rule[];
   readonly service: string | undefined;
-  /** The rule for one of its files, or the reason why this node does not accept that file. */
+  /**
+   * Returns the rule for one of the resource's files, or the reason why this node refuses that
+   * file.
+   */
   ruleOf(path: string): Rule | string;
 }
 
@@ -52,7 +55,8 @@ export function accept(resource: string, context: Context): Accepted | string {
 }
 
 function ruleOrRefusal(path: string, context: Context): Rule | string {
-  // Trust files are never rolled back, and an admin must be able to change them at any time.
+  // Trust files must be pushed on their own, because they are never rolled back and an admin must
+  // be able to change them at any time.
   if (trustFileAt(path, context))
     return `${path} cannot be pushed with other files: list it in .tserfignore, and change it with "tserf operators"`;
   return pathProblem(path) ?? ruleFor(path, context.options) ?? notAllowed(path, context);

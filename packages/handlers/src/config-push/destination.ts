@@ -9,8 +9,8 @@ export type Destination =
   | { readonly type: 'directory'; readonly dir: string };
 
 /**
- * Only these characters are allowed, because others could change the meaning of a command that
- * contains the path.
+ * Paths are restricted to these characters, because any others could change the meaning of a shell
+ * command that contains the path.
  */
 const safePath = /^\/[\w./@%+=:,-]{0,1023}[\w@%+=:,-]$/;
 
@@ -44,7 +44,10 @@ export function parseDestination(resource: string): Destination | string {
   return pathProblem(resource) ?? `'${resource}' is not normalized`;
 }
 
-/** Whether two resources share a file, or one is a directory that contains part of the other. */
+/**
+ * Whether two resources share a file, or one of them is a directory that contains a path of the
+ * other.
+ */
 export function overlaps(one: string, other: string): boolean {
   const isWithin = (path: string, parent: string) =>
     path === parent || (parent.endsWith('/') && path.startsWith(parent));

@@ -35,7 +35,8 @@ export interface NewContent {
    */
   readonly owner?: string | undefined;
   /**
-   * Never write the content to a file that another user could already have open. Requires `mode`.
+   * If true, the content is never written to a file that another user could already have open.
+   * Requires `mode`.
    */
   readonly isSecret?: boolean | undefined;
 }
@@ -65,10 +66,10 @@ export class Draft {
   readonly #host: DraftHost;
 
   /**
-   * Writes a draft next to the target, so that relative paths in it resolve the same way. Its name
-   * starts with a dot, so that tools that read the whole directory skip it, and keeps the target's
-   * extension, which tools use to detect the format. If the target is a symbolic link, the link is
-   * kept and the file it points to is replaced.
+   * Writes a draft next to the target, so that relative paths in the draft resolve the same way.
+   * The draft's name starts with a dot, so that tools that read the whole directory skip it. The
+   * name also keeps the target's extension, which tools use to detect the format. If the target is
+   * a symbolic link, the link is kept and the file it points to is replaced.
    *
    * @throws {Error} If the target is not a regular file, or is a dangling link.
    */
@@ -115,7 +116,8 @@ export class Draft {
     const hasSameOwner = draft.uid === existing?.uid && draft.gid === existing.gid;
     const isOwned = existing === undefined || owner !== undefined || hasSameOwner;
     try {
-      // Renaming must not change the owner, and only root can chown the draft to another user.
+      // Rename only if the draft already has the right owner. It may not, because only root can
+      // chown a file to another user.
       if (isOwned) {
         await rename(this.path, this.#target);
         return await syncDir(dirname(this.#target));
@@ -148,8 +150,8 @@ export class Draft {
   }
 
   /**
-   * Deletes the draft, unless the disk hung during validation. In that case the next draft
-   * overwrites it.
+   * Deletes the draft, unless the disk hung during validation. In that case the file is left for
+   * the next draft to overwrite.
    */
   async discard(): Promise<void> {
     await withDiskTimeout(this.path).then(
@@ -204,8 +206,8 @@ export class Draft {
     if (existing !== undefined) {
       // Only GNU `cp` can copy the ACL. On other systems, the file loses it.
       const copy = 'cp --attributes-only --preserve=mode,ownership "$TARGET" {}';
-      // `cp` also copies the old mode, and a user who opens the draft in that window could read the
-      // content later.
+      // Skip `cp` if the new file should have fewer readers. It also copies the old mode, and a
+      // user who opened the draft before the final chmod could read the new content.
       const hasFewerReaders = isSecret || (existing.mode & ~mode & 0o044) !== 0;
       if (!hasFewerReaders) await this.#run(copy, { TARGET: this.#target }).catch(() => undefined);
       const hasNewUser = owner !== undefined && !owner.startsWith(':');
@@ -232,7 +234,8 @@ function draftName(file: string, { dir, purpose = '' }: DraftHost): string {
 const statOf = (path: string) => unlessMissing(stat(path));
 
 /**
- * Overwrites a file in place. Grows it first, so that the old content survives if the disk is full.
+ * Overwrites a file in place. The file is extended to its new size first, so that the old content
+ * survives if the disk is full.
  */
 async function overwrite(path: string, file: FileHandle, content: Uint8Array): Promise<void> {
   const { size } = await file.stat();
@@ -247,15 +250,15 @@ async function overwrite(path: string, file: FileHandle, content: Uint8Array): P
 }
 
 /**
- * Rejects if the directory is world-writable. Replaced files keep their owner, so any user could
- * take control by creating the file, or a link, first.
+ * Rejects if the directory is world-writable. A replaced file keeps its owner, so any user could
+ * obtain the secret by creating the file, or a link in its place, before the push.
  */
 async function refusePublicDir(dir: string): Promise<void> {
   if (((await statOf(dir))?.mode ?? 0) & 0o002)
     throw new Error(`${dir} is world-writable (choose another directory for a secret)`);
 }
 
-/** Rejects if the path is a dangling link, and otherwise resolves to it. */
+/** Rejects if the path is a dangling link. Otherwise returns the path unchanged. */
 async function refuseBrokenLink(path: string): Promise<string> {
   const target = await readlink(path).catch(() => undefined);
   if (target === undefined) return path;

@@ -88,7 +88,8 @@ class FileResource implements Resource {
     if (data.isTemplate && this.#isTrustFile)
       return `${this.#name} cannot be a template, because members choose their own tags and could inject content`;
     const { destination, rules } = this.#accepted;
-    // Which rules apply to a directory depends on its files, so `prepare` checks those.
+    // The rules that apply to a directory depend on the files in it, so refuse a directory here
+    // only if every rule does. `prepare` checks the individual files.
     const refusals = rules.map((rule) => commandRefusal(data, rule));
     const isRefused =
       destination.type === 'files' ? refusals.some(Boolean) : refusals.every(Boolean);
@@ -125,8 +126,8 @@ class FileResource implements Resource {
     if (step.isRollingBack) {
       const hasChanged = Object.keys(journal?.backups ?? {}).length > 0;
       const wouldChange = spec === undefined ? hasChanged : applied?.key !== key;
-      // Any member can make a rollout fail, so rolling back a trust file would let it restore the
-      // keys that were being removed.
+      // Never roll back a trust file. Any member can make a rollout fail, and could use the
+      // rollback to restore keys that were being removed.
       if (wouldChange && this.#isTrustFile)
         throw new Error(
           'this file is never rolled back automatically (push the version that you want to restore)',
@@ -194,8 +195,8 @@ class FileResource implements Resource {
   async #refusesSecret({ secretFor, isTemplate, mode }: FileContent) {
     if (secretFor === undefined) return undefined;
     const { context, key } = this.#host;
-    // Otherwise any member could roll out the same secret with a different owner or different
-    // commands.
+    // Secrets require signed commands. Otherwise any member could roll out the same secret with a
+    // different owner or different commands.
     if (context.options.unsigned || context.operators?.policy.signatures !== 'require')
       return "this node refuses secrets because it accepts unsigned commands (set 'signatures: require')";
     if (isTemplate) return 'a secret cannot be a template';
@@ -207,8 +208,8 @@ class FileResource implements Resource {
   }
 
   /**
-   * The engine has already checked the role for the resource. A directory also requires the role
-   * for each file that is written or removed.
+   * Checks that the push may write or remove each of its files. The engine has already checked the
+   * signer's role for the resource, but a directory also requires the role for each affected file.
    */
   async #authorize(spec: Spec, writes: readonly FileWrite[]): Promise<void> {
     this.#files.refuseForeign(writes);
@@ -219,8 +220,8 @@ class FileResource implements Resource {
   }
 
   /**
-   * Rejects if manual edits would be lost. `-overwrite` only covers edits that exist during its own
-   * rollout.
+   * Rejects if manual edits would be lost. `-overwrite` applies only during the rollout itself, not
+   * when the node reconciles later.
    */
   async #refuseToLoseEdits(
     spec: Spec | undefined,

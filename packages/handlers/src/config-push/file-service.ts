@@ -31,8 +31,8 @@ export class FileService {
   }
 
   /**
-   * Returns the health checks from these files' rules, or else those that other rules and plugins
-   * define for the service.
+   * Returns the health checks defined by these files' rules. If there are none, falls back to the
+   * checks that other rules and plugins define for the service.
    */
   healthFor(paths: readonly string[]): ResourceHealth | undefined {
     const own = [...this.#byRule(paths)].flatMap(
@@ -101,8 +101,8 @@ export class FileService {
   }
 
   /**
-   * The checks that other rules and plugins define for the service. Their owners already monitor
-   * them, so there is no `watch`.
+   * Returns the checks that other rules and plugins define for the service. The result has no
+   * `watch`, because those rules and plugins already monitor their own checks.
    */
   #borrowedHealth(path: string): ResourceHealth | undefined {
     const { service, rules } = this.#accepted;

@@ -3,8 +3,8 @@ import { type ResourceHealth, StepError, stepError } from '@tserf/rollout';
 const hidden = 'The output is hidden, because it may contain a secret.';
 
 /**
- * Drops all output from an error, because tools quote lines that they cannot parse, in any
- * encoding.
+ * Removes all command output from an error. Tools quote the lines that they cannot parse, possibly
+ * in another encoding, so masking the secret would not be reliable.
  */
 export function withoutOutput(error: unknown): StepError {
   return new StepError(stepError(error).message, hidden);

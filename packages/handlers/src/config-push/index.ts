@@ -70,8 +70,10 @@ export default defineRolloutPlugin({
 });
 
 /**
- * @throws {Error} If the update is invalid, or would replace a secret with a plain file by
- *   accident.
+ * Validates an update and returns its settings.
+ *
+ * @throws {Error} If the update is invalid, or would accidentally replace a secret with a plain
+ *   file.
  */
 function checkedSettings({ resource, content, params }: ProposedUpdate, rollouts: Rollouts) {
   const { data, error } = fileContentSchema.safeParse(content);

@@ -89,7 +89,9 @@ export class ManagedFiles {
     return changes;
   }
 
-  /** Returns the files that an earlier version created and this one no longer contains. */
+  /**
+   * Returns the files that an earlier version created and that the new version no longer contains.
+   */
   removals(writes: readonly Pick<FileWrite, 'path'>[]): string[] {
     const { applied, journal } = this.state;
     const created = Object.entries(applied?.files ?? {}).filter(([, file]) => file.isCreated);
@@ -175,8 +177,8 @@ export class ManagedFiles {
   }
 
   /**
-   * Writes and validates the drafts, then calls `use` with those that differ from the disk, keyed
-   * by path.
+   * Writes and validates the drafts, then calls `use` with the drafts that differ from the files on
+   * disk, keyed by path.
    */
   async #withDrafts(
     writes: readonly FileWrite[],
@@ -231,8 +233,8 @@ export class ManagedFiles {
   }
 
   /**
-   * Backs up these paths. After an interrupted change, the existing journal is extended, because it
-   * records the original state.
+   * Backs up these paths and writes the journal. After an interrupted change, the existing journal
+   * is extended instead of replaced, because it records the original state.
    */
   async #writeJournal(paths: readonly string[], change: Change, createdDirs: readonly string[]) {
     await this.begin();
@@ -256,7 +258,8 @@ export class ManagedFiles {
       createdDirs: [...(interrupted?.createdDirs ?? []), ...createdDirs],
       reload: change.reload,
     };
-    // No await between the check and the claim, so they are atomic.
+    // There must be no await between checking for another owner and claiming the files, so that the
+    // two steps are atomic.
     this.refuseForeign(change.writes);
     await this.#updateState({ journal });
     return journal;

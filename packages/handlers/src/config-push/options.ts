@@ -98,13 +98,14 @@ function matches(pattern: string, path: string): boolean {
 }
 
 /**
- * Reports rules that an earlier rule shadows. Rule lists from several configuration files are
- * concatenated, so a wildcard in one could silently disable the `validate` of another.
+ * Reports rules that are shadowed by an earlier rule. Rule lists from several configuration files
+ * are concatenated, so a wildcard in one file could silently disable a `validate` command in
+ * another.
  */
 function reportShadowed(files: Rule[], { addIssue }: z.RefinementCtx): void {
   for (const [index, { path }] of files.entries()) {
-    // Only a wildcard matches a literal `*`, so a rule that matches these samples matches every
-    // path that the pattern does.
+    // A literal `*` in a sample can only be matched by a wildcard, so an earlier rule that matches
+    // both samples also matches every path that this pattern matches.
     const samples = [path.replaceAll('**', '*'), path.replaceAll('**', '*/*')];
     const earlier = files
       .slice(0, index)

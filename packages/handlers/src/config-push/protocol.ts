@@ -10,7 +10,7 @@ export const adminAction = 'admin';
 
 const { resource, to } = specSchema.shape;
 
-/** The calls that secrets add to the common rollout protocol. */
+/** The calls that this plugin adds to the common rollout protocol to support secrets. */
 export const protocol = defineProtocol({
   plugin: kind.plugin,
   requests: {

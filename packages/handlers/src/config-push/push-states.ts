@@ -45,7 +45,9 @@ const stateSchema = z.object({
    * change or after a crash.
    */
   staging: z.object({ paths: z.array(z.string()), dirs: z.array(z.string()) }).optional(),
-  /** A fingerprint of the last contents that were rejected by a command or by the service. */
+  /**
+   * A fingerprint of the most recent contents that were rejected by a command or by the service.
+   */
   refused: z.string().optional(),
 });
 
@@ -76,7 +78,7 @@ export class PushStates {
     return this.#states.get(resource) ?? { resource };
   }
 
-  /** The other resource that manages this file, if there is one. */
+  /** Returns the resource other than `except` that manages this file, if any. */
   ownerOf(path: string, except: string): string | undefined {
     for (const { resource, applied, journal } of this.#states.values()) {
       const isChanging = journal?.isComplete === false && path in journal.backups;
@@ -85,7 +87,10 @@ export class PushStates {
     return undefined;
   }
 
-  /** The update is visible immediately. Resolves once it is persisted. */
+  /**
+   * Updates a resource's state. The change is visible immediately, and the promise resolves once it
+   * has been persisted.
+   */
   async update(resource: string, changes: Partial<PushState>): Promise<void> {
     const state = { ...this.get(resource), ...changes };
     this.#states.set(resource, state);

@@ -26,8 +26,8 @@ type Context = Pick<HandlerContext<Pick<Options, 'quiet_period'>>, 'members' | '
 
 /**
  * The member list that templates see, which normally holds the live members. If most members with
- * the same tag fail at once, they are kept: this node has probably lost its network, and a load
- * balancer with no servers is worse than one with dead servers.
+ * the same tag fail at once, they stay in the list, because this node has probably lost its network
+ * connection, and a load balancer with no servers is worse than one with dead servers.
  */
 export class TemplateMembers {
   readonly #context: Context;
@@ -46,7 +46,7 @@ export class TemplateMembers {
 
   /**
    * `refresh` is debounced: it is called once membership has been stable for `quiet_period`. A
-   * drain skips the wait.
+   * change in a member's drain state skips this delay.
    */
   constructor(context: Context, refresh: () => void) {
     this.#context = context;

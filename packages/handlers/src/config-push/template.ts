@@ -7,14 +7,14 @@ import type { render } from './render.js';
 const timeoutMs = 30_000;
 
 /**
- * A member could use these characters to terminate a line, string or statement in the file and
- * inject its own.
+ * Characters that a member could put in its name or tags to terminate a line, string or statement
+ * in the rendered file and inject its own content.
  */
 const syntax = /[\p{Cc}\u2028\u2029"'`;{}<>$&|#\\]/u;
 
 /**
- * Renders a Liquid template in a worker thread. `members` is the live members, sorted by name, and
- * `self` is this node. Each has `name`, `host` and `tags`.
+ * Renders a Liquid template in a worker thread. In the template, `members` lists the live members
+ * sorted by name, and `self` is this node. Each member has `name`, `host` and `tags`.
  *
  * @throws {Error} If the template is invalid. The message gives the file, line and column.
  */

@@ -114,12 +114,12 @@ export async function checkTrustFile(spec: Spec, draft: string, context: Context
 }
 
 /**
- * Appends the spec's timestamp to a pushed trust file, so that any copy, such as the one in an
- * invitation, records how recent it is.
+ * Appends the spec's timestamp to a pushed trust file, so that every copy of the file (in an
+ * invitation, for example) records how recent it is.
  *
  * @param file The file's location on this node.
- * @throws {Error} If the push would undo a later change. A new node has no specs yet, so a member
- *   could replay an old one to it.
+ * @throws {Error} If the push would undo a later change. This protects new nodes, which have no
+ *   specs yet and would otherwise accept an old spec replayed by a member.
  */
 export async function stampTrustFile(
   file: string,
@@ -127,7 +127,8 @@ export async function stampTrustFile(
   { atMs, isKept }: Spec,
   context: Context,
 ): Promise<Buffer> {
-  // The signer of a rollback has not seen the content, so the agent could restore any key.
+  // Refuse rollbacks. The operator who signs a rollback does not see the content, so the
+  // coordinating agent could use it to restore any key.
   if (isKept)
     throw new Error('this file is never rolled back (use "tserf operators add" or "remove")');
   const next = withStamp(`${pushed}`, 'signed', atMs);
@@ -161,8 +162,8 @@ export async function recordInitialFiles(context: Context): Promise<void> {
 
 /**
  * Returns when the content last changed, in milliseconds since the epoch. An unstamped file from
- * the initial setup counts as infinitely old: its mtime is only when it was copied, and must not
- * block a removal that was signed after the original.
+ * the initial setup counts as infinitely old. Its mtime only shows when it was copied to this node,
+ * and must not block a key removal that was signed after the original file was written.
  */
 async function changedMs(file: string, text: string, context: Context): Promise<number> {
   const stamp = readStamp(text);
@@ -170,7 +171,7 @@ async function changedMs(file: string, text: string, context: Context): Promise<
   const initial = await unlessMissing(readFile(initialRecord(file, context), 'utf8'));
   if (stamp === undefined && initial === sha256Of(text)) return 0;
   const { mtimeMs } = await stat(file);
-  // An mtime in the future, left by a wrong clock, would block every push.
+  // Ignore an mtime in the future (caused by an incorrect clock), which would block every push.
   const isPlausible = mtimeMs < Date.now() + commandLifetimeMs;
   return Math.max(stamp?.atMs ?? 0, isPlausible ? Math.floor(mtimeMs) : 0);
 }

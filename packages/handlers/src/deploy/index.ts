@@ -72,7 +72,8 @@ export default defineRolloutPlugin({
       reconfigure() {
         apps = appsOf(context, secrets);
       },
-      // The agent may have stopped after storing a missed secret but before restarting the app.
+      // Refresh on startup, because the agent may have stopped after storing a missed secret but
+      // before restarting the app.
       start: () => rollouts.refresh(),
       stop: () => operations.stop(),
     };

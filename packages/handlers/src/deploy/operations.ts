@@ -66,7 +66,8 @@ function placementOf(
 ): Placement {
   if (app === undefined) return { status: hasSettings(dir, name) ? 'orphaned' : 'absent' };
   const peers = leases?.peersOf(name);
-  // A node that has never taken part in a deploy knows no peers.
+  // A node that has never taken part in a deploy doesn't know its peers, so its empty list means
+  // nothing.
   const isInformed = peers?.length !== 0 || hasSettings(dir, name);
   return { status: 'configured', peers: isInformed ? peers : undefined };
 }

@@ -4,7 +4,10 @@ import type { Content, ProposedUpdate, Rollouts } from '@tserf/rollout';
 import { lookUpTag } from './container/tag-lookups.js';
 import { placementProtocol } from './placement/protocol.js';
 
-/** `to` selects the deploy's targets. Other nodes may use a different registry. */
+/**
+ * `to` selects the deploy's targets. Only they are asked to resolve a tag, because other nodes may
+ * use a different registry.
+ */
 const paramsSchema = z.object({ to: z.record(z.string(), z.string()).default({}) });
 
 /**
@@ -35,7 +38,10 @@ export async function resolveContent(
   throw new Error(`no node has an app '${app}' (known apps: ${known.join(', ') || 'none'})`);
 }
 
-/** Queries the members directly, because the status omits apps that were forgotten or removed. */
+/**
+ * Returns the members that have the app configured. Queries them directly, because the status omits
+ * apps that were forgotten or removed.
+ */
 async function nodesWith(context: HandlerContext, app: string, members: readonly SerfMember[]) {
   const nodes = members.flatMap(({ name, status }) => (status === 'alive' ? name : []));
   if (nodes.length === 0) throw new Error('-to does not match any live member');

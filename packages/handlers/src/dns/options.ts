@@ -4,7 +4,8 @@ import { serviceNamePattern, z } from '@tserf/agent/plugin';
 const domainPattern =
   /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?(\.[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?)*$/;
 /**
- * A name has at most 253 characters, and the longest prefix is `LABEL.node.` with a label of 63.
+ * A DNS name has at most 253 characters, and must leave room for the longest prefix: `LABEL.node.`
+ * with a 63-character label.
  */
 const maxDomainLength = 180;
 

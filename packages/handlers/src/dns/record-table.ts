@@ -70,7 +70,8 @@ export class RecordTable {
 
   /**
    * Returns the records at a name by type, creating the entry if needed. Also creates the empty
-   * non-terminals above it, or resolvers that query `node.ZONE` first would stop there (RFC 8020).
+   * non-terminals above the name. Without them, a resolver that queries `node.ZONE` first would get
+   * NXDOMAIN and stop there (RFC 8020).
    */
   #typesAt(name: string): Map<string, Answer[]> {
     const known = this.#records.get(name);

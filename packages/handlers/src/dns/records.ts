@@ -72,8 +72,8 @@ export function recordsOf(
 }
 
 /**
- * Returns the members that their role's name resolves to. A role is never left empty, because
- * resolvers cache negative answers.
+ * Returns the members that should be listed under their role's DNS name. A role is never left
+ * empty, because resolvers cache negative answers.
  */
 function servingMembers(
   alive: readonly SerfMember[],
@@ -92,7 +92,8 @@ function servingMembers(
     const undrained = members.filter((member) => !isDrained(member));
     const candidates = undrained.length > 0 ? undrained : members;
     const up = candidates.filter(({ tags }) => !downServices(tags).includes(service ?? role));
-    // If a service is down everywhere, the checks themselves may be broken.
+    // If a service is down everywhere, list all candidates anyway, since the checks themselves may
+    // be broken.
     return up.length > 0 ? up : candidates;
   });
   return new Set(serving);
@@ -147,8 +148,8 @@ export function recordOf(answer: Answer): ZoneRecord | undefined {
 
 /**
  * Assigns a DNS label to each name by lowercasing it, replacing invalid characters with `-`, and
- * truncating to 63 characters. On a collision, the name that needed no change wins, or else the
- * first in alphabetical order.
+ * truncating it to 63 characters. If two names map to the same label, a name that needed no change
+ * wins. Otherwise the first in alphabetical order does.
  */
 function assignLabels(names: readonly string[]) {
   const labels = new Map<string, string>();

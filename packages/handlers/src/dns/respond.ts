@@ -42,8 +42,9 @@ interface Query {
 }
 
 /**
- * Answers a DNS query. Never throws, whatever the input. Returns undefined if no response should be
- * sent, because two servers that answer each other's responses would loop forever.
+ * Answers a DNS query. Never throws, whatever the input. Returns undefined for messages that must
+ * be ignored, such as responses, since two servers that answered each other's responses would loop
+ * forever.
  */
 export function respond(
   bytes: Buffer,
@@ -125,8 +126,8 @@ class Response {
 }
 
 /**
- * Encoding dominates the cost of a response, and the same records are sent repeatedly, so cache
- * them.
+ * A cache of encoded records. Encoding dominates the cost of a response, and the same records are
+ * sent repeatedly.
  */
 const encoded = new WeakMap<Answer, Buffer>();
 
@@ -158,8 +159,8 @@ function readQuery(bytes: Buffer): Query | undefined {
     const packet = decode(bytes);
     const question = packet.questions?.[0];
     if (question === undefined) return undefined;
-    // The decoder replaces non-text bytes, and clients drop a response whose question differs from
-    // theirs.
+    // Reject a question that doesn't survive re-encoding. The decoder replaces non-text bytes, and
+    // clients drop a response whose question differs from the one they sent.
     const encoded = encode({ questions: [question] }).subarray(headerBytes);
     if (!bytes.subarray(headerBytes, headerBytes + encoded.length).equals(encoded))
       return undefined;

@@ -22,8 +22,8 @@ export function framed(message: Buffer): Buffer {
 }
 
 /**
- * Yields a connection's messages until it closes. An error closes it. `limitBytes` includes the
- * two-byte length prefix.
+ * Yields a connection's messages until it closes. On an error, the connection is destroyed.
+ * `limitBytes` includes the two-byte length prefix.
  */
 export async function* messagesOf(connection: Socket, limitBytes = Number.POSITIVE_INFINITY) {
   let received = Buffer.alloc(0);

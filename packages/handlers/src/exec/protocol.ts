@@ -32,7 +32,10 @@ export function digestOf(stdin: Uint8Array): string | undefined {
 export const protocol = defineProtocol({
   plugin: 'exec',
   queries: {
-    /** Polls a session. It is not declared as `signed`, because one signature covers many polls. */
+    /**
+     * Polls a session. The query is not declared as `signed`, because one signature covers many
+     * polls.
+     */
     poll: { permission: 'plugin', input: pollSchema, output: pollReplySchema },
   },
 });

@@ -6,8 +6,8 @@ import { digestOf, type ExecTerms, subject, termsSchema } from './protocol.js';
 type Context = HandlerContext<z.output<typeof optionsSchema>>;
 
 /**
- * Runs the signed command line with this standard input. Stopping the session kills its process
- * group.
+ * Runs the signed command line with the given standard input. Stopping the session kills the
+ * command's process group.
  */
 export function execTask(context: Context, stdin: Uint8Array): SessionTask<ExecTerms> {
   const { options } = context;
@@ -35,7 +35,8 @@ export function execTask(context: Context, stdin: Uint8Array): SessionTask<ExecT
           onOutput: (chunk) => io.write(chunk),
         });
       } catch (error) {
-        // The usual message would repeat the command and its output.
+        // Report only the failure reason, because the full error message would repeat the command
+        // and its output.
         if (!signal.aborted)
           throw error instanceof ShellCommandError ? new Error(error.failure) : error;
       }

@@ -14,7 +14,7 @@ export function throttleWeights(target: PoolTarget, intervalMs: number): PoolTar
       const servers = backEnds.map(addressOf).sort().join();
       if (servers === lastChange?.servers && performance.now() - lastChange.atMs < intervalMs)
         return false;
-      // After a failure, the target's state is unknown.
+      // Reset the throttle first, because the target's state is unknown if `apply` fails.
       lastChange = undefined;
       const hasChanged = await target.apply(backEnds, signal);
       if (hasChanged) lastChange = { servers, atMs: performance.now() };

@@ -98,8 +98,8 @@ async function startSender(
 }
 
 /**
- * Returns the handler's directory if it is available. Alerts must also work on a read-only file
- * system.
+ * Returns the handler's directory, or undefined if it is unavailable, because alerts must also work
+ * on a read-only file system.
  */
 function dirOf(context: HandlerContext): string | undefined {
   try {

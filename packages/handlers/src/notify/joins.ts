@@ -4,8 +4,8 @@ import { joinNotice, type Notice } from './alerts/notices.js';
 const everyMs = 1_000;
 
 /**
- * Reports each node that first appears in the status, until the handler stops. Offline nodes stay
- * in the status, so their return is not a join.
+ * Reports each node when it first appears in the status, until the handler stops. Offline nodes
+ * stay in the status, so a node that comes back is not reported as a join.
  */
 export async function watchJoins(
   { status, signal }: Pick<HandlerContext, 'status' | 'signal'>,

@@ -33,9 +33,9 @@ function isOwn(address: string): boolean {
 }
 
 /**
- * Restricts checks on behalf of other members to `networks` and the public addresses of other
- * machines. Loopback is allowed if this node gossips on it, because then all members are local and
- * can reach it anyway.
+ * Restricts the checks that this node runs for other members to addresses in `networks` and to
+ * public addresses of other machines. Loopback is allowed if this node gossips over loopback,
+ * because all members are then on the same machine and can reach it anyway.
  */
 export function refusalFor(gossipAddress: string, networks: readonly string[]): AddressRefusal {
   const allowed = new Networks(networks);
@@ -48,8 +48,8 @@ export function refusalFor(gossipAddress: string, networks: readonly string[]): 
 }
 
 /**
- * Like `refusalFor`, for checks that inspect a page's content. `remote_checks` does not extend these
- * to other networks.
+ * Like `refusalFor`, but for checks that inspect a page's content. The networks in `remote_checks`
+ * are not allowed for such checks.
  */
 export function refusalForContent(gossipAddress: string): AddressRefusal {
   const refusal = refusalFor(gossipAddress, []);

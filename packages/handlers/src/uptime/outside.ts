@@ -13,7 +13,10 @@ import { maxCheckMs, protocol } from './protocol.js';
 
 const checkQuery = protocol.queries.check;
 
-/** Rate limits for checks on behalf of other members. A member that is refused asks another one. */
+/**
+ * Rate limits for checks on behalf of other members. A member whose request is refused asks a
+ * different node.
+ */
 const limits = { running: 20, perSecond: 20 };
 
 /**
@@ -41,8 +44,9 @@ export class OutsideChecks {
   }
 
   /**
-   * Asks other members to check a service. The check fails only if they all agree. If none succeeds
-   * and one does not respond, the result is unknown, and the next check asks a different member.
+   * Asks other members to check a service. The check fails only if it fails for all of them. If no
+   * member reports success and at least one does not respond, the result is unknown, and the next
+   * check asks a different member.
    */
   async check(check: Check, signal: AbortSignal): Promise<CheckResult | 'unknown'> {
     const { from = 1 } = check;
@@ -80,7 +84,8 @@ export class OutsideChecks {
     this.#running += 1;
     try {
       const { address } = this.#context.self;
-      // With repeated guesses, `contains` would reveal the content of a private page.
+      // Apply stricter rules to `contains`, because a member could use repeated guesses to discover
+      // the content of a private page.
       const refusal =
         request.contains === undefined ? refusalFor(address, networks) : refusalForContent(address);
       const result = await checkResultOf(runCheck(request, { signal, refusal }));
@@ -115,7 +120,8 @@ export class OutsideChecks {
       for await (const reply of this.#context.ask(checkQuery, request, options))
         if (reply.status === 'ok') results.set(reply.from, reply.output);
     } catch (error) {
-      // A query that cannot be sent says nothing about the service.
+      // Only log the error, because failing to send the query doesn't mean that the service is
+      // down.
       this.#context.log.debug(`cannot ask other members for a check: ${reasonOf(error)}`);
     }
     return results;

@@ -64,13 +64,13 @@ export function thresholdsOf(
 
 /**
  * A warning clears only when usage is this many percentage points below the threshold, so that
- * hovering near it causes a single alert.
+ * usage hovering around the threshold causes only one alert.
  */
 const hysteresis = 2;
 
 /**
  * The number of consecutive bad measurements needed to raise a warning, so that short spikes are
- * ignored. The very first measurement counts immediately.
+ * ignored. As an exception, a bad first measurement raises the warning immediately.
  */
 const measurementsToWarn = 3;
 

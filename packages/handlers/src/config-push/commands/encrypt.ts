@@ -22,8 +22,8 @@ type Context = Omit<RecipientsContext, 'keyCommand'>;
 const privateKey = /-----BEGIN [A-Z ]*PRIVATE KEY-----/;
 
 /**
- * Encrypts files for their confirmed recipients, and saves any newly confirmed recipients. `path`
- * is the resource name.
+ * Encrypts files for their confirmed recipients, and saves any newly confirmed recipients. The
+ * `path` parameter is the name of the resource.
  */
 export async function encrypt(
   context: Context & { readonly flags: { readonly 'dry-run': boolean } },

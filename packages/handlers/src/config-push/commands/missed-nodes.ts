@@ -6,9 +6,9 @@ import { parseCommand } from '@tserf/signing';
 import { adminAction } from '../protocol.js';
 
 /**
- * Adds the nodes that still have the old file to the result of a trust file push. The rollout
- * doesn't see nodes that lack the plugin or use a different path, and a lost key would keep working
- * there.
+ * Extends the result of a trust file push with the nodes that still have the old file. The rollout
+ * does not see nodes that lack the plugin or use a different path, and a key that was just removed
+ * would still be accepted on those nodes.
  */
 export async function withMissedNodes(progress: Progress, client: RpcClient): Promise<Progress> {
   const { spec, end, resource } = progress;
@@ -17,7 +17,8 @@ export async function withMissedNodes(progress: Progress, client: RpcClient): Pr
   const isSelected = await memberSelector(signed.to);
   const members = (await client.members()).filter(isSelected);
   const nodes = new Map(progress.nodes.map((node) => [node.name, node]));
-  // Otherwise -max-failures would tolerate a node that keeps its old file.
+  // Report failed nodes as rejected. Otherwise -max-failures would tolerate a node that still has
+  // the old file.
   for (const node of nodes.values())
     if (node.state === 'failed') nodes.set(node.name, { ...node, state: 'rejected' });
   const isDone = (name: string) => ['done', 'unchanged'].includes(nodes.get(name)?.state ?? '');
@@ -40,7 +41,7 @@ export async function withMissedNodes(progress: Progress, client: RpcClient): Pr
 
 const downReason = 'it is down (check it with "tserf operators" once it is back)';
 
-/** Strips comments, because every push adds one with its timestamp. */
+/** Strips comments, because every push adds a comment with its timestamp. */
 const rulesOf = (text = '') => text.replace(/^#.*\n?/gm, '').trim();
 
 function whyMissed(path: string, own: readonly string[]): string {

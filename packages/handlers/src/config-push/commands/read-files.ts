@@ -69,15 +69,16 @@ export async function readFiles(
     });
     const path =
       sources.length > 1 ? posix.join(posix.dirname(resource), basename(source)) : resource;
-    // The mode of a pipe, such as /dev/stdin, is meaningless.
+    // Never treat a pipe such as /dev/stdin (size 0) as executable, because its mode is
+    // meaningless.
     files.push({ path, bytes, isExecutable: size > 0 && (mode & 0o100) !== 0 });
   }
   return files;
 }
 
 /**
- * Returns the file set and its version, which is a prefix of the SHA-256 of the single file, or
- * otherwise of the manifest.
+ * Returns the file set and its version. The version is a prefix of the file's SHA-256 for a single
+ * file, and of the manifest's SHA-256 otherwise.
  */
 export function versionOf(resource: string, local: readonly LocalFile[], limits: ManifestLimits) {
   const dir = resource.endsWith('/') ? resource : posix.dirname(resource);

@@ -3,8 +3,8 @@ import { askOperators } from '@tserf/command/signing';
 import { parseTrust, roleProblems, type Trust } from '@tserf/signing';
 
 /**
- * Returns warnings for an admin who is pushing new operators or revoked keys. Returns none for a
- * file that the nodes will refuse anyway.
+ * Returns warnings for an admin who is pushing a new operators or revoked keys file. Returns an
+ * empty list if the file is invalid, since the nodes will refuse it anyway.
  */
 export async function trustWarnings(client: RpcClient, path: string, text: string) {
   const usable = ({ signers, revoked }: Trust) =>

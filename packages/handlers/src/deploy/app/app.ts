@@ -45,14 +45,15 @@ export interface Removal {
 /** The secrets of one app on this node. */
 export interface AppSecrets {
   /**
-   * Explains which secret this node is missing and how to fix that. Undefined if it has them all.
+   * Returns a message that explains which secret this node is missing and how to fix that, or
+   * undefined if no secret is missing.
    */
   missing(): Promise<string | undefined>;
   /** Resolves to the secrets' values, keyed by name. */
   values(): Promise<Readonly<Record<string, string>>>;
   /**
-   * Whether a secret changed while the node was offline, so that it must restart the app on its
-   * own.
+   * Whether a secret changed while the node was offline, in which case the node must restart the
+   * app outside a rollout.
    */
   wasMissed(): Promise<boolean>;
   /** Records that the app has been started with the current values, successfully or not. */

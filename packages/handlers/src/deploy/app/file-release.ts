@@ -22,8 +22,8 @@ export function specProblem({ resource, version, content }: Spec): string | unde
 }
 
 /**
- * Returns why a version cannot be reused for different files. Reuse is allowed only if its release
- * has never been healthy.
+ * Returns the reason why a version cannot be reused for different files, or undefined if it can.
+ * Reuse is allowed only if the existing release is not running and has never been healthy.
  */
 export function reuseProblem(
   spec: Spec,
@@ -35,7 +35,7 @@ export function reuseProblem(
   return `${spec.version} already exists on this node with different content: choose a new version (tserf deploy ${spec.resource} VERSION SOURCE)`;
 }
 
-/** Whether this version is fully installed, with the same files. */
+/** Whether the `known` release is fully installed and has the same files as `desired`. */
 export function isComplete(known: Release | undefined, desired: Version): boolean {
   if (known === undefined || known.state === 'installing') return false;
   return manifestOf(known) === manifestOf(desired);

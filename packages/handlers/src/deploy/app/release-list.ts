@@ -17,8 +17,8 @@ const releaseSchema = z.object({
   /** The content of the release's spec. */
   content: z.record(z.string(), z.unknown()),
   /**
-   * A `good` release has been healthy at least once. The others are deleted when the next release
-   * is prepared.
+   * A `good` release has been healthy at least once. Releases in any other state are deleted when
+   * the next release is prepared.
    */
   state: z.enum(['installing', 'prepared', 'tried', 'good']),
 });
@@ -26,7 +26,7 @@ const releaseSchema = z.object({
 const fileSchema = z.object({
   /** Oldest first. */
   releases: z.array(releaseSchema).readonly(),
-  /** What was running before the latest release was tried, or null if nothing was. */
+  /** The release that was running before the latest one was tried, or null if there was none. */
   before: z.string().nullable().optional(),
 });
 
@@ -65,8 +65,8 @@ export class ReleaseList {
   }
 
   /**
-   * Adds a release that is about to be prepared. Deletes all others that are not `good`, except the
-   * running one.
+   * Adds a release that is about to be prepared, and deletes every other release that is neither
+   * `good` nor running.
    */
   async add(
     { version, content = {} }: Version,
@@ -94,8 +94,8 @@ export class ReleaseList {
   }
 
   /**
-   * Marks a release that the node is rolling back from. Ignores a full disk, because the release
-   * may be what filled it.
+   * Marks a release as failed when the node rolls back from it. Disk-full errors are ignored,
+   * because that release may have filled the disk.
    */
   async markFailed(key: string | undefined): Promise<void> {
     await this.mark(key, 'tried').catch((error) => {

@@ -3,8 +3,8 @@ import type { OptionsReview } from '@tserf/agent/plugin';
 import type { AppOptions } from './options.js';
 
 /**
- * Refuses `run` on a machine without systemd, and warns about apps whose releases get the agent's
- * privileges.
+ * Refuses `run` on a machine without systemd, and warns about apps whose releases would run with
+ * the agent's privileges.
  */
 export function reviewApps(
   apps: Readonly<Record<string, AppOptions>>,

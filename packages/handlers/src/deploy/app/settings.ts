@@ -40,12 +40,15 @@ const fileSchema = z.object({
   healthy: z.array(settingsSchema),
 });
 
-/** Masking shorter values would garble the output and make the value easy to guess. */
+/**
+ * Shorter values are not masked, because doing so would garble the output and make the value easy
+ * to guess.
+ */
 const minMaskedLength = 4;
 
 /**
- * Records the options and secrets that an app runs with. This reveals pending changes, and lets a
- * rollback restore the previous settings along with the previous release.
+ * Records the options and secrets that an app runs with, so that pending changes can be detected
+ * and a rollback can restore the previous settings along with the previous release.
  */
 export class AppSettings {
   readonly #context: AppContext;
@@ -70,8 +73,8 @@ export class AppSettings {
   }
 
   /**
-   * Chooses and records the settings for a start. These are the desired settings or, in a rollback,
-   * the version's last healthy ones.
+   * Chooses and records the settings to start the app with. Normally these are the desired
+   * settings. A rollback uses the settings with which that version was last healthy.
    */
   async activate(
     version: string,
@@ -84,7 +87,7 @@ export class AppSettings {
       await this.#write({ active, healthy });
       if (restored === undefined) await this.#context.secrets.markApplied();
     } catch (error) {
-      // The failed release may have filled the disk, which must not block the rollback.
+      // Ignore a full disk during a rollback, because the failed release may have filled it.
       if (!isRollingBack || !isDiskFull(Object(error).cause ?? error)) throw error;
     }
     return active;
@@ -96,7 +99,7 @@ export class AppSettings {
     if (active === undefined || isDeepStrictEqual(active, healthy.at(-1))) return;
     const previous = healthy.filter(({ version }) => version !== active.version).slice(-1);
     // After a restart, no rollout can return to the previous version with its old settings, so
-    // unset secrets are purged from those as well.
+    // secrets that have been unset are also removed from that version's saved settings.
     const isRestart = healthy.at(-1)?.version === active.version;
     const kept = isRestart ? previous.map((each) => withoutUnset(each, active)) : previous;
     await this.#write({ active, healthy: [...kept, active] });
@@ -123,8 +126,8 @@ export class AppSettings {
   }
 
   /**
-   * Reports a problem if the app was started as a different kind, which the currently configured
-   * kind cannot stop.
+   * Reports a problem if the app was started as one kind (`run` or `image`) and is now configured
+   * as another, because the new kind could not stop the running app.
    */
   async kindProblem(): Promise<string | undefined> {
     const { active } = await this.#read();

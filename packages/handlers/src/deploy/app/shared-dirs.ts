@@ -1,8 +1,9 @@
 import { shellWord } from '@tserf/agent/plugin';
 
 /**
- * Copies the paths that are missing from the directory `$1`. Existing files are never replaced, so
- * each copy is renamed into place only once it is complete.
+ * Copies each given path into the directory `$1`, unless it already exists there. Because existing
+ * files are never replaced, a partial copy would be permanent, so each copy is renamed into place
+ * only once it is complete.
  */
 const copyScript = `to=$1
 shift
@@ -22,9 +23,9 @@ done`;
 
 /**
  * Builds a POSIX shell script that replaces paths in the current directory (a release) with links
- * to the same-named directories in `sharedDir`. Files that the release has at those paths are
- * copied over first, unless they already exist. The script never deletes or overwrites anything in
- * `sharedDir`, and sets the variable `relinked` if it changed the release.
+ * to the directories of the same name in `sharedDir`. Any files that the release has at those paths
+ * are first copied to `sharedDir`, unless they already exist there. The script never deletes or
+ * overwrites anything in `sharedDir`, and sets the variable `relinked` if it changed the release.
  */
 export function linkSharedScript(sharedDir: string, paths: readonly string[]): string {
   const calls = paths.map((path) => `link_shared ${shellWord(path)}`);

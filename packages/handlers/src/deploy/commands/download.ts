@@ -19,8 +19,8 @@ function isUnprotected(source: string): boolean {
 }
 
 /**
- * An unescaped slash in a password terminates the host early. The rest would be parsed as the path
- * and shown in errors.
+ * Whether a URL appears to have an unescaped slash in its password. The slash would terminate the
+ * host early, and the rest of the password would be parsed as the path and shown in errors.
  */
 function hasUnescapedCredentials(url: string): boolean {
   const [, authority = '', rest = ''] = /:\/\/([^/?#]*)(.*)/s.exec(url) ?? [];

@@ -75,8 +75,9 @@ export const command = defineRolloutCommand(kind, {
 });
 
 /**
- * It is safe to sign a digest supplied by the agent only if the targets will verify it against the
- * tag. Anything else, such as the files of a kept release, needs an operator's earlier signature.
+ * Returns the content offered by the agent if it is safe to sign. That is the case only for an
+ * image digest that the targets will verify against the tag. Any other content, such as the files
+ * of a kept release, must already have been signed by an operator.
  */
 function signedImage(offered: Content, printNote: (note: string) => void): Content | undefined {
   const image = imageContentSchema.safeParse(offered).data;

@@ -6,8 +6,8 @@ import { StepError, sha256Of } from '@tserf/rollout';
 export const appLabel = 'tserf.app';
 
 /**
- * Matches options with a value that route traffic to a container, or that two containers cannot
- * share. Labels count because proxies use them for discovery.
+ * Matches Docker options that take a value and either route traffic to a container or cannot be
+ * shared by two containers. Labels are included because proxies use them for service discovery.
  */
 const servingOption =
   /^(?:--(?:publish|ip6?|mac-address|net(?:work)?-alias|label(?:-file)?|cidfile)(?<joined>=.*)?|-[it]*[pl](?<attached>.+)?)$/s;
@@ -19,7 +19,10 @@ const clientVariable =
 /** Docker's maximum line length in an environment file. */
 const envLineLimitBytes = 65_000;
 
-/** Filters the options for a one-off container that runs alongside the app's container. */
+/**
+ * Removes the options that must not be passed to a one-off container that runs alongside the app's
+ * container.
+ */
 export function oneOffOptions(words: readonly string[]): string[] {
   const kept: string[] = [];
   for (let index = 0; index < words.length; index += 1) {
@@ -45,7 +48,8 @@ export function commandWords(line: string): readonly [string, ...string[]] {
 
 /**
  * Splits a container's variables so that no value appears on a command line. Most go into an
- * environment file, and those that it cannot hold are inherited from the CLI's environment.
+ * environment file. Values that the file cannot hold (multiline or very long ones) are inherited
+ * from the Docker CLI's environment.
  *
  * @throws {StepError} If an inherited variable would affect the CLI itself.
  */
@@ -66,13 +70,14 @@ export function splitEnvironment(variables: Readonly<Record<string, string>>) {
 }
 
 /**
- * The option that mounts the app's volume for a directory. The name depends only on the app and the
- * path, so the volume outlives releases.
+ * Returns the option that mounts the app's volume for a directory. The volume's name depends only
+ * on the app and the path, so the volume persists across releases.
  */
 export function volumeOption(app: string, path: string): string {
   const readable = path.replace(/[^A-Za-z0-9]+/g, '-').slice(0, 40);
   const name = `tserf-${app}${readable}-${sha256Of(`${app}:${path}`).slice(0, 8)}`;
-  // The fields are CSV, and the path is untrusted because it may come from the image.
+  // Quote the path, because the fields are parsed as CSV and the path may come from the image,
+  // which is untrusted.
   const target = `"target=${path.replaceAll('"', '""')}"`;
   return `--mount=type=volume,source=${name},${target},volume-label=${appLabel}=${app}`;
 }

@@ -21,7 +21,10 @@ import { imageContentSchema } from './protocol.js';
 /** An app with no `health` option is healthy whenever its container is. */
 const noCheck = checkSchema.parse('true');
 
-/** Docker restarts containers that exit, so one in a crash loop never reaches this uptime. */
+/**
+ * The minimum uptime for a container to count as healthy. Docker restarts containers that exit, so
+ * a container in a crash loop never reaches it.
+ */
 const startedMs = 3_000;
 
 /** How often to check that the container still exists between changes. */
@@ -95,8 +98,8 @@ export class ContainerApp implements App {
   }
 
   /**
-   * Creates the next container, so that invalid arguments are caught while the current one is still
-   * running.
+   * Creates the new container without starting it, so that invalid arguments are caught while the
+   * current container is still running.
    */
   async activate(spec: Spec | undefined, step: StepContext): Promise<void> {
     const { signal } = step;
@@ -143,8 +146,8 @@ export class ContainerApp implements App {
   }
 
   /**
-   * The container must be running, and must pass its image's health check, if any, and the
-   * configured one.
+   * To be healthy, the container must be running and must pass both the image's own health check
+   * (if any) and the one in the `health` option.
    */
   get health(): ResourceHealth | undefined {
     const { health = noCheck, log = `docker logs --tail 20 ${this.service} 2>&1` } = this.#options;
@@ -234,7 +237,10 @@ export class ContainerApp implements App {
     return {};
   }
 
-  /** Stops the app gracefully and deletes its container, unless a deploy did not create it. */
+  /**
+   * Stops the app gracefully and deletes its container. Containers that were not created by a
+   * deploy are left alone.
+   */
   async #deleteContainer(signal: AbortSignal): Promise<void> {
     if (!(await this.#runningImage(signal))) return;
     await this.#docker.run(['stop', this.service], signal);

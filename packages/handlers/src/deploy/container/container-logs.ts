@@ -7,7 +7,8 @@ import type { Docker } from './docker.js';
 const retryMs = 500;
 
 /**
- * The number of failures to tolerate. `docker logs` also fails while a container is being replaced.
+ * The number of consecutive failures to tolerate, since `docker logs` also fails briefly while a
+ * container is being replaced.
  */
 const failuresLimit = 5;
 

@@ -26,12 +26,13 @@ const mountsSchema = z.tuple([
 
 /**
  * Creates a container with the app's environment and volumes, without starting it. Replaces any
- * leftover with the same name.
+ * leftover container with the same name.
  */
 export async function createContainer(docker: Docker, plan: ContainerPlan, signal: AbortSignal) {
   const { shared } = plan.settings;
   await create(docker, plan, shared, signal);
-  // Only Docker knows which of the image's VOLUMEs are not mounted by the options.
+  // Only Docker knows which of the image's VOLUME paths the options leave unmounted, so inspect the
+  // container and recreate it with named volumes for those paths.
   const unnamed = await anonymousVolumes(docker, plan.name, signal);
   if (unnamed.length > 0) await create(docker, plan, [...shared, ...unnamed], signal);
 }
@@ -88,7 +89,8 @@ async function create(
 }
 
 /**
- * Returns the directories for which Docker created anonymous volumes that no `--mount` asked for.
+ * Returns the directories for which Docker created anonymous volumes on its own, without a
+ * `--mount` option.
  */
 async function anonymousVolumes(docker: Docker, name: string, signal: AbortSignal) {
   const inspect = (container: string) =>

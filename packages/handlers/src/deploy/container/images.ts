@@ -15,7 +15,8 @@ export class Images {
   /** The releases, identified by `referenceOf`. */
   readonly list: ReleaseList;
   /**
-   * The image from the most recent `lookUp`. Any member can request a lookup, so only one is kept.
+   * The image from the most recent `lookUp`. Only one such image is kept, because any member can
+   * request a lookup.
    */
   readonly #lookedUp: ReleaseList;
   readonly #docker: Docker;
@@ -61,8 +62,8 @@ export class Images {
   /** Pulls a spec's image and adds it to the release list. */
   async add(spec: Spec, running: string | undefined, step: StepContext): Promise<void> {
     const isListed = (await this.list.find(this.referenceOf(spec))) !== undefined;
-    // Check the tag only during the original rollout. It may move later, but by then the targets
-    // have verified the spec.
+    // Check the tag only during the original rollout. The tag may be moved later, but by then the
+    // targets have already verified the spec.
     const isNew = !isListed && !step.isReconciling && !spec.isKept;
     if (isNew && spec.content?.['isFromTag']) await this.#checkTag(spec, step);
     if (!isListed) await this.list.add(spec, running);
@@ -107,7 +108,7 @@ export class Images {
     const tag = `${this.#repository}:${release.version}`;
     const isTagged = (await this.#digestsOf(tag, noSignal))?.includes(`@${digestOf(release)}`);
     const references = [...(isTagged ? [tag] : []), this.referenceOf(release)];
-    // The image may be gone, or another container may use it.
+    // Ignore errors: the image may already be gone, or may be in use by another container.
     await this.#docker.run(['image', 'rm', ...references], noSignal).catch(() => undefined);
   }
 

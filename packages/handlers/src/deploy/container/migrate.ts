@@ -35,7 +35,8 @@ export async function runMigration(
     await createContainer(docker, { ...release, name, options, command }, signal);
     await startAndWait(docker, name, signal);
   } finally {
-    // Killing the CLI does not stop the container. If Docker is gone, the next migration cleans up.
+    // Remove the container explicitly, because killing the CLI does not stop it. If Docker is
+    // unavailable, the next migration will clean it up.
     await docker.discard(name, noSignal).catch(() => undefined);
   }
 }

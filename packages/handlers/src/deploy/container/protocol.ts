@@ -7,8 +7,8 @@ export const digestSchema = z.string().regex(/^sha256:[0-9a-f]{64}$/);
 export const imageContentSchema = z.strictObject({
   digest: digestSchema,
   /**
-   * The signer got the digest from an agent, so each target verifies it against the tag in its own
-   * registry.
+   * Set if the signer got the digest from an agent. Each target then verifies the digest against
+   * the tag in its own registry.
    */
   isFromTag: z.literal(true).optional(),
 });

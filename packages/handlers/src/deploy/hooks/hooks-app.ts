@@ -42,8 +42,8 @@ export class HooksApp implements App {
   /** The output of the last hook, which often explains why a service fails to become healthy. */
   #lastOutput = '';
   /**
-   * The ID of the spec whose release was last installed or verified and has not run since. Avoids
-   * repeating the work, because `prepare` runs twice per spec.
+   * The ID of the spec whose release was most recently installed or verified, and has not run
+   * since. `prepare` runs twice per spec, and uses this to avoid repeating the work.
    */
   #prepared: string | undefined;
   /** Set when the first release failed, so nothing is running. */
@@ -90,7 +90,7 @@ export class HooksApp implements App {
     const isUnproven = !isRunning && (await this.#list.find(spec.version))?.state !== 'good';
     if (!isInstalled || (isUnproven && this.#options.build !== undefined))
       await this.#install(spec, step);
-    // `activate` repairs the running release, once the node is drained.
+    // Only fetch the files here. `activate` repairs the running release once the node is drained.
     else if (isRunning) await step.fetchFiles();
     else await this.#repair(spec, step);
     this.#prepared = spec.id;
@@ -110,7 +110,8 @@ export class HooksApp implements App {
     if (step.isRollingBack && running !== spec?.version) await this.#list.markFailed(running);
     if (spec === undefined) {
       const { before } = await this.#list.read();
-      // Undefined if no release has been tried yet, so there is nothing to restore.
+      // `before` is undefined if no release has been tried yet, in which case there is nothing to
+      // restore.
       if (before !== undefined) await dirs.link(before);
       return this.#settings.clear();
     }
@@ -145,8 +146,8 @@ export class HooksApp implements App {
   }
 
   /**
-   * Whether no release is installed. Anything that another tool installed at `current` counts as a
-   * release.
+   * Whether no release is installed. Anything that another tool installed at `current` also counts
+   * as a release.
    */
   isEmpty(): Promise<boolean> {
     return this.#dirs.isEmpty();
@@ -244,12 +245,12 @@ export class HooksApp implements App {
     await dirs.create();
     await dirs.sweep();
     const running = (await dirs.running())?.version;
-    // The running release was deleted. Unlink it, so that reinstalling doesn't put it into service
-    // before its hooks have run.
+    // If the running release's directory was deleted, remove the `current` link first, so that
+    // reinstalling doesn't put the release into service before its hooks have run.
     if (running === version && !(await dirs.exists(dirs.pathOf(version)))) await dirs.link(null);
     const previous = await this.#runningRelease();
-    // List the release before creating its directory, because unlisted directories are treated as
-    // foreign.
+    // Add the release to the list before creating its directory, because directories that are not
+    // in the list are assumed to belong to another tool.
     await this.#list.add({ version, content }, running, 'installing');
     const files = await step.fetchFiles();
     enter('installing');
@@ -317,8 +318,8 @@ export class HooksApp implements App {
   }
 
   /**
-   * Runs a hook in the release. Its changes become part of the release, so they are synced to disk
-   * and don't count as drift.
+   * Runs a hook in the release directory. Any changes that the hook makes become part of the
+   * release, so they are synced to disk and don't count as drift.
    */
   async #runInRelease(
     hook: Exclude<Hook, 'after'>,

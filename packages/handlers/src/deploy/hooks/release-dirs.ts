@@ -26,8 +26,8 @@ interface Running {
 
 /**
  * An app's directory. It contains `releases/VERSION` for each release, `.tserf/VERSION` for the
- * agent's metadata about it, and `current`, a link to the running release. Every change is atomic,
- * and durable once it resolves.
+ * agent's metadata about that release, and `current`, a link to the running release. Every change
+ * is atomic, and is durable by the time its promise resolves.
  */
 export class ReleaseDirs {
   readonly current: string;
@@ -106,7 +106,7 @@ export class ReleaseDirs {
       await write(draft);
       await rename(draft, this.pathOf(version));
     } catch (error) {
-      // The draft may be what filled the disk.
+      // Delete the draft right away, because it may have filled the disk.
       await this.#delete(draft);
       throw error;
     }
@@ -126,8 +126,8 @@ export class ReleaseDirs {
   }
 
   /**
-   * Renames the directory before deleting it, so that a crash never leaves a partial release under
-   * its name. Anything that cannot be deleted is recorded as a leftover.
+   * Deletes a release. The directory is renamed first, so that a crash never leaves a partial
+   * release under the original name. Anything that cannot be deleted is recorded as a leftover.
    */
   async remove(version: string): Promise<void> {
     if (await this.exists(this.pathOf(version))) {
@@ -155,9 +155,12 @@ export class ReleaseDirs {
     this.#isSwept = true;
   }
 
-  /** Names the old releases that could not be deleted; undefined if there are none. */
+  /**
+   * Returns a warning about old releases that could not be deleted, or undefined if there are none.
+   */
   async leftovers(): Promise<string | undefined> {
-    // Until the first sweep, the reasons are unknown, but the directories are still there.
+    // Before the first sweep, no failures have been recorded yet, so look on disk for leftover
+    // directories.
     const unswept = this.#isSwept ? [] : await this.#temporaryPaths();
     const paths = new Set([...this.#leftovers.keys(), ...unswept]);
     const present: string[] = [];
@@ -177,8 +180,9 @@ export class ReleaseDirs {
   }
 
   /**
-   * Never rejects. Retries after chmod, because tools such as Go make their directories read-only.
-   * Other users' files remain undeletable.
+   * Deletes a directory, or records it as a leftover. Never rejects. Retries after chmod, because
+   * tools such as Go make their directories read-only. Files owned by other users still cannot be
+   * deleted.
    */
   async #delete(path: string): Promise<void> {
     this.#leftovers.delete(path);

@@ -7,8 +7,8 @@ import { describeDamage } from '../app/file-release.js';
 import { isShared } from '../app/shared-dirs.js';
 
 /**
- * Python rewrites its bytecode cache when the modification time of the source differs, as it does
- * after a deploy.
+ * Python's bytecode cache does not count as drift. Python rewrites it whenever a source file's
+ * modification time changes, which happens with every deploy.
  */
 const bytecodeCache = /(^|\/)__pycache__(\/|$)/;
 

@@ -14,7 +14,8 @@ export async function checkLinks(
   releaseDir: string,
   allowed: readonly string[],
 ): Promise<void> {
-  // The kernel resolves `..` against the real directory, and the app's directory may be a link.
+  // Use real paths, because the app's directory may be a link and the kernel resolves `..` against
+  // the real directory.
   const top = await physicalPath(releaseDir);
   const physical = await Promise.all(allowed.map(physicalPath));
   const accepted = new Set<string>();
@@ -33,9 +34,9 @@ export async function checkLinks(
 }
 
 /**
- * Rejects if a link in an installed release could resolve differently from what its manifest
- * implies once shared directories are linked in. This applies to a link that would be copied into a
- * shared directory, and to a target with `..` after a name, which may traverse one.
+ * Rejects if linking in the shared directories could change where a link in an installed release
+ * points. Two kinds of link are affected: one that would be copied into a shared directory, and one
+ * whose target has `..` after a name, since that name could be a shared directory.
  */
 export async function checkLinksWithShared(
   releaseDir: string,

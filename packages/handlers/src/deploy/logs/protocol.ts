@@ -34,7 +34,10 @@ export type LogRecord = z.output<typeof recordSchema>;
 export const logsProtocol = defineProtocol({
   plugin: 'deploy',
   queries: {
-    /** Polls a session. It is not declared as `signed`, because one signature covers many polls. */
+    /**
+     * Polls a session. The query is not declared as `signed`, because one signature covers many
+     * polls.
+     */
     logs: {
       permission: 'plugin',
       input: pollSchema.extend({ app: appNameSchema }),

@@ -21,8 +21,8 @@ export function logsTask(name: string, app: LogSource | undefined): SessionTask<
 }
 
 /**
- * Past lines are sent with backpressure. Live lines cannot wait, so they are dropped and counted
- * while the buffer is full.
+ * Sends an app's log lines to the session. Past lines are sent with backpressure. Live lines cannot
+ * be paused, so while the buffer is full they are dropped and counted.
  */
 async function sendLines(app: LogSource, terms: LogsTerms, io: SessionIo): Promise<void> {
   const send = (record: LogRecord) => io.write(Buffer.from(`${JSON.stringify(record)}\n`));

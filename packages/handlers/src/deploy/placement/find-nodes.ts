@@ -13,7 +13,7 @@ import { placementProtocol } from './protocol.js';
 export interface AppNodes {
   /** The nodes that have the app in their configuration. */
   readonly configured: readonly string[];
-  /** The nodes where it was deployed, and then deleted from the configuration. */
+  /** The nodes where the app was deployed but has since been deleted from the configuration. */
   readonly orphaned: readonly string[];
   /** The members that have the app, or may have it, but did not respond. */
   readonly unreachable: readonly UnreachableNode[];

@@ -10,10 +10,10 @@ type SessionSigner = (
 ) => Promise<{ readonly signedCommand: string; ticketFor(node: string): string }>;
 
 /**
- * Finds the user's key for a subject. If the connected agent has `unsigned: true`, commands are
- * sent as plain JSON instead.
+ * Finds the user's signing key for a subject. If the connected agent has `unsigned: true`, commands
+ * are sent as plain JSON instead of being signed.
  *
- * @throws {CommandError} If no key has the role, or the agent lacks the plugin.
+ * @throws {CommandError} If no key has the required role, or the agent lacks the plugin.
  */
 export async function findSessionSigner(
   context: SignerContext,

@@ -103,8 +103,8 @@ export const removeCommand = defineAgentCommand({
 });
 
 /**
- * Opens a submitter for each resource to forget. The app comes first, so that no node restarts it
- * without its secrets.
+ * Opens a submitter for each resource to forget. The app is forgotten first, so that no node
+ * restarts it after its secrets have been deleted.
  */
 async function openSubmitters(
   context: SignerContext,
@@ -175,8 +175,8 @@ function absenceText(app: string, { orphaned, unreachable }: AppNodes): string {
 }
 
 /**
- * Explains that the app's entry is missing from a node's configuration. Without it, the node
- * doesn't know where the app is installed, and doesn't let operators act on it.
+ * Explains that the app's entry is missing from a node's configuration. Without the entry, the node
+ * doesn't know where the app is installed, and doesn't let operators act on the app.
  */
 function orphanText(app: string): string {
   return `${app} is still installed, but is no longer in the 'apps' option: restore its entry, run "tserf reload" on that node, and rerun this command`;

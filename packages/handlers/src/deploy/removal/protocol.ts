@@ -30,7 +30,10 @@ export const removalSchema = z.object({
 export const removalProtocol = defineProtocol({
   plugin: 'deploy',
   queries: {
-    /** Polls a session. It is not declared as `signed`, because one signature covers many polls. */
+    /**
+     * Polls a session. The query is not declared as `signed`, because one signature covers many
+     * polls.
+     */
     remove: {
       permission: 'plugin',
       input: pollSchema.extend(requestSchema.shape),

@@ -17,8 +17,8 @@ import { grantContentSchema, secretsProtocol } from './protocol.js';
 const searchWidth = 32;
 
 /**
- * Retry a few times, because a grant's commit may reach the new node slightly before it reaches the
- * others.
+ * Retry a few times, because the new node may learn that a grant was committed slightly before the
+ * other nodes do.
  */
 const rounds = { count: 3, pauseMs: 1_000 };
 
@@ -38,8 +38,9 @@ export async function verdictOn(
 
 /**
  * Whether a committed grant lets this key read a committed secret of the same app. A grant doesn't
- * cover later values, so removing a recipient and setting the secret again revokes access. It
- * expires with its signer, who could otherwise backdate one.
+ * cover values set after it, so removing a recipient and setting the secret again revokes access. A
+ * grant also expires when its signer's key does, because an expired signer could otherwise backdate
+ * a new grant.
  */
 export async function isGranted(
   context: Pick<HandlerContext, 'operators'>,

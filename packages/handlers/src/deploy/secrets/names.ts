@@ -8,8 +8,8 @@ import type { Auxiliaries } from '@tserf/rollout/protocol';
 export const secretAction = 'secret';
 
 /**
- * Not a valid secret name, so an app's grant can share the namespace, and therefore the role, of
- * its secrets.
+ * The name under which an app's grant is stored. It is not a valid secret name, so the grant can
+ * share a namespace, and therefore a role, with the app's secrets.
  */
 export const grantName = '.grant';
 
@@ -54,8 +54,8 @@ export function appOf(resource: string): string {
 }
 
 /**
- * Returns why a secret name is invalid. A malformed name is not echoed, because it may be a
- * misplaced value.
+ * Returns why a secret name is invalid. A malformed name is not included in the message, because it
+ * may be a secret value passed by mistake.
  */
 export function nameProblem(name: string): string | undefined {
   if (!/^[A-Za-z]\w{0,127}$/.test(name))

@@ -74,8 +74,9 @@ export class NodeSecrets implements AppSecrets {
   }
 
   /**
-   * Whether the app needs a restart for missed secrets. A node that missed several restarts the app
-   * only once, after it has all of them.
+   * Whether the app needs a restart because this node missed a change to its secrets. If the node
+   * missed several changes, this stays false until all of them have arrived, so that the app
+   * restarts only once.
    */
   async wasMissed(): Promise<boolean> {
     await this.removeForgotten();
@@ -91,7 +92,10 @@ export class NodeSecrets implements AppSecrets {
     return `run "tserf secret grant ${this.app}"`;
   }
 
-  /** Whether this node is a recipient, has the file key, or may ask for it. */
+  /**
+   * Whether this node is a recipient of the secret, already has its file key, or has a grant that
+   * lets it request the file key.
+   */
   async canDecrypt(name: string, spec: Spec): Promise<boolean> {
     const content = secretContentSchema.safeParse(spec.content).data;
     if (content === undefined || 'isUnset' in content) return true;
@@ -115,8 +119,8 @@ export class NodeSecrets implements AppSecrets {
   }
 
   /**
-   * Responds to another member's file key request. Only the committed value is shared, and only
-   * with a key that a grant covers.
+   * Responds to another member's request for a file key. Only the file key of the committed value
+   * is shared, and only if a grant covers the requester's public key.
    */
   async shareFileKey(name: string, request: FileKeyRequest): Promise<string | null> {
     const secret = desiredSecrets(this.host, this.app).get(name);
@@ -127,8 +131,8 @@ export class NodeSecrets implements AppSecrets {
   }
 
   /**
-   * Deletes secrets that are no longer managed. A node that was offline never sees the preceding
-   * `unset`.
+   * Deletes secrets that are no longer managed. This is needed because a node that was offline
+   * never sees the `unset` that precedes `forget`.
    */
   async removeForgotten(): Promise<void> {
     for (const [name, { content, atMs }] of desiredSecrets(this.host, this.app))

@@ -2,7 +2,10 @@ import { defineProtocol, z } from '@tserf/agent/plugin';
 import { sha256Schema, specSchema } from '@tserf/rollout/protocol';
 import { claimedKeysSchema, claimSchema, publicKeySchema } from '../../shared/secrets/claims.js';
 
-/** Maximum number of nodes in one grant. Its spec also contains the keys of the previous one. */
+/**
+ * Maximum number of nodes in one grant. The limit has to allow for the previous grant's keys, which
+ * the spec also contains.
+ */
 export const grantLimit = 100;
 
 /** The content of a secret's spec. */
@@ -67,8 +70,8 @@ export const secretsProtocol = defineProtocol({
       output: claimSchema.nullable(),
     },
     /**
-     * Returns a secret's file key, encrypted for `key`, in base64. Null unless the node has it and
-     * a grant covers `key`.
+     * Returns a secret's file key, encrypted for `key`, in base64. Returns null if the node doesn't
+     * have the file key, or if no grant covers `key`.
      */
     fileKey: {
       permission: 'member',

@@ -13,7 +13,10 @@ export const grantResource: Resource = {
   activate() {},
 };
 
-/** One secret of an app. Its rollout only stores the value; the app gets it at its next start. */
+/**
+ * One secret of an app. Rolling it out only stores the value, which the app receives the next time
+ * it starts.
+ */
 export class SecretResource implements Resource {
   readonly #name: string;
   readonly #secrets: NodeSecrets;
@@ -55,7 +58,10 @@ export class SecretResource implements Resource {
     await this.#secrets.refreshApp();
   }
 
-  /** Whether the secret is missing. If the store was lost, this makes the node fetch it again. */
+  /**
+   * Whether the secret is missing. If the store was lost, reporting this makes the node fetch the
+   * secret again.
+   */
   async isEmpty(): Promise<boolean> {
     return (await this.#secrets.store.find(this.#name)) === undefined;
   }
@@ -101,7 +107,10 @@ export class SecretResource implements Resource {
   }
 }
 
-/** The plugin's limits are sized for releases, so check the size before fetching the content. */
+/**
+ * Fetches the encrypted value. Checks its size first, because the plugin's own limits are sized for
+ * releases.
+ */
 async function fetchEncrypted(step: StepContext): Promise<Uint8Array> {
   const { fileCount, sizeBytes } = await (await step.fetchFiles({ isListOnly: true })).summary();
   if (fileCount !== 1 || sizeBytes > encryptedLimitBytes)

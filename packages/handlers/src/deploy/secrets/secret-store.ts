@@ -18,8 +18,8 @@ const storedSchema = z.object({
   /** Absent after `unset`. */
   current: fileKeySchema.extend({ value: z.string() }).optional(),
   /**
-   * Kept for rollbacks, because a node that got the previous value through a grant could not
-   * otherwise decrypt it.
+   * The previous value's file key. It is kept for rollbacks, because a node that got that value
+   * through a grant could not otherwise decrypt it again.
    */
   previous: fileKeySchema.optional(),
 });
@@ -29,7 +29,8 @@ export type StoredSecret = Readonly<z.output<typeof storedSchema>>;
 const stateSchema = z.object({
   secrets: z.array(storedSchema),
   /**
-   * A value changed without an operator-initiated restart, and the app has not been started since.
+   * True if a value changed outside a command that restarts the app, and the app has not been
+   * started since.
    */
   isMissed: z.boolean(),
 });
@@ -64,7 +65,7 @@ export class SecretStore {
   /**
    * Stores or unsets a value.
    *
-   * @param isUnattended No command is going to restart the app for this change.
+   * @param isUnattended True if no command is going to restart the app for this change.
    */
   put(next: Omit<StoredSecret, 'previous'>, isUnattended: boolean): Promise<void> {
     return this.#change(next.name, isUnattended, (old) => {

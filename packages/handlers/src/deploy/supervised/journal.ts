@@ -40,8 +40,8 @@ export async function* readJournal(
 }
 
 /**
- * Picks the output that explains why an app is unhealthy: that of the last process to exit or, if
- * none has, everything since the last deliberate restart.
+ * Selects the output that explains why an app is unhealthy. This is the output of the last process
+ * that exited or, if none has exited, everything since the last deliberate restart.
  */
 export function failureOutput(entries: readonly JournalEntry[]): string[] {
   let runs: string[][] = [[]];

@@ -24,8 +24,8 @@ const deleteFunction = `delete() {
 }`;
 
 /**
- * The app's user cannot copy the agent's private files. This makes them readable, and lists them in
- * `modes/MODE` so that the job can restore their modes.
+ * Makes the staged files readable, because the app's user could not copy files that only the agent
+ * can read. The affected files are listed in `modes/MODE`, so that the job can restore their modes.
  */
 const openScript = `set -e
 mkdir -m 755 modes
@@ -40,9 +40,9 @@ done`;
 const noSignal = new AbortController().signal;
 
 /**
- * Installs, verifies and deletes a supervised app's releases, in jobs that run as its user. Each
- * release has an inventory next to it, taken after the build. The running app cannot write to
- * either, so any later difference is damage.
+ * Installs, verifies and deletes a supervised app's releases, in jobs that run as the app's user.
+ * Next to each release is an inventory of its files, taken after the build. The running app cannot
+ * write to the release or the inventory, so any later difference counts as damage.
  */
 export class ReleaseJobs {
   readonly #units: AppUnits;
@@ -54,8 +54,8 @@ export class ReleaseJobs {
   }
 
   /**
-   * Copies a release to its final location, because a build may embed absolute paths. An existing
-   * directory is moved aside.
+   * Copies a release to its final location before it is built, because a build may embed absolute
+   * paths. An existing directory is moved aside.
    */
   async copy(spec: Spec, shared: readonly string[], step: StepContext): Promise<void> {
     const { enter, signal } = step;
@@ -65,8 +65,8 @@ export class ReleaseJobs {
     await removeDir(staging);
     try {
       const onProgress = (fraction: number) => enter(`installing ${Math.floor(100 * fraction)} %`);
-      // The staging directory inherits the app's group and excludes all other users, as does its
-      // copy.
+      // The staging directory inherits the app's group and is closed to all other users. The same
+      // holds for the copy that the job makes.
       await mkdir(staging);
       await chmod(staging, 0o750);
       await files.install(join(staging, 'files'), { modifiedMs: spec.atMs, signal, onProgress });
@@ -111,8 +111,8 @@ ${linkSharedScript(this.#units.sharedDir, shared)}
   }
 
   /**
-   * Describes how the release differs from its inventory; undefined if it doesn't. Additional files
-   * are not damage.
+   * Describes how the release differs from its inventory, or returns undefined if it matches.
+   * Additional files don't count as damage.
    */
   async verify(version: string, signal: AbortSignal): Promise<string | undefined> {
     const script = `[ -e "$inventory" ] || { printf '1\\nits inventory is missing\\n'; exit; }

@@ -20,14 +20,14 @@ import { ReleaseJobs } from './release-jobs.js';
 import { AppUnits, commandScript, type JobOptions, startScript } from './units.js';
 
 /**
- * Without `health`, an app is healthy while its process is running. This check only supplies the
- * schedule.
+ * Without `health`, an app is healthy while its process is running. This placeholder check only
+ * provides the polling interval.
  */
 const processCheck = checkSchema.parse({ command: 'true', every: '5s' });
 
 /**
- * A process in a crash loop never reaches this uptime. Until then, another process on the same port
- * could be passing the health check.
+ * The minimum uptime for a process to count as healthy. A process in a crash loop never reaches it.
+ * Any earlier, the health check could be answered by another process on the same port.
  */
 const startedMs = 2_000;
 
@@ -46,8 +46,8 @@ export class SupervisedApp implements App {
   readonly #list: ReleaseList;
   readonly #settings: AppSettings;
   /**
-   * The spec that was last prepared and has not run since. Avoids repeating the work, because
-   * `prepare` runs twice per spec.
+   * The spec that was most recently prepared and has not run since. `prepare` runs twice per spec,
+   * and uses this to avoid repeating the work.
    */
   #prepared: { readonly id: string; readonly damage: string | undefined } | undefined;
   /** When this agent last started the app, on the monotonic clock. */
@@ -88,7 +88,8 @@ export class SupervisedApp implements App {
     await step.fetchFiles();
     const current = await this.#units.current();
     if (current === version && !(await this.isEmpty())) {
-      // The release is in use, so `activate` repairs it once the node is drained.
+      // The release is in use, so only verify it here. `activate` repairs it once the node is
+      // drained.
       step.enter('verifying');
       this.#prepared = { id, damage: await this.verify(spec, step) };
       return;
@@ -97,8 +98,8 @@ export class SupervisedApp implements App {
     const isKept = isInstalled && (await this.#list.find(version))?.state === 'good';
     if (isKept) await this.#repair(spec, await this.verify(spec, step), step);
     else {
-      // The current release's directory was deleted. systemd must not start it while it is half
-      // installed.
+      // If the current release's directory was deleted, deselect the release so that systemd cannot
+      // start it while it is half installed.
       if (current === version) await this.#units.deselect();
       await this.#list.add(spec, current, 'installing');
       await this.#install(spec, step).catch(async (error) => {
@@ -223,7 +224,8 @@ export class SupervisedApp implements App {
 
   async *logs(options: LogOptions): AsyncGenerator<LogLine> {
     for await (const { atMs, text } of readJournal(this.service, options)) {
-      // A secret may change while the log is followed.
+      // Refresh the masker for each line, because a secret may change while the log is being
+      // followed.
       const mask = await this.#settings.masker();
       yield { atMs, text: mask(text) };
     }
@@ -258,8 +260,8 @@ export class SupervisedApp implements App {
   }
 
   /**
-   * Reinstalls and rebuilds a damaged release. If that fails, the damaged one is restored, which is
-   * better than none.
+   * Reinstalls and rebuilds a damaged release. If that fails, the damaged release is restored,
+   * since it is better than no release at all.
    */
   async #repair(spec: Spec, damage: string | undefined, step: StepContext): Promise<void> {
     if (damage === undefined) return;
@@ -269,7 +271,8 @@ export class SupervisedApp implements App {
       await this.#jobs.restore(spec.version);
       throw error;
     }
-    // The agent may have lost its list while the app kept running.
+    // Add the release to the list if it is missing. The agent may have lost the list while the app
+    // kept running.
     if ((await this.#list.find(spec.version)) === undefined) await this.#list.adopt(spec);
     this.#context.log.warn(`${this.service} ${spec.version}: rebuilt, because ${damage}`);
   }

@@ -27,7 +27,8 @@ interface AppSystem {
 const systemd: AppSystem = { appsDir: '/var/lib/tserf-apps', request: requestControl };
 
 /**
- * A `job` may write to releases. A `check` is a health command, which must not wait for a build.
+ * The `job` slot is for scripts that may write to releases. Health commands use the separate
+ * `check` slot, so that they never wait for a build.
  */
 type Slot = 'job' | 'check';
 
@@ -50,12 +51,15 @@ interface JobFailure {
 const busyStatus = 75;
 const busyRetryMs = 500;
 
-/** For this long after a busy status, assume that the running job is still the earlier one. */
+/**
+ * For this long after a busy response, assume that the job in the slot is still the earlier job
+ * rather than ours.
+ */
 const busyPresumedMs = 3_000;
 
 /**
- * Disk space reserved for scripts. Without a script, the agent could neither clean up a full disk
- * nor roll back.
+ * Disk space reserved for writing scripts. If it couldn't write a script, the agent could neither
+ * clean up a full disk nor roll back.
  */
 const reserveBytes = 1_024 ** 2;
 
@@ -101,7 +105,7 @@ export class AppUnits {
   async create(): Promise<void> {
     await this.#request('add');
     if ((await unlessMissing(lstat(this.#reserve)))?.size === reserveBytes) return;
-    // Use random data, because some file systems compress.
+    // Use random data, because a compressing file system would not allocate space for zeros.
     await writeFile(this.#reserve, randomBytes(reserveBytes)).catch((error) => {
       if (!isDiskFull(error)) throw error;
     });
@@ -169,7 +173,7 @@ export class AppUnits {
    */
   async uptimeMs(): Promise<number | undefined> {
     const stats = await unlessMissing(lstat(`/run/tserf-app-${this.#app}/.started`));
-    // The clock may have been set back.
+    // Take the absolute value, because the clock may have been set back.
     return stats && Math.abs(Date.now() - stats.mtimeMs);
   }
 
@@ -226,7 +230,8 @@ export class AppUnits {
         return undefined;
       } catch (error) {
         if (!limited.aborted) return failureOf(error);
-        // The earlier job may be a migration, which must not be stopped before it times out.
+        // When aborted, don't cancel an uninterruptible job or an earlier job that still holds the
+        // slot. The earlier job may be a migration, which must not be stopped before its timeout.
         const isSpared = options.isUninterruptible || performance.now() < busyUntilMs;
         if (!signal.aborted || !isSpared) await this.#request('cancel', [slot]);
         signal.throwIfAborted();
@@ -260,7 +265,7 @@ export function commandScript(
   const exports = Object.entries(environment).map(
     ([name, value]) => `export ${name}=${shellWord(value)}`,
   );
-  // With -e, any failing line fails a multiline command.
+  // With -e, a multiline command fails as soon as any of its lines does.
   const lines = [`cd ${shellWord(dir)}`, ...exports, `exec /bin/sh -ec ${shellWord(command)}`];
   return `set -e\n${lines.join('\n')}\n`;
 }

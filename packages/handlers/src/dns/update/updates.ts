@@ -13,7 +13,10 @@ import { groupOf, ZoneUpdater } from './zone-updater.js';
 
 /** Changes within this window are batched. */
 const batchMs = 500;
-/** The minimum time between updates, however often membership changes. A drain skips the wait. */
+/**
+ * The minimum time between updates, however often membership changes. A change to a `drain` tag
+ * skips this delay.
+ */
 const pauseMs = 5_000;
 /** The initial retry delay, with exponential backoff. */
 const firstRetryMs = 1_000;

@@ -24,9 +24,9 @@ export interface UpdateReport {
  * Keeps a cluster's records up to date in one zone of a DNS server.
  *
  * Each record is added together with a TXT record that describes it, at `NN._OWNER.ZONE`. This
- * registry tells all agents, even after a restart, which records belong to the cluster. Nothing
- * else is ever deleted, and no records are added to names that others own. Updates are idempotent,
- * so several agents can do the same work.
+ * registry tells all agents, even after a restart, which records belong to the cluster. Only
+ * registered records are ever deleted, and no records are added to names that belong to someone
+ * else. Updates are idempotent, so several agents can safely update the same zone.
  */
 export class ZoneUpdater {
   readonly zone: string;
@@ -49,7 +49,7 @@ export class ZoneUpdater {
   }
 
   /**
-   * Makes these the only records that the cluster has in the zone. Until the first `refresh`, only
+   * Replaces the cluster's records in the zone with `records`. Until the first `refresh`, only
    * records from the previous update are deleted.
    *
    * @throws {Error} If the server refuses a request or does not respond.
@@ -58,12 +58,14 @@ export class ZoneUpdater {
     const desired = new Set(records.map(recordText));
     const known = this.#registered;
     const registered = known ?? (await this.#readRegistry(connection, shards));
-    // If this update fails, the server's state is unknown.
+    // Clear the cached registry for now, because the server's state is unknown if this update
+    // fails.
     this.#registered = undefined;
 
     const checked = [...desired].filter((text) => !known?.has(text));
     const existing = await this.#lookUp(connection, checked);
-    // Other agents may have written some of them since the registry was read.
+    // Reread the shards for unexpected records, because other agents may have written those records
+    // since the registry was last read.
     const unexpected = [...existing.keys()].filter((text) => !registered.has(text));
     const touched = new Set(unexpected.map(shardOf));
     for (const text of await this.#readRegistry(connection, [...touched])) registered.add(text);
@@ -145,8 +147,8 @@ export class ZoneUpdater {
   }
 
   /**
-   * Whether a registry entry is a valid record. Others are ignored, because the server would refuse
-   * a whole update over one invalid record.
+   * Whether a registry entry is a valid record. Invalid entries are ignored, because a single
+   * invalid record would make the server refuse the whole update.
    */
   #isRecord(text: string): boolean {
     try {

@@ -5,8 +5,8 @@ import { CommandError, choice, type FlagTable, type Io, printLine } from '@tserf
 const limitBytes = 32 * 1_024;
 
 /**
- * An inherited pipe may never be closed. That looks the same as a slow producer, so fail after this
- * time instead of running the command without its input.
+ * An inherited pipe may never be closed, which is indistinguishable from a slow producer. Fail
+ * after this long without data, rather than run the command without its input.
  */
 const silenceLimitMs = 5_000;
 

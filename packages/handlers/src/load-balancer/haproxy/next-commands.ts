@@ -19,12 +19,13 @@ export function noteHeldStates(held: HeldStates, servers: readonly HaproxyServer
 }
 
 /**
- * Returns the next commands that bring HAProxy's servers in line with the back ends. It is pure. A
- * change takes up to three steps, so call it with HAProxy's new state until it returns nothing.
+ * Returns the next commands that bring HAProxy's servers in line with the back ends. This function
+ * is pure. A change takes up to three steps, so call it repeatedly with HAProxy's latest state
+ * until it returns no commands.
  *
  * A free server slot is in maintenance and has weight 0 or no address. The plugin always sets the
- * weight to 0 before putting a server into maintenance, so any other server in maintenance or
- * draining was put there by an operator, and is left alone.
+ * weight to 0 before putting a server into maintenance. Any other server that is in maintenance or
+ * draining must therefore have been set that way by an operator, and is left alone.
  */
 export function nextCommands(
   servers: readonly HaproxyServer[],
@@ -86,8 +87,8 @@ function update(server: HaproxyServer, { weight }: BackEnd, isUsable: boolean): 
   const { name } = server;
   const setWeight = `set server ${name} weight ${weight}`;
   if (!isFree(server)) return isHeld(server) || server.weight === weight ? [] : [setWeight];
-  // The service may start later than the agent, so hold traffic until its first successful check,
-  // unless there is no other server.
+  // The service may start later than the agent, so send the server no traffic until it passes its
+  // first check, unless no other server is usable.
   const health = server.hasChecks && isUsable ? [`set server ${name} health down`] : [];
   return [[`set server ${name} state ready`, ...health, setWeight].join(';')];
 }

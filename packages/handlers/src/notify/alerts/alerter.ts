@@ -33,10 +33,12 @@ const collectLimit = 4;
 /** Alerts sent within this time of each other probably share a cause. */
 const sameCauseMs = 120_000;
 
-/** How long a recovery waits for others with the same cause. */
+/** How long a recovery message is held back for other recoveries with the same cause. */
 const stragglerMs = 60_000;
 
-/** A node that fails this often within `repeat_window` is not just rebooting. */
+/**
+ * A node that fails this many times within `repeat_window` is flapping rather than just rebooting.
+ */
 const repeatedFailures = 3;
 
 /** The number of ledger entries reserved for outages. */
@@ -58,8 +60,8 @@ export class Alerter {
   /** The times at which each node failed within the last `repeat_window` period. */
   readonly #failures = new Map<string, readonly number[]>();
   /**
-   * Alerts that this node failed to deliver, with the timestamp that their ledger entry had at that
-   * point.
+   * Alerts that this node failed to deliver, each with the timestamp of its ledger entry at the
+   * time of the failure.
    */
   readonly #undelivered = new Map<string, { subject: Subject; entryAtMs: number | undefined }>();
 
@@ -68,8 +70,8 @@ export class Alerter {
   }
 
   /**
-   * Returns the changes to send now. Call it about once a second. It keeps returning them until
-   * they are in the ledger.
+   * Returns the changes to send now. Call it about once a second. The same changes are returned
+   * until they have been recorded in the ledger.
    */
   due(assessment: Assessment, ledger: Ledger, now: Now): Changes {
     const { groupWaitMs } = this.#periods;
@@ -182,7 +184,8 @@ export class Alerter {
   }
 
   #undeliveredEntries({ problems }: Assessment, ledger: Ledger, { wallMs }: Now): Entry[] {
-    // An isolated node's observations were wrong, and the other nodes have already reported it.
+    // If this node is isolated, drop its undelivered alerts. They were based on a false view of the
+    // cluster, and the other nodes have already reported this node as failed.
     if (problems.some(({ subject }) => subject.type === 'isolation')) this.#undelivered.clear();
     for (const [key, { subject, entryAtMs }] of this.#undelivered)
       if (subject.type === 'isolation' || ledger.entry(key)?.atMs !== entryAtMs)

@@ -57,8 +57,8 @@ function serviceProblems({ name: service, state, isInGrace, nodes }: ServiceSumm
   const problems = nodes
     .filter(({ state }) => state === 'down')
     .map(({ node }): Problem => ({ subject: { type: 'service', service, node }, urgency: 'now' }));
-  // A rollout may briefly drain the only node of a service. A drain that lasts is an outage like
-  // any other.
+  // Don't report a drain during the grace period, since a rollout may briefly drain a service's
+  // only node. A longer drain counts as an ordinary outage.
   const isBroken = nodes.some(({ state }) => state === 'down' || state === 'offline');
   if (state !== 'outage' || (isInGrace && !isBroken)) return problems;
   const urgency = isInGrace ? 'with-outage' : 'now';
@@ -83,8 +83,8 @@ function nodeProblems({ name: node, state, isOverdue, warnings }: NodeSummary): 
 }
 
 /**
- * Whether this node seems to be cut off. If several nodes fail and no others remain, the most
- * likely cause is its own network.
+ * Whether this node seems to be cut off from the cluster. If several nodes have failed and no live
+ * peers remain, the most likely cause is this node's own network.
  */
 function isCutOff({ nodes }: ClusterStatus, self: string, ledger: Ledger): boolean {
   const others = nodes.filter(({ name }) => name !== self);

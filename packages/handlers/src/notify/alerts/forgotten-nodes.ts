@@ -8,9 +8,9 @@ import { keyOf } from './subject.js';
 const retentionMs = 24 * 3_600_000;
 
 /**
- * A restarted agent forgets failed members that are not in the inventory, such as Serf agents. That
- * looks like a removal, which would close their alerts. So a node counts as removed only if this
- * agent saw it disappear, or has not seen it for a day.
+ * A restarted agent forgets failed members that are not in the inventory, such as Serf agents. They
+ * would appear to have been removed, which would close their alerts. To prevent that, a node counts
+ * as removed only if this agent saw it disappear, or has not seen it for a day.
  */
 export class ForgottenNodes {
   #seen: ReadonlySet<string> = new Set();

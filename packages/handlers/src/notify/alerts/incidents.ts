@@ -12,11 +12,12 @@ export interface Effects {
 }
 
 /**
- * Groups alerts into incidents. The problems in one message form one incident, and its warnings
- * another. An incident is named after its most severe subject, and is resolved with it. Any
- * remaining alerts then become a new incident with an accurate summary.
+ * Groups alerts into incidents. The critical problems in one message form one incident, and the
+ * warnings form another. An incident is named after its most severe subject, and is resolved when
+ * that subject is. Any alerts that are still open then become a new incident with an up-to-date
+ * summary.
  *
- * @param describe Returns the lines that describe some open problems.
+ * @param describe Returns the lines that describe the given open problems.
  */
 export function effectsOf(
   { opened, closed }: Changes,

@@ -7,13 +7,16 @@ export const entryLimit = 3_000;
 /** Maximum number of remembered notices. Beyond this, the oldest are evicted. */
 export const sentNoticeLimit = 2_000;
 
-/** A node that was offline for longer than this may repeat a recovery message. */
+/**
+ * How long closed entries are kept. A node that was offline for longer than this may repeat a
+ * recovery message.
+ */
 const keepClosedMs = 30 * 24 * 3_600_000;
 const keepNoticesMs = 24 * 3_600_000;
 
 /**
- * Peer timestamps further in the future are ignored, so that there is always a later time that can
- * supersede an entry.
+ * Peer timestamps more than this far in the future are ignored, so that an entry can always be
+ * superseded by a later one.
  */
 const futureLimitMs = 365 * 24 * 3_600_000;
 
@@ -125,8 +128,8 @@ function mergedEntry(key: string, one: Entry, other: Entry): Entry {
   const order = one.atMs - other.atMs || byCodePoint(JSON.stringify(one), JSON.stringify(other));
   const newer = order > 0 ? one : other;
   const older = order > 0 ? other : one;
-  // Two senders may have grouped the same problems differently, and both of their incidents must be
-  // resolved.
+  // Keep an incident that is named after this subject. Two senders may have grouped the same
+  // problems differently, and both of their incidents must eventually be resolved.
   if (newer.alert === undefined || older.alert?.incident !== key) return newer;
   return { ...newer, alert: { ...newer.alert, incident: key } };
 }

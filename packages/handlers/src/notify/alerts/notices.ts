@@ -32,8 +32,8 @@ export interface NoticeBatch {
 const waitingLimit = sentNoticeLimit / 2;
 
 /**
- * IDs repeat when a cluster restarts without snapshots, so a much older record belongs to a
- * different event.
+ * A ledger record that predates a notice by more than this is assumed to belong to a different
+ * event, because IDs repeat when a cluster restarts without snapshots.
  */
 const sameNoticeMs = 600_000;
 
@@ -63,8 +63,8 @@ export class NoticeQueue {
   }
 
   /**
-   * Returns the notices to send now. A repeated text is held until its quiet period expires, unless
-   * there is also a new text for the same topic.
+   * Returns the notices to send now. A text that was sent recently is held back until
+   * `repeat_window` has passed, unless there is also a new text for the same topic.
    */
   due(ledger: Ledger, now: Now): NoticeBatch {
     this.#dropSent(ledger);
@@ -92,8 +92,8 @@ export class NoticeQueue {
   }
 
   /**
-   * Removes a batch's notices. Any that arrived since with the same ID are duplicates, and are
-   * removed as well.
+   * Removes a batch's notices from the queue, along with any duplicates (same ID) that have arrived
+   * since.
    */
   remove({ ids }: NoticeBatch): void {
     const sent = new Set(ids);

@@ -18,8 +18,8 @@ export const subjectSchema = z.discriminatedUnion('type', [
 export type Subject = z.output<typeof subjectSchema>;
 
 /**
- * Identifies a subject in the ledger, and an incident at PagerDuty. All versions of tserf must
- * agree on it.
+ * Returns the key that identifies a subject in the ledger and an incident at PagerDuty. The format
+ * must be the same in all versions of tserf.
  */
 export function keyOf(subject: Subject): string {
   switch (subject.type) {

@@ -8,8 +8,8 @@ import { groupBy, nameList, plainName } from './text.js';
 export type Reasons = ReadonlyMap<string, string>;
 
 /**
- * Up to this many nodes or warnings with the same change get a line each. Beyond that, they share
- * one.
+ * Up to this many nodes or warnings with the same change are listed on separate lines. Larger
+ * groups share a single line.
  */
 const ownLines = 3;
 

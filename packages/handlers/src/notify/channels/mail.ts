@@ -92,7 +92,8 @@ export function mail(options: MailOptions, node: string): Channel {
         });
       } catch (error) {
         const { responseCode = 0 } = error as { responseCode?: number };
-        // Newer versions of Node.js suggest a flag that has no effect here.
+        // Strip the hint that newer versions of Node.js append, because the flag it suggests has no
+        // effect here.
         const text = reasonOf(error).replace(/; if the root CA .*/, '');
         const reason = password ? text.replaceAll(password, '…') : text;
         throw new (responseCode >= 500 ? RefusedError : Error)(reason);
@@ -106,15 +107,16 @@ export function mail(options: MailOptions, node: string): Channel {
 async function transportOptions(socket: Socket, options: MailOptions) {
   const { host, port, startsWithTls, user, password, ca, insecure } = options;
   const isLocal = isToThisMachine(socket);
-  // A stock Postfix or Exim offers STARTTLS with a self-signed certificate, and would accept this
-  // mail in plain text anyway.
+  // Don't verify a local relay's certificate. A stock Postfix or Exim offers STARTTLS with a
+  // self-signed certificate, and would accept this mail in plain text anyway.
   const isLocalRelay = isLocal && !startsWithTls && user === undefined && ca === undefined;
   return {
     connection: socket,
     host,
     port,
     secure: startsWithTls,
-    // Otherwise an attacker could strip STARTTLS and read the password.
+    // Require TLS when sending credentials. Otherwise an attacker could strip STARTTLS and read the
+    // password.
     requireTLS: ca !== undefined || (user !== undefined && !isLocal && !insecure),
     tls: await tlsOptions(host, { caFile: ca, insecure: insecure || isLocalRelay }),
     ...(user !== undefined && { auth: { user, pass: password ?? '' } }),

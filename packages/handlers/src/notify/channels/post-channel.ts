@@ -7,7 +7,10 @@ import type { Post } from './webhooks.js';
 /** How long to wait for the body of an error response. */
 const textLimitMs = 2_000;
 
-/** Shorter words in a URL are unlikely to be secrets. */
+/**
+ * Words in a URL that are shorter than this are not redacted, since they are unlikely to be
+ * secrets.
+ */
 const secretLength = 5;
 
 /** Posts messages to a URL. */
@@ -37,7 +40,7 @@ export function webhook(type: string, post: Post, node: string): Channel {
       throw new Error(withoutSecrets(reasonOf(error)));
     });
     if (response.status >= 200 && response.status < 300) return response.close();
-    // The status matters more than the body, which may never finish.
+    // Limit the wait for the body. It may never finish, and the status code matters more.
     const text = await within(textLimitMs, readStart(response.body), '').catch(() => '');
     response.close();
     const reason = withoutSecrets(`HTTP ${response.status} ${text}`.trim());
@@ -48,7 +51,7 @@ export function webhook(type: string, post: Post, node: string): Channel {
     type,
     name: `${type} (${host})`,
     isIncident,
-    // The body can hold part of the destination, such as a topic or a chat.
+    // Include the body, because it can hold part of the destination, such as a topic or a chat ID.
     identity: JSON.stringify([url, headers, post.body({ title: '', text: '', node: '' })]),
     async send({ lines, incidents }, { isShort = false, signal }) {
       const form = { limit: isShort ? shortBytes : limit, plain };

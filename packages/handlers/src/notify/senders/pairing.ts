@@ -8,11 +8,11 @@ import {
 } from 'node:crypto';
 
 /**
- * Lets two nodes find out whether they have the same channel, without revealing it. This is SPEKE
- * (Jablon, 1996) over X25519: a Diffie-Hellman exchange whose base point is the hash of the
- * channel's secrets. Two nodes derive the same key only if their secrets are equal. Unlike a hash,
- * a share is useless for offline guessing. It leaks only one bit: whether the point is on the curve
- * or on its twist.
+ * Lets two nodes find out whether they have the same channel, without revealing the channel. This
+ * is SPEKE (Jablon, 1996) over X25519: a Diffie-Hellman exchange whose base point is the hash of
+ * the channel's secrets. Two nodes derive the same key only if their secrets are equal. Unlike a
+ * plain hash of the secrets, a share cannot be used for offline guessing. It leaks only one bit:
+ * whether the base point is on the curve or on its twist.
  */
 export class Pairing {
   readonly #privateKey = generateKeyPairSync('x25519').privateKey;

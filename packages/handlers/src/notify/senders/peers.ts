@@ -58,8 +58,8 @@ type Contact =
   /** The member did not respond to the first request. */
   | { readonly type: 'uncertain'; readonly askAgainMs: number }
   /**
-   * The member doesn't have this channel. If `share` is set, it has a different one of the same
-   * type.
+   * The member doesn't have this channel. If `share` is set, the member has a different channel of
+   * the same type.
    */
   | { readonly type: 'stranger'; readonly askAgainMs: number; readonly share?: string | undefined };
 
@@ -72,16 +72,19 @@ const backgroundLimit = 8;
 const requestLimitMs = 3_000;
 
 /**
- * How often members without the channel are asked again. This is only a safety net, because a node
- * that adds the channel announces itself.
+ * How often to check again whether a member has the channel. This is only a safety net, because a
+ * node that adds the channel announces itself.
  */
 const strangerMs = 600_000;
-/** An unresponsive member is retried once after this time. Serf members never respond. */
+/**
+ * An unresponsive member is retried after this delay, but only once, because Serf agents never
+ * respond.
+ */
 const secondChanceMs = 10_000;
 
 /**
- * Each invalid proof may be a guess at the channel's secret. Beyond this many per minute, new
- * shares are refused.
+ * The maximum number of invalid proofs per minute, since each one may be a guess at the channel's
+ * secret. Once the limit is reached, new shares are refused.
  */
 const guessLimit = 60;
 
@@ -111,7 +114,10 @@ export class Peers {
       .slice(0, peerLimit);
   }
 
-  /** Whether some member could still turn out to be a peer that belongs in `first`. */
+  /**
+   * Whether any member that has not been checked yet could turn out to be one of the peers that
+   * `first` returns.
+   */
   get isSearching(): boolean {
     return this.#candidates().some((name) => this.#contacts.get(name)?.type !== 'stranger');
   }
@@ -123,7 +129,7 @@ export class Peers {
 
   /**
    * Asks the next few members whether they have the channel. Runs in the background, because some
-   * never respond.
+   * members never respond.
    */
   search(): void {
     const members = new Set(this.#host.members().map(({ name }) => name));
@@ -190,8 +196,8 @@ export class Peers {
   }
 
   #contactInBackground(name: string, isInReturn = false): void {
-    // Requests made in return for a peer's request get extra slots, so that unresponsive members
-    // cannot delay fetching its ledger.
+    // Allow extra slots when calling back a peer that contacted us, so that unresponsive members
+    // can't hold up the fetch of that peer's ledger.
     const limit = isInReturn ? 2 * backgroundLimit : backgroundLimit;
     if (this.#inBackground.has(name) || this.#inBackground.size >= limit) return;
     this.#inBackground.add(name);
@@ -203,8 +209,8 @@ export class Peers {
     const contact = await this.#pair(name, before, isInReturn).catch((error) =>
       contactAfterError(before, error),
     );
-    // If this attempt failed, keep any newer contact that the member's own request created in the
-    // meantime.
+    // If this attempt failed, don't overwrite a newer contact record that was created in the
+    // meantime by a request from that member.
     if (contact.type === 'peer' && !contact.peer.isSilent) this.#contacts.set(name, contact);
     else if (this.#contacts.get(name) === before) this.#contacts.set(name, contact);
   }
@@ -262,7 +268,7 @@ function peerContact(name: string, share: string, { fitness, isSending }: Sender
 function contactAfterError(before: Contact | undefined, error: unknown): Contact {
   const nowMs = performance.now();
   if (error instanceof RequestError && error.code === 'NO_RESPONDER') {
-    // The plugin may be starting.
+    // Retry soon after the first miss, because the member's plugin may still be starting.
     const waitMs = before?.type === 'stranger' ? strangerMs : secondChanceMs;
     return { type: 'stranger', askAgainMs: nowMs + waitMs };
   }

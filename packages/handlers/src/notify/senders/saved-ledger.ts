@@ -11,8 +11,8 @@ import {
 import { Ledger, type LedgerData, ledgerSchema } from '../alerts/ledger.js';
 
 /**
- * Persists a ledger across restarts. Neither method rejects, because a full disk must not block the
- * alert about it.
+ * Persists a ledger across restarts. Neither method rejects, because a full disk must not prevent
+ * the disk-full alert from being sent.
  */
 export interface LedgerStore {
   load(): Promise<LedgerData | undefined>;

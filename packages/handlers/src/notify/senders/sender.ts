@@ -54,7 +54,10 @@ const idleSyncMs = 60_000;
  */
 const pollsPerWait = 10;
 
-/** These must fit in the two seconds that the agent gives a plugin to stop. */
+/**
+ * The timeouts during shutdown. Together they must fit in the two seconds that the agent gives a
+ * plugin to stop.
+ */
 const shutdownLimits = { syncMs: 500, sendMs: 1_300 };
 
 /** Delivers messages to one channel, taking turns with the other nodes that have it. */
@@ -110,8 +113,8 @@ export class Sender {
   }
 
   /**
-   * Sends a message from this node right away. Once it is accepted, the node no longer counts as
-   * failing.
+   * Sends a test message from this node right away. If the channel accepts it, this node no longer
+   * counts as failing.
    */
   async test(report: Report): Promise<void> {
     await withSignal([], sendLimitMs, (signal) => this.#channel.send(report, { signal }));
@@ -120,13 +123,13 @@ export class Sender {
   }
 
   /**
-   * Leaves alerts to the other nodes or the next start. Notices would be lost, so they are flushed
-   * if no peer can send them.
+   * Stops the sender. Pending alerts are left to the other nodes, or to this node after its
+   * restart. Pending notices would be lost, so they are sent now if no peer can send them.
    */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    // Wait for a delivery in progress, so that it reaches the ledger. A hung peer request can be
-    // abandoned.
+    // Wait for any delivery in progress, so that it is recorded in the ledger. There is no need to
+    // wait for a hung request to a peer.
     if (this.#isSending) await within(shutdownLimits.sendMs, this.#running, undefined);
     if (!this.#isSending) await this.#sendLastNotices();
     await this.#ledger.save();
@@ -158,7 +161,8 @@ export class Sender {
     const waitMs = this.#waitMs();
     if (dueForMs < waitMs && Math.min(dueForMs, sinceSyncMs) < waitMs / pollsPerWait) return;
 
-    // Sync first, because a peer may have sent the message already or become unable to.
+    // Sync first, because a peer may already have sent the message, or may no longer be able to
+    // send it.
     await this.#sync();
     const { status, due, dueForMs: stillDueForMs = -1 } = await this.#evaluate();
     if (stillDueForMs < this.#waitMs() || this.#stopping.signal.aborted) return;
@@ -168,7 +172,7 @@ export class Sender {
     } finally {
       this.#isSending = false;
     }
-    // Let the peers fetch the new ledger, or learn that it is their turn.
+    // Sync again, so that the peers fetch the new ledger or learn that it is now their turn.
     await this.#sync();
   }
 

@@ -32,8 +32,9 @@ export function byTurn(one: Candidate, other: Candidate): number {
 }
 
 /**
- * How long a message must have been due before this node sends it. The wait is always finite, so a
- * peer that hangs, lies or sees the cluster differently can delay a message, but not prevent it.
+ * Returns how long a message must have been due before this node sends it. The wait is always
+ * finite, so a peer that hangs, lies or has a different view of the cluster can delay a message but
+ * never block it.
  */
 export function waitMsOf(self: Candidate, peers: readonly Peer[]): number {
   const ahead = peers.filter((peer) => peer.isSending || byTurn(peer, self) < 0);

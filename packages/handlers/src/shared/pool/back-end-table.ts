@@ -23,8 +23,8 @@ export class BackEndTable {
   }
 
   /**
-   * Takes the members that match `select`. Returns the servers, plus any problems to report, such
-   * as invalid tags or failed servers that are being kept.
+   * Updates the table from the members that match `select`. Returns the servers, plus any problems
+   * to report, such as invalid tags or failed servers that are being kept.
    */
   update(selected: readonly SerfMember[], nowMs: number) {
     const problems: string[] = [];
@@ -33,8 +33,8 @@ export class BackEndTable {
       selected.filter(({ status }) => status === 'alive'),
       service,
     );
-    // A drained member is not a loss, so `max_loss` cannot keep it, even if it is also down or has
-    // failed.
+    // Drained members don't count as lost, so `max_loss` never keeps them in the pool, even if they
+    // are also down or have failed.
     const undrained = selected.filter((member) => !isDrained(member));
     const failed = undrained.filter(({ status }) => status === 'failed').map(({ name }) => name);
     const live = undrained.filter(({ status }) => status === 'alive');

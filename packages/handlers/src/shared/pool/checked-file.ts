@@ -35,10 +35,11 @@ export function poolFile(
 
 /**
  * Writes another service's configuration file, validates it, and reloads the service. If validation
- * fails, the old content is restored. Resolves to whether the file was changed or reloaded.
+ * fails, the old content is restored. Resolves to true if the file was changed or the service was
+ * reloaded.
  *
- * The old content is kept in a hidden backup file until the service has accepted the new one, so
- * the next call completes an update that was interrupted, even by an agent crash.
+ * The old content is kept in a hidden backup file until the service has accepted the new content.
+ * This lets the next call complete an update that was interrupted, even by an agent crash.
  */
 export async function writeChecked(
   { file, check, reload }: CheckedFile,

@@ -4,9 +4,9 @@ import type { SerfMember } from '@tserf/core';
 /**
  * Returns a predicate for whether a member's `drain` tag removes it from a pool.
  *
- * A pool without a `service` may depend on any service, so any name counts. The exception is a
- * service that is drained on all live members, such as an app that was never deployed, because it
- * would empty the pool.
+ * A pool without a `service` may depend on any service, so draining any service removes the member.
+ * The exception is a service that is drained on all live members, such as an app that was never
+ * deployed. Such a service is ignored, because it would otherwise empty the pool.
  */
 export function drainFilter(
   live: readonly SerfMember[],

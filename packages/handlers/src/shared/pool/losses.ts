@@ -11,8 +11,8 @@ interface Loss<Server> {
 
 /**
  * Tracks the servers in a pool that failed recently or whose service is down. If too many fail at
- * once, this node has probably lost its network, so they are kept: a nearly empty pool is worse
- * than one that contains dead servers.
+ * once, this node has probably lost its network connection, so they stay in the pool. A nearly
+ * empty pool is worse than one that contains dead servers.
  */
 export class Losses<Server extends { readonly name: string }> {
   readonly #maxLoss: number;

@@ -20,9 +20,9 @@ export interface PoolTarget {
    */
   readonly intervalMs: number;
   /**
-   * Updates the target to these servers, of which there is at least one. Resolves to whether
-   * anything changed. On failure, it rejects with a message for the operator and must leave the
-   * target no worse than before.
+   * Updates the target to use these servers. The list is never empty. Resolves to true if anything
+   * changed. On failure, rejects with a message for the operator, and must not leave the target in
+   * a worse state than before.
    */
   apply(backEnds: readonly BackEnd[], signal: AbortSignal): Promise<boolean>;
 }
@@ -34,7 +34,8 @@ const quietMs = 300;
 const maxWaitMs = 3_000;
 
 /**
- * How long to wait for a newly started agent to join the cluster. Until then, it knows only itself.
+ * How long to wait for a newly started agent to join the cluster. Until it joins, its member list
+ * contains only itself.
  */
 const joinMs = 3_000;
 

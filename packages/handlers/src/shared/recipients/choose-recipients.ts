@@ -96,7 +96,7 @@ export async function chooseRecipients(
     for (const [index, { node, key }] of unknown.entries()) {
       const host = proofs[index];
       const where = host === undefined || host === node ? '' : ` (${word(host)})`;
-      // Print the verdict first, because a node name could imitate it.
+      // Print the verdict before the node name, so that a crafted name cannot imitate it.
       printNote(`  ${host ? 'known host' : 'UNPROVEN  '}  ${word(key)}  ${word(node)}${where}`);
     }
     const unsigned = proofs.filter((host) => host === undefined).length;
@@ -114,8 +114,8 @@ export function recipientNames(recipients: readonly Recipient[]): string {
 }
 
 /**
- * Escapes a member-supplied string, including spaces, which could pad out a terminal row and forge
- * the next one.
+ * Escapes a string supplied by a member. Spaces are escaped as well, because they could be used to
+ * fill a terminal row and forge the next one.
  */
 function word(text: string): string {
   const escaped = (each: string) => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`;
@@ -147,9 +147,9 @@ async function checkHosts(
 }
 
 /**
- * Determines the cluster that a secret is for. The agent must not get to choose between the
- * clusters in the file, or it could trick the user into encrypting one cluster's secret for
- * another's nodes.
+ * Determines which cluster a secret is for. The agent must not be allowed to choose between the
+ * clusters in the recipients file, or it could trick the user into encrypting one cluster's secret
+ * for another cluster's nodes.
  */
 function clusterOf(
   { flags, io }: RecipientsContext,

@@ -8,9 +8,9 @@ import type { ClaimedKeys } from '../secrets/claims.js';
 import { keyNamespace, keyStatement } from '../secrets/host-proof.js';
 
 /**
- * Checks whether the host that `ssh NODE` would trust has signed a node's key. Returns that known
- * host's name, and omits `isSigned` if the result is inconclusive. `file` overrides the known hosts
- * files of `ssh`.
+ * Checks whether a node's key was signed by the host that `ssh NODE` would trust. Returns the name
+ * of that known host, and omits `isSigned` if the result is inconclusive. `file` overrides the
+ * known hosts files that `ssh` uses.
  */
 export async function checkHost(
   { cluster, node, key, proof }: ClaimedKeys['claims'][number] & { readonly cluster: string },
@@ -68,7 +68,8 @@ export async function checkHost(
   if (signatures.some((each) => isRevoked(each.key))) return { host, isSigned: false };
   if (signatures.some((each) => isKnown(each.key) && each.isFor(statement, keyNamespace)))
     return { host, isSigned: true };
-  // As in ssh, a host without a valid certificate is merely unknown.
+  // As in ssh, a host that has neither a known key nor a valid certificate is treated as unknown,
+  // not as an error.
   return keysWith('').length > 0 ? { host, isSigned: false } : {};
 }
 
@@ -90,8 +91,8 @@ function certifies(
 }
 
 /**
- * Returns the output even if the command fails, so that a corrupt line cannot hide a revoked key.
- * Empty if the executable is missing.
+ * Runs a command and returns its output even if it fails, so that a corrupt line in a known hosts
+ * file cannot hide a revoked key. Returns an empty string if the executable is missing.
  */
 function outputOf(executable: string, args: string[], env: Io['env']) {
   return new Promise<string>((resolve, reject) =>

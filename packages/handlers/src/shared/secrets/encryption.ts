@@ -4,8 +4,8 @@
 import { createHash } from 'node:crypto';
 
 /**
- * Maximum number of recipients. Each adds a hint to the spec, and a rollback's spec contains five
- * lists of hints.
+ * Maximum number of recipients. It limits the size of specs, because each recipient adds a hint,
+ * and a rollback's spec contains five lists of hints.
  */
 export const recipientsLimit = 1_000;
 
@@ -41,8 +41,8 @@ export async function encryptSecret(path: string, content: Uint8Array, keys: rea
 }
 
 /**
- * Whether a secret is probably encrypted for this key. This lets other nodes refuse the spec up
- * front instead of failing its rollout.
+ * Whether a secret is probably encrypted for this key. This lets nodes that are not recipients
+ * refuse the spec up front, instead of making the rollout fail.
  */
 export function hasHint(hints: string, key: string): boolean {
   return hints.match(/.{4}/g)?.includes(hintOf(key)) ?? false;

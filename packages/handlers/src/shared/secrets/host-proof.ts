@@ -17,7 +17,10 @@ export function keyStatement(claim: Readonly<Record<'cluster' | 'node' | 'key', 
   return JSON.stringify([claim.cluster, claim.node, claim.key]);
 }
 
-/** All key types are used, because an operator's `known_hosts` may list only one of them. */
+/**
+ * The paths of the host keys. All key types are used, because an operator's `known_hosts` may list
+ * only one of them.
+ */
 const hostKeys = (root: string) =>
   ['ed25519', 'ecdsa', 'rsa'].map((type) => join(root, `/etc/ssh/ssh_host_${type}_key`));
 

@@ -16,8 +16,8 @@ export interface NodeKey {
 const serialize = createMutex();
 
 /**
- * Creates the key if it doesn't exist, and returns its path. Avoids loading the large age library,
- * which most agents never need.
+ * Creates the node's key if it doesn't exist, and returns its path. The key is generated without
+ * the age library, which is large and which most agents never need to load.
  */
 export function ensureNodeKey(dir: string): Promise<string> {
   const path = join(dir, 'secret.key');
@@ -49,8 +49,8 @@ export function nodeKeyIn(dir: string): () => Promise<NodeKey> {
 async function openKey(dir: string): Promise<NodeKey> {
   const { identityToRecipient } = await import('age-encryption');
   const path = await ensureNodeKey(dir);
-  // `tserf init` also reads this file, and must not block on a FIFO that the agent's user planted
-  // here.
+  // Read only a small regular file. `tserf init` also runs this code, and must not block on a FIFO
+  // planted by the agent's user.
   const stats = await stat(path);
   const text = stats.isFile() && stats.size < 4_096 ? await readFile(path, 'utf8') : '';
   const identity = text.replace(/^#.*/gm, '').trim();

@@ -71,7 +71,8 @@ export async function follow(node: string, command: SessionCommand): Promise<Ses
 }
 
 /**
- * Aborted by the first Ctrl-C, so that the sessions can be stopped. A second one kills the process.
+ * Returns a signal that aborts on the first Ctrl-C, so that the sessions can be stopped cleanly. A
+ * second Ctrl-C kills the process.
  */
 export function interruptSignal(io: Io): AbortSignal {
   const interrupted = new AbortController();

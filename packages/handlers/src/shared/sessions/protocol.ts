@@ -6,9 +6,9 @@ import { z } from '@tserf/agent/plugin';
 /** Starts, reads or stops a session. Polls may be lost or duplicated. */
 export const pollSchema = z.object({
   /**
-   * The node's name, signed with the command's `ticketKey`, in base64url. All targets know the
-   * signed command, but each knows only its own ticket, so none can start, read or stop the session
-   * on another node.
+   * The node's name, signed with the command's `ticketKey`, in base64url. Every target sees the
+   * signed command, but only its own ticket, so no target can start, read or stop the session on
+   * another node.
    */
   ticket: z.string().max(100),
   /** Included in every poll until the node's first reply. */
@@ -29,8 +29,8 @@ const endSchema = z.object({
 export type SessionEnd = z.output<typeof endSchema>;
 
 /**
- * The output after the poll's `offset` is attached to the reply, and `end` comes with the last
- * bytes.
+ * The reply to a poll. The output that follows the poll's `offset` is sent as an attachment, and
+ * `end` is set in the reply that carries the last bytes.
  */
 export const pollReplySchema = z.object({ end: endSchema.optional() });
 

@@ -29,8 +29,8 @@ type Context = Pick<HandlerContext, 'operators' | 'self'>;
 const runningLimit = 32;
 
 /**
- * The sessions of one type on this node. Each requires a valid signature, even with `signatures:
- * log`, and is recorded in the audit log.
+ * The sessions of one type on this node. Every session requires a valid signature, even with
+ * `signatures: log`, and is recorded in the audit log.
  */
 export class Sessions {
   readonly #context: Context;
@@ -41,7 +41,7 @@ export class Sessions {
    * replay.
    */
   readonly #starting = new Map<string, Promise<string | undefined>>();
-  /** Starts are serialized, because concurrent ones could exceed `runningLimit`. */
+  /** Sessions are started one at a time, because concurrent starts could exceed `runningLimit`. */
   readonly #serialize = createMutex();
 
   /**

@@ -83,7 +83,8 @@ function instancesByNode({ services }: ClusterStatus): Map<string, Instances> {
 }
 
 function liveRows(node: string, instances: Instances, checked: readonly ServiceStatus[]): Row[] {
-  // Several plugins may check one service, which is down if any of them says so.
+  // Several plugins may check the same service. It counts as down if any of them reports it as
+  // down.
   const downLast = checked.toSorted(
     (a, b) => Number(a.state === 'down') - Number(b.state === 'down'),
   );
@@ -91,7 +92,8 @@ function liveRows(node: string, instances: Instances, checked: readonly ServiceS
   const reported = [...byName.values()].map(
     ({ name, ...details }): Row => ({ node, service: name, ...details }),
   );
-  // These services have no check, or the node did not respond, or a script set the `down` tag.
+  // Add the services that the node did not report. They may have no check, the node may not have
+  // responded, or a script may have set the `down` tag.
   const others = [...instances.keys()].filter((service) => !byName.has(service));
   return [...reported, ...others.map((service): Row => ({ node, service, state: 'unknown' }))].map(
     (row) => {
@@ -157,7 +159,8 @@ async function readWarnings(client: RpcClient, nodes: readonly NodeSummary[]): P
 }
 
 /**
- * Queries the nodes, skipping any that send no valid reply. Their tags still show what is wrong.
+ * Queries the nodes, skipping any that send no valid reply. The problems of skipped nodes can still
+ * be read from their tags.
  */
 async function askNodes<Query extends typeof servicesQuery | typeof warningsQuery>(
   client: RpcClient,

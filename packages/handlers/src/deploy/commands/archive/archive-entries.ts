@@ -3,18 +3,18 @@ import type { FileContent } from './spool.js';
 
 /**
  * macOS stores the extended attributes of `NAME` as `._NAME`, and Finder puts them in `__MACOSX`.
- * An app would mistake them for its own files.
+ * These entries are skipped, because an app would mistake them for its own files.
  */
 const macMetadata = /(^|\/)\._[^/]+$|^__MACOSX(\/|$)/;
 
 /**
- * Collects the entries of an archive, as extracting it would: a later entry replaces an earlier
- * one.
+ * Collects the entries of an archive. As during extraction, a later entry replaces an earlier one
+ * with the same path.
  */
 export class ArchiveEntries {
   readonly #byPath = new Map<string, Entry>();
   readonly #budget: Budget;
-  /** Whether the archive has an entry for `.`, as `tar -C build .` creates. */
+  /** Whether the archive has an entry for `.`, such as the one that `tar -C build .` creates. */
   #hasRoot = false;
 
   constructor(limits: ManifestLimits) {
@@ -53,8 +53,8 @@ export class ArchiveEntries {
   }
 
   /**
-   * The single top-level directory, if it contains everything else. An archive with an entry for
-   * `.` has none, because it was created from inside the release.
+   * The top-level directory that contains all other entries, if there is one. Undefined for an
+   * archive with an entry for `.`, because such an archive was created from inside the release.
    */
   get topDir(): string | undefined {
     const [first = ''] = this.#byPath.keys();
@@ -70,7 +70,10 @@ export class ArchiveEntries {
   }
 }
 
-/** Drops `.` and repeated slashes. A path that escapes is left for the validator to reject. */
+/**
+ * Removes `.` segments and repeated slashes. A path that escapes the release is left as is, for the
+ * validator to reject.
+ */
 function pathOf(name: string): string {
   const path = name
     .split('/')

@@ -57,8 +57,8 @@ export async function readTar(
   });
   const parse = (block: Buffer) => {
     output.onProgress(file.bytesRead / size);
-    // The parser would decompress a nested gzip stream, and would buffer everything after the end
-    // marker.
+    // Guard against two behaviors of the parser: it would decompress a nested gzip stream, and it
+    // would buffer everything after the end marker.
     if (isFirst && block[0] === 0x1f) throw damaged('it is compressed twice');
     if (!hasEndMarker) parser.write(block);
     isFirst = false;

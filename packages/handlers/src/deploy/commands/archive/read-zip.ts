@@ -42,8 +42,8 @@ async function readEntries(reader: ZipReader, sizeBytes: number, output: Archive
     await readEntry(zip, entry, output);
     output.onProgress(zip.entriesRead / zip.entryCount);
   }
-  // The entry count has no checksum and, without zip64, overflows at 65,536, which would silently
-  // drop files.
+  // Check for entries beyond the declared count, which would be dropped silently. The count has no
+  // checksum and, without zip64, overflows at 65,536.
   if (reader.bytesAt(Number(zip.readEntryCursor), 4).toString('hex') === listEntrySignature)
     throw damaged('it has more entries than it declares');
 }
@@ -86,7 +86,8 @@ async function readEntry(zip: ZipFile, entry: Entry, { entries, spool }: Archive
   if (type !== 0 && type !== constants.S_IFREG)
     throw new Error(`${name} is not a file, directory or link`);
   for await (const part of contentOf(zip, entry, name)) spool.write(part);
-  // Python's `writestr` defaults to mode 600 with no file type, which the author did not intend.
+  // Make entries with no file type world-readable. Python's `writestr` gives them mode 600 by
+  // default, which is rarely what the archive's author intended.
   entries.addFile(name, type === 0 ? mode | 0o644 : mode, spool.endFile());
 }
 

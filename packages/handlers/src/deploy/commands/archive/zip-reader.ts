@@ -6,8 +6,8 @@ import { RandomAccessReader } from 'yauzl';
 const blockBytes = 256 * 1_024;
 
 /**
- * A random-access reader for yauzl. With yauzl's own reader, a corrupt 64-bit offset throws an
- * uncatchable exception.
+ * A random-access reader for yauzl. It replaces yauzl's own reader, which throws an uncatchable
+ * exception on a corrupt 64-bit offset.
  */
 export class ZipReader extends RandomAccessReader {
   readonly #file: FileHandle;

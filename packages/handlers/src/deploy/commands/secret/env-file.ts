@@ -9,9 +9,9 @@ const assignment =
 const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
 
 /**
- * Parses `NAME=value` lines. Quoted values may span lines, and double quotes allow escapes. Nothing
- * is expanded. Common dotenv parsers skip malformed lines and truncate `a#b`, which would silently
- * store the wrong password.
+ * Parses `NAME=value` lines. Quoted values may span lines, and double quotes allow escapes.
+ * Variables are not expanded. We don't use a dotenv library, because the common ones skip malformed
+ * lines and truncate `a#b`, which would silently store the wrong password.
  *
  * @throws {CommandError} The message gives the line number, but never the line's content.
  */

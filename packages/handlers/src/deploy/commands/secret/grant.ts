@@ -51,7 +51,7 @@ export const grantCommand = defineAgentCommand({
   },
 });
 
-/** Maps each node that is missing secrets to the reason for the first missing one. */
+/** Maps each node that is missing secrets to the reason why the first of them is missing. */
 function lackingNodes({ secrets }: Overview): Map<string, string> {
   const reasons = new Map<string, string>();
   for (const { name, version, missingOn } of secrets)
@@ -65,7 +65,8 @@ function checkGrant({ secrets }: Overview, nodeCount: number): void {
     throw new CommandError(
       `a grant covers at most ${grantLimit} nodes: add them in smaller groups, or set the secrets again`,
     );
-  // A grant covers only what was signed before it.
+  // A grant covers only secrets that were signed before it, so it would miss any that are dated in
+  // the future.
   const later = secrets.find(({ atMs }) => atMs >= Date.now());
   if (later !== undefined)
     throw new CommandError(

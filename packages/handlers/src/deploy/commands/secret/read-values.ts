@@ -41,7 +41,7 @@ export async function askForValues(names: readonly string[], io: Io): Promise<Va
   const values = new Map<string, Uint8Array>();
   for (const name of names) {
     const value = io.onKey ? await prompt(name, io.onKey, io) : await readInput(io);
-    // In a script, this usually means that a variable was not set.
+    // Reject an empty value. In a script, it usually means that a shell variable was not set.
     if (value.length === 0) throw new CommandError(`the value of ${name} is empty`);
     values.set(name, checkValue(name, value));
   }
@@ -54,7 +54,9 @@ function checkValue(name: string, value: Uint8Array): Uint8Array {
   return value;
 }
 
-/** Strips the trailing newline that `echo` and editors add. */
+/**
+ * Reads a value from standard input, and strips the trailing newline that `echo` and editors add.
+ */
 async function readInput({ input }: Io): Promise<Uint8Array> {
   const bytes = await readAll(input, 'standard input');
   return Buffer.from(bytes.toString('latin1').replace(/\r?\n$/, ''), 'latin1');

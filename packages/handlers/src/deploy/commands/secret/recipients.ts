@@ -15,7 +15,8 @@ import { resourceOf } from '../../secrets/names.js';
 import { secretsProtocol } from '../../secrets/protocol.js';
 
 /**
- * Asks the user to confirm an app's new nodes, once for all its secrets, and saves them.
+ * Asks the user to confirm the keys of an app's new nodes, and saves them. One confirmation covers
+ * all of the app's secrets.
  *
  * @returns All confirmed nodes, and the keys that the live nodes claim.
  * @throws {CommandError}
@@ -30,7 +31,7 @@ export async function confirmRecipients(
   const commands = { keyCommand: 'tserf secret key', confirmCommand: `tserf secret grant ${app}` };
   const context = { ...commands, flags, io };
   const { known, added } = await chooseRecipients(context, { path, to: {} }, claimed);
-  // An invalid key must not be saved.
+  // Try encrypting for each new key first, so that an invalid key is never saved.
   for (const { key } of added)
     await encryptSecret(path, new Uint8Array(), [key]).catch((error) => {
       throw new CommandError(`cannot encrypt for ${key}: ${errorText(error)}`);

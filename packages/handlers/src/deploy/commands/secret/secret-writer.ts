@@ -34,8 +34,8 @@ export interface Session<Flags extends FlagTable = Record<never, never>> {
 const pace = { plan: { canary: 0, batch: '100%', maxFailures: 0 }, waits: true };
 
 /**
- * Changes one of an app's secrets, or its grant, on all its nodes without restarting anything. Each
- * method throws a `CommandError` on failure.
+ * Changes one of an app's secrets, or the app's grant, on all of the app's nodes without restarting
+ * anything. Each method throws a `CommandError` on failure.
  */
 export class SecretWriter {
   readonly name: string;
@@ -43,7 +43,7 @@ export class SecretWriter {
   readonly #session: Session;
   readonly #submitter: Submitter;
 
-  /** @throws {CommandError} If the user has no key with the role. */
+  /** @throws {CommandError} If none of the user's keys has the required role. */
   static async open(session: Session, name: string): Promise<SecretWriter> {
     const { context, client, app } = session;
     const submitter = await Submitter.open({

@@ -53,8 +53,8 @@ interface Outcome {
 }
 
 /**
- * Finds the key for the restart, so that a missing role stops the command before it changes
- * anything.
+ * Finds the signing key for the restart up front, so that the command fails before changing
+ * anything if the key lacks the required role.
  *
  * @returns Undefined if there will be no restart.
  */
@@ -72,8 +72,8 @@ export async function openRestart(
 }
 
 /**
- * Stores all changes on the nodes, and then restarts the app once. If either fails, the previous
- * values are restored.
+ * Stores all changes on the nodes, and then restarts the app once. If either step fails, the
+ * previous values are restored.
  */
 export class Transaction {
   readonly #session: ChangeSession;
@@ -205,8 +205,8 @@ export class Transaction {
   }
 
   /**
-   * Restarts these nodes again. A node whose restart failed reverts to its old values
-   * automatically, but one that succeeded needs another restart.
+   * Restarts the app again on these nodes. A node whose restart failed reverts to its old values
+   * automatically, but a node whose restart succeeded is still running with the new values.
    */
   async #restartAgain(nodes: readonly string[]): Promise<string> {
     const name = nodes.map((node) => node.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')).join('|');

@@ -11,12 +11,12 @@ import type { SessionOutput } from '../../../shared/sessions/follow.js';
 import { type LogRecord, type LogsTerms, lineLimit, recordSchema } from '../protocol.js';
 
 /**
- * How long a followed line is held back for earlier lines from other nodes. The poll interval is at
- * most half of this.
+ * When following, how long a line is held back in case earlier lines are still arriving from other
+ * nodes. The poll interval is at most half of this.
  */
 const holdMs = 1_000;
 
-/** If more followed lines than this are buffered, they are flushed immediately. */
+/** When following, buffered lines are flushed immediately once there are more than this many. */
 const waitingLimit = 50_000;
 
 /** Stop polling nodes while this many characters are waiting for the reader, such as a pager. */
