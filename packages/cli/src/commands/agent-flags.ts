@@ -3,7 +3,8 @@ import type { Setting } from '@tserf/agent/settings';
 import type { CommandContext } from '@tserf/command';
 import { bool, type FlagTable, integer, list, text as textFlag } from '@tserf/command';
 
-// Commands are bundled into one file, so a static import would slow down every command's startup.
+// Imported lazily, because all commands are bundled into one file and a static import would slow
+// down the startup of every command.
 const { flagOf, settings } = await import('@tserf/agent/settings');
 
 const rows = Object.values<Setting>(settings).filter(({ flag }) => flag !== undefined);

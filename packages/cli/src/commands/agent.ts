@@ -27,7 +27,8 @@ export const command = defineCommand({
     ],
   ],
   async run(context) {
-    // '@tserf/agent' takes ten times as long to load, and RPC clients may already be waiting.
+    // Avoid importing '@tserf/agent', which takes ten times as long to load, because RPC clients
+    // may already be waiting.
     const { runAgent } = await import('@tserf/agent/run');
     const { stdout, stderr } = context.io;
     context.io.outliveOutput();

@@ -21,7 +21,8 @@ import { isLoopback, joinHostPort, parsePort, pause, splitHostPort } from '@tser
 const browserMs = 10_000;
 
 /**
- * Only the permissions that the dashboard needs. A leaked URL must not expose the encryption key.
+ * The token gets only the permissions that the dashboard needs, so that a leaked URL cannot expose
+ * the encryption key.
  */
 const dashboardPermissions = [
   'read',
@@ -113,8 +114,8 @@ async function serveThroughSsh(
 
 /**
  * Returns a fresh `.localhost` host name. Another user who bound the port while the agent was
- * stopped may have left a service worker or cached files in the browser, and a new origin escapes
- * those. All browsers except Safari resolve such names to 127.0.0.1 and ::1.
+ * stopped may have left a service worker or cached files in the browser, and these don't apply to a
+ * new origin. All browsers except Safari resolve such names to 127.0.0.1 and ::1.
  */
 function freshHostName(host: string): string | undefined {
   const isPossible = ['127.0.0.1', '::1'].includes(host) && process.platform !== 'darwin';
@@ -127,8 +128,8 @@ function hostOf(rpcAddress: string | undefined): string {
 }
 
 /**
- * Other users can read a process's arguments, so the browser opens a private file that redirects to
- * the URL.
+ * Opens the URL in a browser. Other users can read a process's arguments, so the browser is given a
+ * private file that redirects to the URL.
  */
 async function openBrowser(url: string, io: Io): Promise<void> {
   const desktop = io.env['DISPLAY'] || io.env['WAYLAND_DISPLAY'] ? 'xdg-open' : undefined;

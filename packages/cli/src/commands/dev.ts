@@ -57,7 +57,8 @@ export const command = defineCommand({
     const { nodes: count, profile, plain: isPlain, use } = flags;
     const gossipPort = await findPorts(flags['gossip-port'], count);
     const rpcPort = await findPorts(flags['rpc-port'], count);
-    // These ports are not bound yet, and the screen suggests the next one for an additional member.
+    // Keep the HTTP port out of the gossip and RPC ranges, which are not bound yet. Each range
+    // includes one extra port, which the screen suggests for an additional member.
     const isPlanned = (port: number) =>
       [gossipPort, rpcPort].some((first) => port >= first && port <= first + count);
     let httpPort = await findPorts(flags['http-port'], 1);

@@ -72,7 +72,10 @@ async function showAll(client: RpcClient, io: Io): Promise<Outcome> {
   return { text, json: { members } };
 }
 
-/** Every live member acks the query, but only tserf agents respond to it. */
+/**
+ * Queries all live members for their handlers. Every member acks the query, but only tserf agents
+ * respond to it.
+ */
 async function askAll(client: RpcClient, io: Io): Promise<Map<string, MemberHandlers> | undefined> {
   const live = (await client.members()).filter(({ status }) => status === 'alive');
   const byMember = new Map<string, MemberHandlers>(

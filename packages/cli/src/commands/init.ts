@@ -154,8 +154,9 @@ function describe({ name, join, trust }: Invitation): Result & { readonly text: 
 }
 
 /**
- * Requires `-replace-key`, because a script that replays an old invitation would otherwise undo a
- * rotation. Returns the path of the keyring file.
+ * Replaces this machine's key with the one in the invitation, and returns the path of the keyring
+ * file. Requires `-replace-key`, because a script that replays an old invitation would otherwise
+ * undo a key rotation.
  */
 async function replaceKey(
   { flags }: Context,
@@ -198,7 +199,7 @@ async function invitationOf(config: AgentConfig, dir: string): Promise<Invitatio
     );
   const files = { operators, revokedKeys };
   const trust = await asUser(serviceUser(dir), async () => {
-    // Validate first: renewing the stamps shifts the line numbers in errors.
+    // Validate before renewing the stamps, which would shift the line numbers in error messages.
     parseTrust(await readTrustFiles(files), files);
     return readStampedFiles(files);
   });
@@ -218,7 +219,8 @@ function print(
   const isService = serviceUser(dir) !== undefined;
   const start = isService ? 'systemctl restart tserf' : `tserf agent -config-dir=${shellPath(dir)}`;
   const invitation = encodeInvitation(about);
-  // Other users can read a process's arguments, but `echo` is a shell builtin.
+  // Pipe the invitation from `echo`, which is a shell builtin, because other users can read a
+  // process's arguments.
   const next = `echo ${invitation} | tserf init -join${isService ? ` && ${start}` : ''}`;
   const operators = grantsOf(about.trust);
   const isDescribed = context.flags.join && written.includes('agent.yaml');

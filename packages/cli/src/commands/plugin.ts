@@ -45,7 +45,7 @@ const newCommand = (catalog: Catalog) =>
         printLine(io.stderr, `Error: ${showText(problem)}`);
         return 1;
       };
-      // The prefix is added to the package name anyway.
+      // Strip the `tserf-` prefix, which is added to the package name later.
       const name = basename(dir).replace(/^tserf-/, '');
       if (!commandName.test(name))
         return refuse(

@@ -49,7 +49,8 @@ export const command = defineCommand({
   },
 });
 
-// Both relays write to `process.stdout`, because `io.stdout` has no backpressure.
+// Both relays write directly to `process.stdout`, because `io.stdout` does not support
+// backpressure.
 
 async function relayRpc(target: RpcTarget, io: Io): Promise<void> {
   const agent = await openAgentStream(target);

@@ -71,8 +71,8 @@ async function readReport(client: RpcClient): Promise<StatusReport> {
 }
 
 /**
- * Every kind of rollout holds leases on its targets, so listing leases finds them without querying
- * each plugin.
+ * Finds the running rollouts by listing leases. Every kind of rollout holds leases on its targets,
+ * so there is no need to query each plugin.
  */
 async function readRollouts(client: RpcClient, status: ClusterStatus): Promise<RunningRollout[]> {
   const live = status.nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name);

@@ -95,8 +95,8 @@ export class DevCluster {
   }
 
   /**
-   * Starts and joins all agents. Rejects as soon as one fails to start; the earlier ones keep
-   * running.
+   * Starts all agents and joins them into a cluster. Rejects as soon as one fails to start, and
+   * leaves the agents that already started running.
    */
   async startAll(): Promise<void> {
     // Start them sequentially, because each agent joins the earlier ones.
@@ -118,7 +118,10 @@ export class DevCluster {
     }
   }
 
-  /** Makes all agents leave, then shuts them down, after a timeout if necessary. */
+  /**
+   * Makes all agents leave the cluster, and then shuts them down. Agents that don't leave in time
+   * are shut down anyway.
+   */
   async stopAll(): Promise<void> {
     const agents = this.running.flatMap(({ agent }) => agent ?? []);
     const leaving = Promise.allSettled(agents.map((agent) => agent.leave()));
@@ -132,7 +135,7 @@ export class DevCluster {
     const agent = await this.#startAgent(
       { ...node.spec, join },
       {
-        // All agents see the same events, so report only the first one's.
+        // All agents see the same events, so report only those from the first running agent.
         onEvent: (event) => node === this.running[0] && onEvent(event),
         onLog: (text) => onLog(`${node.spec.name}: ${text}`),
       },
@@ -156,7 +159,7 @@ export function startInProcess(use: string | undefined, options?: object): Start
     const { name: node, gossipPort, rpcPort, httpPort, tags, profile, join } = spec;
     const { handlerConfig, PluginError, startAgent } = await import('@tserf/agent');
     const name = parse(use ?? '').name;
-    // The uptime plugin responds to queries, which gives the dashboard some to suggest.
+    // The uptime plugin responds to queries, so the dashboard has some queries to suggest.
     const uptime =
       name === 'uptime' ? [] : [handlerConfig({ name: 'uptime', use: '@tserf/handlers/uptime' })];
     const handlers = (file: string | undefined) =>
@@ -189,7 +192,8 @@ export function startInProcess(use: string | undefined, options?: object): Start
       throw new Error(message, { cause: error });
     });
     agent.subscribe(onEvent);
-    // `watchFile` would miss a change between loading the file and its own first poll.
+    // Poll instead of using `watchFile`, which would miss a change made between loading the file
+    // and its first poll.
     const watching = setInterval(() => {
       const file = withVersion(use);
       if (file === undefined || file === loaded) return;

@@ -11,8 +11,8 @@ export const HOST = '127.0.0.1';
 const STEP = 10;
 
 /**
- * Finds `length` consecutive free ports at or above `preferred`, and returns the first. They are
- * easier to type than random ports.
+ * Finds `length` consecutive free ports at or above `preferred`, and returns the first. Consecutive
+ * ports are easier to type than random ones.
  */
 export async function findPorts(preferred: number, length: number): Promise<number> {
   for (let first = preferred; first + length <= 65_536; first += STEP) {

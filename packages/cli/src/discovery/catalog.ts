@@ -121,7 +121,8 @@ function collect(
       });
       continue;
     }
-    // Picking one would let a newly installed package take over a command unnoticed.
+    // Disable the command rather than pick one package, so that a newly installed package cannot
+    // silently take over a command.
     const owners = declarations.map(({ owner }) => owner.name).sort();
     const problem = `the command "${name}" is declared by several packages: ${owners.join(', ')}`;
     found.problems.push(problem);

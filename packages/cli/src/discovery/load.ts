@@ -25,8 +25,8 @@ export class LoadError extends Error {
 export function loadBuiltIn(declaration: Declaration): Promise<Command> {
   const { specifier, owner } = declaration;
   return load(declaration, async () => {
-    // An optional package is installed separately. In a global installation, it cannot see the
-    // dependencies of `tserf`.
+    // Share the dependencies of `tserf` with optional packages. They are installed separately, so
+    // in a global installation they could not resolve those dependencies otherwise.
     if (optionalCommands.some(({ packageName }) => packageName === owner.name))
       await shareWith(pathToFileURL(join(owner.dir, 'package.json')).href);
     return import(specifier);

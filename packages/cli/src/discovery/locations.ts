@@ -23,8 +23,8 @@ export function findDependency(cliDir: string, name: string): PackageLocation | 
  */
 export function findSiblings(cliDir: string): readonly PackageLocation[] {
   const home = modulesDirs(cliDir)
-    // pnpm keeps each package and its dependencies in a store. The packages that the user installed
-    // are linked outside it.
+    // Skip pnpm's store, which holds each package with its own dependencies. The packages that the
+    // user installed are linked outside the store.
     .filter((modulesDir) => !modulesDir.split(sep).includes('.pnpm'))
     .find((modulesDir) => packageIn(modulesDir, 'tserf')?.dir === cliDir);
   if (home === undefined) return [];

@@ -161,8 +161,8 @@ function rolloutText({ description, coordinator, sinceMs }: RunningRollout, nowM
 }
 
 /**
- * Quotes the node name, because members choose their own names and the line is meant to be pasted
- * into a shell.
+ * Builds a suggested command. The node name is quoted, because members choose their own names and
+ * the line is meant to be pasted into a shell.
  */
 function command(words: string, node: string): string {
   return `tserf ${words} ${node.startsWith('-') ? '-- ' : ''}${shellWord(node)}`;

@@ -3,9 +3,9 @@ import type { AgentConfig } from '@tserf/agent';
 import { readStamp } from '@tserf/signing';
 
 /**
- * Warns about each trust file in an invitation that was modified after a signed change or `tserf
- * init` wrote it. An intruder can forge the stamp that this relies on, so only the fingerprints
- * printed by the new machine are proof.
+ * Warns about each trust file in an invitation that was modified after it was written by a signed
+ * change or by `tserf init`. This check relies on a stamp that an intruder could forge, so the only
+ * reliable check is to compare the fingerprints that the new machine prints.
  */
 export async function editWarnings({ operators, revokedKeys }: AgentConfig): Promise<string[]> {
   const warnings: string[] = [];

@@ -26,8 +26,8 @@ export function grantsOf(texts: TrustFiles): Grant[] {
 }
 
 /**
- * Formats a grant as one line. The fingerprint comes first because, unlike the name, the
- * invitation's author cannot choose it.
+ * Formats a grant as one line. The fingerprint comes first because, unlike the name, it cannot be
+ * chosen by the invitation's author.
  */
 export function grantText({
   name,

@@ -52,8 +52,8 @@ function isInvitation(value: unknown): value is Invitation {
 }
 
 /**
- * An invitation must not name a file as a provider: it supplies files itself, and a comment in
- * `revoked_keys` can be valid JavaScript.
+ * Whether an address names a file as its provider. Invitations must not do that, because they also
+ * supply files: a comment in `revoked_keys` could be run as JavaScript.
  */
 function namesProviderFile(address: string): boolean {
   return /provider=(?!"?(@[\w-]+\/)?\w[\w-]*"?(\s|$))/.test(address);

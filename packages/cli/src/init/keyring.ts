@@ -5,8 +5,8 @@ import type { ServiceUser } from '@tserf/agent/installation';
 import { asUser } from './service-user.js';
 
 /**
- * Returns the agent's primary key in base64. The agent updates its keyring file on every rotation,
- * so the key is current.
+ * Returns the agent's primary key in base64. The key is always current, because the agent updates
+ * its keyring file on every rotation.
  */
 export async function primaryKey(
   { keyringFile, encryptionKey }: AgentConfig,

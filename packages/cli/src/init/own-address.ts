@@ -35,7 +35,10 @@ export async function ownAddress(member: string | undefined): Promise<OwnAddress
   );
 }
 
-/** Connecting a UDP socket selects the route without sending anything. */
+/**
+ * Returns the local address that routes to `host`. Connecting a UDP socket selects the route
+ * without sending anything.
+ */
 async function sourceFor(host: string): Promise<string | undefined> {
   const socket = createSocket('udp4');
   try {

@@ -54,7 +54,8 @@ export async function writeSetup(
   { handlers = [] }: Awaited<ReturnType<typeof readSettings>> = {},
 ): Promise<string[]> {
   const user = serviceUser(dir);
-  // Root calls chown in this directory, and would follow any symlinks that the user has planted.
+  // Refuse a directory that the service user can modify, because root calls chown in it and would
+  // follow any symlinks that the user had planted.
   const unsafe = user && writablePart(dir, user);
   if (unsafe)
     throw new CommandError(
@@ -95,7 +96,7 @@ export async function writeSetup(
       );
     for (const [name, text] of files) {
       const path = join(isLinked(name) ? trust : dir, name);
-      // The old file may be world-readable.
+      // Delete the old file instead of overwriting it, because it may be world-readable.
       await rm(path, { force: true });
       await writeFile(path, text, { flag: 'wx', mode: 0o600, flush: true });
       if (user) await setOwnerAndMode(path, isLinked(name) ? user.uid : 0, user.gid, 0o640);

@@ -14,8 +14,8 @@ const attemptLimit = 3;
 
 /**
  * Replaces all gossip keys with a new one. Each step starts only after all members have confirmed
- * the previous one, so they can still communicate if the rotation is interrupted. It never resumes
- * with an already installed key, because anyone holding the old key could have planted it.
+ * the previous step, so they can still communicate if the rotation is interrupted. A rotation never
+ * reuses a key that is already installed, because anyone holding the old key could have planted it.
  *
  * @returns The number of keys that were removed.
  * @throws {CommandError} The message names the members that failed and says which key is in use.
@@ -34,11 +34,12 @@ export async function rotateKey(rotation: Rotation, key: string): Promise<number
   const before = await step('their list of keys', unchanged, listKeys);
   try {
     await step('the new key', unchanged, () => client.installKey(key));
-    // A member that joined in the meantime would be cut off by the next step.
+    // Check again that all members have the key, because a member that joined in the meantime would
+    // be cut off by the next step.
     await step('the new key', unchanged, async () => requireKey(await listKeys(), key));
   } catch (error) {
-    // Otherwise every failed attempt would leave a key behind. If this fails, the next rotation
-    // removes it.
+    // Remove the new key again, so that failed attempts don't leave keys behind. If the removal
+    // fails, the next rotation will remove the key.
     await Promise.allSettled([client.removeKey(key)]);
     throw error;
   }
@@ -104,8 +105,8 @@ async function goneMembers({ client, nodes }: Rotation): Promise<string[]> {
 }
 
 /**
- * A key report only counts replies, so find the silent members with a ping, which Serf members also
- * ack.
+ * Finds the unresponsive members with a ping, which Serf members also ack. A key report only counts
+ * replies, and doesn't say whose reply is missing.
  */
 async function silentMembers({ client, nodes }: Rotation): Promise<string[]> {
   const silent = new Set(nodes);

@@ -23,7 +23,8 @@ export async function runProcess(): Promise<void> {
     // `tserf members | head -1` closes the pipe early.
     process.exit(error.code === 'EPIPE' ? BROKEN_PIPE : 1);
   });
-  // An operation must finish or clean up even if nothing is reading its progress anymore.
+  // Ignore errors on stderr, because an operation must finish or clean up even if nothing is
+  // reading its progress anymore.
   process.stderr.on('error', () => {});
   const args = process.argv.slice(2);
   try {
@@ -40,7 +41,8 @@ export async function runProcess(): Promise<void> {
   const exit = async () => {
     // Wait for a disk that is merely slow, because killing the process would lose the exit code.
     for (let tries = 0; tries < 20 && isUsingDisk(); tries += 1) await pause(100);
-    // On some systems, a slow pipe reader leaves output buffered.
+    // Don't exit while output is still buffered, which happens on some systems when a pipe's reader
+    // is slow.
     if (process.stdout.writableLength === 0) exitImmediately();
   };
   setTimeout(exit, EXIT_DELAY_MS).unref();
@@ -54,9 +56,9 @@ type WithExecve = typeof process & {
 };
 
 /**
- * `process.exit` waits for pending DNS lookups, which take ten seconds if no name server responds,
- * and that is when Docker kills a container. Since 22.15, Node can instead replace the process with
- * one that exits immediately.
+ * Exits without waiting for pending DNS lookups. `process.exit` does wait for them, which takes ten
+ * seconds if no name server responds, long enough for Docker to kill the container. Since 22.15,
+ * Node can instead replace the process with one that exits immediately.
  */
 function exitImmediately(): never {
   const shell = '/bin/sh';

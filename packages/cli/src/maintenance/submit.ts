@@ -31,8 +31,8 @@ export type Delivery = Extract<OutputOf<typeof submit>, { status: 'done' }> & {
 const retryMs = 1_000;
 
 /**
- * How long to wait for an unresponsive node or a pending check. A machine that was just powered off
- * is declared failed by then.
+ * How long to wait for an unresponsive node or a pending check. This is long enough for a machine
+ * that was just powered off to be declared failed.
  */
 const unsettledLimitMs = 30_000;
 
@@ -112,8 +112,8 @@ async function signerFor(
 }
 
 /**
- * The newest command wins, so this one must be dated after the previous one, even if that came from
- * a clock that runs ahead.
+ * Returns the timestamp for a new command. The newest command wins, so the timestamp must be later
+ * than the previous command's, even if that was signed on a machine whose clock is ahead.
  */
 function timeAfter(afterMs: number, node: string): number {
   const nowMs = Date.now();

@@ -61,8 +61,8 @@ export interface Change {
 }
 
 /**
- * Any member can claim a failure, so failures must not stop a removal from reaching the other
- * nodes. The push still exits with 1.
+ * Flags that make the push continue despite failures. Any member can report a failure, and that
+ * must not stop a key removal from reaching the other nodes. The push still exits with 1.
  */
 const bestEffort = ['-canary=0', '-batch=100%', '-max-failures=65536'];
 
@@ -137,8 +137,8 @@ async function runPush(
   { path, content }: { readonly path: string; readonly content: string },
 ) {
   const { flags, io } = context;
-  // A second SSH connection could require another touch of a hardware key, so the push reconnects
-  // only if this one breaks.
+  // Reuse this connection for the push unless it breaks, because a second SSH connection could
+  // require another touch of a hardware key.
   const unused = [client];
   const connect = async () => unused.pop() ?? context.connect(rpcTarget(flags, io.env));
   const dir = await mkdtemp(join(tmpdir(), 'tserf-operators-'));

@@ -58,7 +58,8 @@ export type FlagValues<T extends FlagTable> = {
 };
 
 /**
- * Creates the factory for one kind of flag. Without a `fallback`, an omitted flag is `undefined`.
+ * Creates the factory function for one kind of flag. If a flag has no `fallback` and is omitted,
+ * its value is `undefined`.
  */
 const declare =
   <K extends FlagKind>(kind: K) =>
@@ -151,9 +152,9 @@ export interface Syntax {
   /** The second argument starts another executable's command line, as in `ssh HOST ls -l`. */
   readonly startsProgram?: boolean;
   /**
-   * The arguments are another executable's command line, as in `run -- df -h`. Its flags are
-   * rejected unless they follow `--`, because guessing could execute `run shutdown -h` for someone
-   * who only wanted help.
+   * The arguments are another executable's command line, as in `run -- df -h`. That executable's
+   * flags are rejected unless they follow `--`. Otherwise, a user who typed `run shutdown -h` to
+   * get help could end up running the command.
    */
   readonly isProgram?: boolean;
 }
@@ -202,7 +203,8 @@ export function parseFlags<const T extends FlagTable>(
 }
 
 /**
- * Serf would send this as the payload, but the user almost certainly meant the flag, so reject it.
+ * Throws if a payload is one of the command's own flags. Serf would send it as the payload, but the
+ * user almost certainly meant it as a flag.
  */
 function isLateFlag(table: FlagTable, payload: string): false {
   const name = /^--?([^=]+)/.exec(payload)?.[1] ?? '';

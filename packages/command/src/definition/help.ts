@@ -90,7 +90,10 @@ function choicesNote({ kind, about, choices = [], fallback }: FlagTable[string])
   return ` One of: ${choices.join(', ')}. Default: ${fallback}.`;
 }
 
-/** Other kinds of flags describe their default in words. */
+/**
+ * Returns the default to show for a text or integer flag. Other kinds of flags state their default
+ * in their description.
+ */
 function defaultNote({ kind, fallback }: FlagTable[string]): string {
   const isShown = (kind === 'text' || kind === 'integer') && Boolean(fallback);
   return isShown ? ` Default: ${fallback}.` : '';

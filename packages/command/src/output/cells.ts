@@ -18,8 +18,8 @@ export function joinCells(cells: readonly Cell[], columns = Number.POSITIVE_INFI
 }
 
 /**
- * Longer cells do not widen their column. Cell text can come from other members, and padding every
- * row to match could take gigabytes.
+ * Cells longer than this do not widen their column. Cell text can come from other members, and
+ * padding every row to match a huge cell could take gigabytes of memory.
  */
 const widthLimit = 1_000;
 

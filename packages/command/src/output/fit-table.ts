@@ -8,8 +8,8 @@ const indent = '    ';
 
 /**
  * Fits a table to a terminal without breaking words. If the table is too wide, its last column is
- * wrapped. If that column would become too narrow, the `optional` columns are dropped in order, and
- * as a last resort it is moved below its row.
+ * wrapped. If that column would become too narrow, the `optional` columns are dropped in order. As
+ * a last resort, the last column is moved below its row.
  *
  * @param rows Cells without control characters. Every row must have the same number of cells.
  * @param options.columns The terminal's width, such as `io.stdout.columns`. If omitted, each row is

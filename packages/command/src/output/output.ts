@@ -36,7 +36,10 @@ export class CommandError extends Error {
   override readonly name = 'CommandError';
 }
 
-/** Compares the name, because packages in one process may each have their own copy of the class. */
+/**
+ * Whether an error is a `CommandError`. Checks the name instead of using `instanceof`, because
+ * packages in one process may each have their own copy of the class.
+ */
 export function isCommandError(error: unknown): error is CommandError {
   return error instanceof Error && error.name === 'CommandError';
 }

@@ -18,7 +18,7 @@ export function showDuration(ms: number): string {
 
 /**
  * Formats milliseconds since the epoch as ISO 8601. Returns undefined if the time is missing or out
- * of range, as one from another node may be.
+ * of range, which can happen with timestamps from other nodes.
  */
 export function isoTime(atMs: number | undefined): string | undefined {
   const date = new Date(atMs ?? Number.NaN);

@@ -59,8 +59,8 @@ export function rpcAddress(flag: string | undefined, env: Io['env']): string | u
 }
 
 /**
- * Containers receive secrets as files, because anyone who can inspect a container can see its
- * environment.
+ * Reads the token from the environment, or from a file named there. Containers receive secrets as
+ * files, because anyone who can inspect a container can see its environment.
  */
 function tokenIn(env: Io['env']): string {
   const token = env['TSERF_RPC_AUTH'] || env['SERF_RPC_AUTH'];

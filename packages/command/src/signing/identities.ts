@@ -56,7 +56,7 @@ export async function findIdentities({ env }: Pick<Io, 'env'>, address?: string)
   if (!settings.isIdentitiesOnly) identities.push(...search.inAgent);
   for (const path of settings.certificateFiles)
     identities.push(...(await search.certificateAt(path, identities)));
-  // A certificate in ssh-agent counts as configured if its key is.
+  // A certificate in ssh-agent counts as configured if the key that it certifies is configured.
   identities.push(...search.inAgent.filter(({ line }) => holderOf(line, identities)));
   if (settings.isIdentitiesOnly)
     search.problems.push('other keys were not tried, because IdentitiesOnly is set for this host');
@@ -108,8 +108,9 @@ class KeySearch {
     const search = new KeySearch(settings);
     const { env } = settings;
     const listed = await runOpenSsh('ssh-add', ['-L'], { env }).catch((error) => {
-      // An agent without keys prints no error. On Windows, an agent can be running even if the
-      // variable is unset.
+      // Report only real failures. An ssh-agent with no keys exits with an error but prints nothing
+      // on stderr. `ssh-add` runs even without SSH_AUTH_SOCK, because the agent on Windows doesn't
+      // need that variable.
       if (env['SSH_AUTH_SOCK'] && errorText(error) !== '')
         search.problems.push(`ssh-agent at ${env['SSH_AUTH_SOCK']}: ${errorText(error)}`);
       return '';

@@ -17,8 +17,8 @@ export async function runOpenSsh(
   args: readonly string[],
   { env, mayPrompt = false }: { readonly env: Io['env']; readonly mayPrompt?: boolean },
 ): Promise<string> {
-  // If stdin is not a terminal, ssh-keygen prompts through a graphical askpass helper, which may
-  // not be installed.
+  // Connect stdin to the terminal. Otherwise ssh-keygen would prompt through a graphical askpass
+  // helper, which may not be installed.
   const terminal = mayPrompt ? await open('/dev/tty', 'r').catch(() => undefined) : undefined;
   try {
     return await new Promise<string>((resolve, reject) => {

@@ -142,7 +142,7 @@ function keyOrCertificate(
     readKeyLine(certified.line);
     return trust && verdictOn(named, role, trust).refusal === undefined ? named : certified;
   } catch {
-    // Nodes would be unable to verify this certificate.
+    // Fall back to the plain key, because the nodes would be unable to verify this certificate.
     return named;
   }
 }

@@ -32,7 +32,8 @@ export async function readSshSettings(
   const home = env['HOME'] || homedir();
   const dir = join(home, '.ssh');
   const account = ownAccount();
-  // ssh ignores $HOME, but we only need to match that when ssh actually logs in.
+  // ssh itself ignores $HOME. We honor it unless the address is an ssh:// address, in which case
+  // the settings must match the ones that ssh logs in with.
   const followsHome = !isSshAddress(address) && home !== account.homedir;
   const config = join(dir, 'config');
   const args = [

@@ -19,9 +19,9 @@ interface Ssh {
 }
 
 /**
- * Overrides settings meant for interactive logins. An existing master connection is reused, but a
- * new one is never created, because it would outlive the command and later logins would inherit
- * these settings.
+ * Overrides ssh settings that are meant for interactive logins. An existing master connection is
+ * reused, but a new one is never created, because it would outlive the command and later logins
+ * would inherit these overrides.
  */
 const overrides = [
   'RequestTTY=no',
@@ -37,8 +37,8 @@ const overrides = [
 const statuses = { sshMissing: 254, sshFailed: 255, commandNotFound: 127 } as const;
 
 /**
- * Ctrl-C signals the whole foreground process group, but commands still need their connection to
- * clean up.
+ * Runs ssh with SIGINT ignored. Ctrl-C signals the whole foreground process group, but commands
+ * still need their connection in order to clean up.
  */
 const ignoringInterrupts = `trap '' INT; command -v ssh >/dev/null || exit ${statuses.sshMissing}; exec ssh "$@"`;
 
@@ -104,8 +104,8 @@ async function startSsh(
       ? spawn('ssh', args, { stdio })
       : spawn('/bin/sh', ['-c', ignoringInterrupts, 'sh', ...args], {
           stdio,
-          // A client of a master connection handles SIGINT even if it is ignored. It never prompts,
-          // so it can be detached from the terminal.
+          // When ssh uses a master connection, it handles SIGINT even if the signal is ignored. It
+          // never prompts in that case, so detach it from the terminal.
           detached: await hasMaster(destination),
         });
   // Ignore write errors. The exit status explains why ssh stopped reading.
@@ -127,7 +127,10 @@ function hasMaster(destination: readonly string[]): Promise<boolean> {
   });
 }
 
-/** During the login, ssh does not notice that this process has died, and would keep prompting. */
+/**
+ * Kills ssh if this process receives a stop signal during the login. Otherwise ssh would not notice
+ * that this process had died, and would keep prompting.
+ */
 function killOnSignal({ child }: Ssh): () => void {
   const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
   const stopWatching = () => {

@@ -85,8 +85,8 @@ async function repeat<Status>(
       const sample = { status: await read(signal), atMs: performance.now() };
       show({ sample, last, clock: new Date().toTimeString().slice(0, 8) });
       last = sample;
-      // Each poll queries all agents, so wait at least as long as it took. This limits the load in
-      // a large cluster.
+      // Each poll queries all agents, so wait at least as long as the last poll took. This limits
+      // the load in a large cluster.
       await pause(Math.max(minPollDelayMs, sample.atMs - startedMs), signal);
     }
   } catch (error) {

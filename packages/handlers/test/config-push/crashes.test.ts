@@ -17,7 +17,8 @@ vi.mock('node:fs/promises', async (original) => {
       return run(...args);
     };
   }
-  // Syncing has no effect that a test could observe, and dominates the run time.
+  // Stub out syncing, which has no effect that a test could observe and would dominate the run
+  // time.
   const open = async (...args: Parameters<typeof fs.open>) =>
     Object.assign(await actual.open(...args), { sync: async () => {} });
   return {
@@ -31,7 +32,8 @@ vi.mock('node:fs/promises', async (original) => {
   };
 });
 
-// The commands only copy file attributes, and the disk always responds.
+// Stub out external commands, which only copy file attributes, and assume that the disk always
+// responds.
 vi.mock('@tserf/agent/plugin', async (original) => ({
   ...(await original<object>()),
   runCommand: async () => '',

@@ -1,5 +1,5 @@
-// A stand-in for the root script runs the jobs as the test's user. The units themselves run in
-// test/debian.
+// These tests replace the root script with a stand-in that runs the jobs as the test's user. The
+// real systemd units are tested in test/debian.
 
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';

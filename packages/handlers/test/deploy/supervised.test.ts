@@ -1,4 +1,4 @@
-// The units themselves run in test/debian.
+// The real systemd units are tested in test/debian.
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';

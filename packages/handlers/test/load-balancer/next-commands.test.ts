@@ -116,12 +116,12 @@ test.each(['drain', 'maint'])(
     haproxy.syncTo(['10.0.0.1', 1], ['10.0.0.2', 1]);
     haproxy.run(`set server web/s1 state ${state}`);
 
-    // Even if its member is briefly absent, or its weight changes.
+    // The state is kept even if the server's member is briefly absent, or its weight changes.
     haproxy.syncTo(['10.0.0.2', 1]);
     haproxy.syncTo(['10.0.0.1', 9], ['10.0.0.2', 1]);
     expect(haproxy.inUse).toEqual(['10.0.0.2 1']);
 
-    // Even if HAProxy has forgotten the state.
+    // The state is also restored after HAProxy has forgotten it.
     for (const weight of [0, 9]) {
       haproxy.reload();
       haproxy.syncTo(['10.0.0.2', 1]);

@@ -46,10 +46,12 @@ beforeAll(async () => {
         ? appsIn(dir, 'roles', 'shop', 'known', 'unknown', 'gone')
         : appsIn(dir, 'shop'),
     operators: [ada, keeper, ci, bob],
-    // With the `local` profile, a busy machine makes members declare each other failed.
+    // Use `lan`, because with the `local` profile, members on a busy machine declare each other
+    // failed.
     config: { profile: 'lan' },
   });
-  // The first claim loads the age library and signs the key, which can time out on a busy machine.
+  // Warm up first. The first claim loads the age library and signs the key, which can time out on a
+  // busy machine.
   const askForKeys = () =>
     cluster.node('balancer').call(secretsProtocol.requests.secretKeys, { app: 'shop' });
   await waitFor(async () => expect((await askForKeys()).claims).toHaveLength(1), timeoutMs);
@@ -169,6 +171,7 @@ test('an expired signer cannot add a secret to an app that the nodes know', {
   expect(await forge('known/NODE_OPTIONS')).toMatchObject([
     { output: { status: 'rejected', message: expect.stringContaining('expired') } },
   ]);
-  // A node cannot distinguish this from a secret that it missed.
+  // For an unknown app, the forgery is accepted, because a node cannot distinguish it from a secret
+  // that it missed.
   expect(await forge('unknown/TOKEN')).toMatchObject([{ output: { status: 'ok' } }]);
 });

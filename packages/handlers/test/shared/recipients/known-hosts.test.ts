@@ -28,7 +28,7 @@ const signed = (machine: string, changes = {}) =>
   signAsHost(keyStatement({ ...claim, ...changes }), join(dir, machine));
 const proof = await signed('db');
 
-// ssh does not look for its files in $HOME.
+// Wrap ssh to pass it a configuration file, because it does not look for its files in $HOME.
 const config = join(dir, 'config');
 const file = join(dir, 'known_hosts');
 const ssh = `#!/bin/sh\nPATH=\${PATH#*:} exec ssh -F ${config} "$@"`;
