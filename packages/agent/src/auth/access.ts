@@ -68,7 +68,7 @@ export class Access {
     return () => void this.#listeners.delete(listener);
   }
 
-  /** Returns undefined for an unknown token. */
+  /** Returns the permissions that a token grants, or undefined if the token is unknown. */
   permissionsOf(token: string): Permissions | undefined {
     if (token === '') return undefined;
     const digest = digestOf(token);
@@ -91,7 +91,8 @@ export class Access {
   }
 
   /**
-   * Creates a token that is valid until revoked. It never allows more than `parent` currently does.
+   * Creates a token that is valid until revoked. The token never allows more than `parent`
+   * currently allows.
    */
   grant(name: string, actions: readonly Action[], parent = this.owner): TemporaryToken {
     const { token, sha256 } = newToken();
@@ -108,8 +109,8 @@ export class Access {
   }
 
   /**
-   * Issues a temporary token with the `requested` permissions, or with all of the caller's if the
-   * list is empty.
+   * Issues a temporary token with the `requested` permissions, or with all of the caller's
+   * permissions if the list is empty.
    *
    * @throws {Error} With a message for the client.
    */
@@ -139,7 +140,10 @@ export class Access {
     return { ...granted, revoke };
   }
 
-  /** Revokes all tokens from `issue`, because their timers would keep the process alive. */
+  /**
+   * Revokes all tokens created by `issue`, so that their expiry timers don't keep the process
+   * alive.
+   */
   revokeIssued(): void {
     for (const issued of this.#issued.values()) for (const revoke of issued) revoke();
   }

@@ -25,7 +25,8 @@ export function queryAction(
   if (event !== undefined) return isForTserf ? `event:${event}` : 'all';
   if (name === eventResultsQuery) return `event:${new TextDecoder().decode(payload)}`;
   if (!name.startsWith('_serf_')) return `query:${name}`;
-  // Any other filter would make every member compile its patterns and log the invalid ones.
+  // Require `all` for any other filter, because it would make every member compile the patterns and
+  // log any that are invalid.
   const isPlain = Object.keys(filterTags).length === (isForTserf ? 1 : 0);
   if (!isPlain || relayFactor !== 0) return 'all';
   const declared = parseWireName(name);
@@ -36,7 +37,8 @@ export function queryAction(
 }
 
 /**
- * Maps the permission of a declared request or query to the action that a client must be allowed.
+ * Maps the permission level of a declared request or query to the action that the client needs
+ * permission for.
  */
 export function pluginAction(permission: Permission, plugin: string): Action {
   if (permission === 'plugin') return `plugin:${plugin}`;

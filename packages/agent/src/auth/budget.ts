@@ -10,8 +10,8 @@ const turnBytes = 256;
 const timeShare = 0.2;
 
 /**
- * Maximum number of in-flight plugin requests per token. Each may keep a query open even after its
- * client disconnects.
+ * Maximum number of in-flight plugin requests per token. Each request may keep a query open even
+ * after its client disconnects.
  */
 const pluginRequestLimit = 64;
 
@@ -28,7 +28,7 @@ export class Budget {
     return this.#turnsOf(holder).local.take(signal, work);
   }
 
-  /** Resolves when a request of `size` bytes may involve other members. */
+  /** Waits until the rate limit allows a request of `size` bytes that involves other members. */
   async clusterWide(holder: string, signal: AbortSignal, size = 0): Promise<void> {
     for (let paid = 0; paid <= size; paid += turnBytes)
       await this.#turnsOf(holder).clusterWide.take(signal, async () => {});

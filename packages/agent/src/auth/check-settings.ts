@@ -2,8 +2,8 @@ import { conflict, type Problems } from '../config/config-error.js';
 import type { AccessSettings } from './settings.js';
 
 /**
- * Rejects duplicate tokens, because only the first entry would apply. Duplicate names are allowed
- * so that a token can be rotated.
+ * Rejects duplicate tokens, because only the first entry would take effect. Duplicate names are
+ * allowed so that a token can be rotated.
  */
 export function* accessProblems({ tokens = [] }: AccessSettings): Problems {
   for (const [index, token] of tokens.entries()) {

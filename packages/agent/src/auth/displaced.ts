@@ -1,7 +1,7 @@
 /**
- * Picks the connection to evict for a new one: the oldest connection of the holder that has the
- * most. A client that floods the server therefore evicts only its own connections. `connections`
- * must be ordered oldest first.
+ * Picks the connection to evict to make room for a new one: the oldest connection of the holder
+ * with the most connections. A client that floods the server therefore evicts only its own
+ * connections. `connections` must be ordered oldest first.
  */
 export function displaced<T>(connections: Iterable<readonly [T, holder: string]>): T | undefined {
   const byHolder = new Map<string, { readonly oldest: T; count: number }>();

@@ -37,8 +37,8 @@ export function unknownPermission(text: string): string {
 }
 
 /**
- * A live view of one client's permissions. The same object allows less after its token is revoked
- * or a reload restricts it.
+ * A live view of one client's permissions. It reflects changes immediately when the token is
+ * revoked or a reload restricts it.
  */
 export class Permissions {
   /** Identifies the client in messages, such as `token 'ci'`. */

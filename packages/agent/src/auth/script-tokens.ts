@@ -16,8 +16,8 @@ export interface ScriptPermissions {
 export function scriptTokens(
   access: Access,
 ): (script: ScriptPermissions) => Pick<TemporaryToken, 'token' | 'revoke'> {
-  // Serf-style scripts cannot declare permissions, and may leave background processes that call the
-  // agent later.
+  // Serf-style scripts share one permanent token with full access, because they cannot declare
+  // permissions and may leave background processes that call the agent later.
   const forSerfForm = access.grant('an event_handlers script', ['all']);
   return ({ name, permissions, isSerfForm }) => {
     if (permissions === undefined && access.anonymous.allows('all'))

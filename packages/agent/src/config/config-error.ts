@@ -2,7 +2,7 @@ import type { SettingPath } from './setting.js';
 
 /**
  * The configuration is invalid. The message is meant for the operator and consists of Serf's
- * wording followed by a suggested fix. It is thrown before any file or socket is left open.
+ * wording followed by a suggested fix. No file or socket is left open when this error is thrown.
  */
 export class ConfigError extends Error {
   override readonly name = 'ConfigError';
@@ -48,7 +48,7 @@ export type ConfigErrorCode =
   /** A value would make the agent fail at startup, where it is reported with Serf's message. */
   | 'BAD_START';
 
-/** Throws the errors combined into one, if there are any. */
+/** Combines the errors into one and throws it. Does nothing if the list is empty. */
 export function throwAll(errors: readonly ConfigError[]): void {
   const [first] = errors;
   if (first === undefined) return;

@@ -12,9 +12,9 @@ import { type Position, type Problem, SourceSyntaxError } from './source-tree.js
 const sizeLimitBytes = 4 * 1024 * 1024;
 
 /**
- * `.tmp-ID.NAME` is a temporary copy of `NAME` that a tool validates and then renames. It keeps the
- * extension, so only this prefix stops the agent from reading a file that is incomplete or about to
- * be rejected.
+ * `.tmp-ID.NAME` is a temporary copy of `NAME` that a tool validates and then renames. The copy
+ * keeps the original extension, so the agent skips it by this prefix to avoid reading a file that
+ * is incomplete or about to be rejected.
  */
 export const temporaryPrefix = /^\.tmp-[^.]+\./;
 
@@ -51,10 +51,12 @@ export interface ReadFile<Settings extends object> {
 
 /**
  * Reads the files and directories given by `-config-file` and `-config-dir`, in order
- * (protocol/agent §2.1), continuing past invalid ones. A file may have any name. In a directory,
- * only `.json`, `.yaml` and `.yml` files are read, sorted bytewise by name, and these are skipped:
- * files that a setting refers to (such as the keyring), the JSON Schema, npm's files and temporary
- * copies. `fromFlags` holds the settings from the command line.
+ * (protocol/agent §2.1), without stopping at invalid files. `fromFlags` holds the settings from the
+ * command line.
+ *
+ * A file that is listed explicitly may have any name. In a directory, only `.json`, `.yaml` and
+ * `.yml` files are read, sorted bytewise by name. Files that a setting refers to (such as the
+ * keyring), the JSON Schema, npm's files and temporary copies are skipped.
  */
 export async function readConfigFiles<Settings extends object>(
   paths: readonly string[],
@@ -76,7 +78,8 @@ export async function readConfigFiles<Settings extends object>(
   }
   const ofFiles = files.flatMap(({ layer }) => (layer ? [layer.settings] : []));
   const others: string[] = [];
-  // Resolve sequentially, because on a hung disk each call would tie up a thread.
+  // Resolve the paths one at a time, because on a hung disk each concurrent call would tie up a
+  // thread.
   for (const path of [...(fromFlags ? [fromFlags] : []), ...ofFiles].flatMap(format.filesNamedBy))
     others.push(await identityOf(path));
   return files.filter(({ identity }) => identity === undefined || !others.includes(identity));
@@ -161,8 +164,8 @@ async function textOf(path: string): Promise<string> {
 }
 
 /**
- * Reads at most one byte past the limit. Pipes and devices have no size that could be checked up
- * front.
+ * Reads the file, stopping one byte past the size limit. The size cannot be checked up front,
+ * because the path may be a pipe or a device.
  */
 async function bytesOf(path: string): Promise<Buffer> {
   const chunks: Buffer[] = [];

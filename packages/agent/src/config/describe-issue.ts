@@ -9,8 +9,8 @@ export interface IssueContext {
   /** The known keys of the object at a path. */
   keysAt(path: Path): readonly string[];
   /**
-   * Returns the hint to append to "is not a known key": a similar key, or where this one belongs.
-   * `parent` is the object that contains the key.
+   * Returns the hint to append to "is not a known key", which suggests a similar key or says where
+   * this key belongs. `parent` is the object that contains the key.
    */
   hintFor(path: Path, parent: SourceValue | undefined): string;
   settingOf(key: string): Setting | undefined;
@@ -106,8 +106,8 @@ function pathText(path: Path, { settingOf }: IssueContext): string {
 }
 
 /**
- * Finds the value at a path, with its position and that of its key. Positions fall back to the
- * nearest ancestor.
+ * Finds the value at a path, along with the positions of the value and its key. If the value is
+ * missing, the positions are those of its nearest ancestor.
  */
 function locate(path: Path, root: SourceValue) {
   let found: SourceValue | undefined = root;

@@ -3,13 +3,13 @@ import * as z from 'zod';
 
 /**
  * Duration syntax for the JSON Schema (protocol/agent §1.5): `30s`, `1m30s`, `0`. An empty string
- * means absent.
+ * means "not set".
  */
 const pattern = '^([+-]?(0|((\\d+\\.?\\d*|\\.\\d+)(ns|us|µs|μs|ms|s|m|h))+))?$';
 
 /**
- * Converts a Go duration to milliseconds. An empty string becomes 0, which merging treats as
- * absent.
+ * Converts a Go duration to milliseconds. An empty string becomes 0, which counts as "not set" when
+ * settings are merged.
  */
 export const anyDuration = z
   .string({ error: 'a duration such as "30s"' })

@@ -38,7 +38,7 @@ const kinds: ReadonlyMap<string, string> = new Map([
   ['object', 'an object'],
 ]);
 
-/** Describes only the type, because the value may be a secret. */
+/** Describes a value's type without revealing the value, which may be a secret. */
 export function kindOf(value: unknown): string {
   if (value === null) return 'null';
   if (Array.isArray(value)) return 'a list';

@@ -2,7 +2,7 @@ import { ConfigError } from './config-error.js';
 import { type Layer, type Origin, originText } from './origin.js';
 import type { SettingPath } from './setting.js';
 
-/** Appends the setting's location to the error if it comes from a file. */
+/** Appends the setting's location to the error message if the setting comes from a file. */
 export function located(error: ConfigError, layers: readonly Layer[]): ConfigError {
   const { code, cause, path } = error;
   const { origin, message, other } = placed(error, layers);
@@ -72,7 +72,9 @@ function itemOrigin(layers: readonly Layer[], [key, index, ...rest]: SettingPath
   return undefined;
 }
 
-/** Whether these settings contribute the value in a merge (protocol/agent §4). */
+/**
+ * Whether these settings set the value at `path`, according to the merge rules (protocol/agent §4).
+ */
 function sets(settings: object, path: SettingPath): boolean {
   const value = valueAt(settings, path);
   // Inside a map, an empty value (such as an empty tag) still counts as set.

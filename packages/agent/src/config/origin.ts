@@ -8,7 +8,7 @@ export type Origin =
       readonly file: string;
       readonly at: Position;
       /**
-       * The path of the value within this file, whose list indexes differ from those of the merged
+       * The path of the value within this file. List indexes may differ from those in the merged
        * settings.
        */
       readonly path: SettingPath;

@@ -30,8 +30,8 @@ export interface Setting {
   readonly flag?: string;
   /**
    * The default, written as it would be in a file. In a file, `false`, 0 and an empty string mean
-   * "not set", as in Serf (protocol/agent §4). Booleans must therefore default to false; name one
-   * `disable_…` if it turns something off.
+   * "not set", as in Serf (protocol/agent §4). Booleans must therefore default to false, so a
+   * setting that turns a feature off is named `disable_…`.
    */
   readonly default?: string | number | boolean;
   /** Describes a default that is not a fixed value. */
@@ -84,8 +84,8 @@ interface FileValues<Entry> {
 }
 
 /**
- * The values that one source sets for a table, by key. `Entry` is the item type of the table's
- * `entries` row.
+ * The values that one configuration source provides for a table's settings, by key. `Entry` is the
+ * item type of the table's `entries` row.
  */
 export type SettingsOf<Table extends SettingTable, Entry = unknown> = {
   readonly [Key in keyof Table]?: FileValues<Entry>[Table[Key]['type']] | undefined;

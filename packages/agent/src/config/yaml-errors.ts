@@ -5,8 +5,8 @@ export const quoteIt = 'put the value in quotes';
 
 /**
  * Turns a syntax error into advice on what to type instead. The library's messages are not used
- * because they refer to grammar rules and may quote a secret. For the same reason, only known keys
- * are quoted.
+ * because they refer to grammar rules and may quote a secret. To avoid leaking secrets, the advice
+ * quotes only known keys.
  */
 export function describeYamlError(
   text: string,

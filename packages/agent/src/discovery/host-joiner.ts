@@ -2,7 +2,10 @@ import { canonicalIp, errorText, joinHostPort, networkInterfaces } from '@tserf/
 import type { Agent } from '../node/agent.js';
 import type { Log } from '../system/log/log-record.js';
 
-/** Number of nodes to join concurrently. Most of the others become members as a result. */
+/**
+ * Number of hosts to join concurrently. Most of the remaining hosts then become known through
+ * gossip.
+ */
 const joinBatchSize = 3;
 
 /** The address at which an agent can be joined. */
@@ -50,8 +53,8 @@ export class HostJoiner {
   }
 
   /**
-   * Joins the hosts from one search in small batches, because the rest often become members in the
-   * meantime.
+   * Joins the hosts from one search in small batches, because joining one batch often reveals the
+   * remaining hosts as members.
    */
   async joinAll(found: readonly FoundHost[]): Promise<void> {
     const { signal, log, component } = this.#parts;
@@ -74,8 +77,8 @@ export class HostJoiner {
         hosts.map(({ host, port }) => joinHostPort(host, port)),
         { replay },
       );
-      // A host that responds but is not a member at this address advertises a different one, for
-      // example behind NAT.
+      // If a host responded but no member has its address, it advertises a different address (for
+      // example, behind NAT). Back off from such hosts as well.
       for (const host of hosts) this.#backoff[this.isKnown(host) ? 'joined' : 'failed'](host);
       return joined;
     } catch (error) {

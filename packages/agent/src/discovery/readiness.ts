@@ -4,21 +4,21 @@ import { findOtherSeeds, hasMetOthers } from './seeds.js';
 import type { DiscoveryConfig } from './settings.js';
 
 /**
- * Minimum interval between seed lookups, because the probe is unauthenticated and providers are
- * rate-limited.
+ * Minimum interval between seed lookups, because anyone can call the readiness probe and provider
+ * APIs are rate-limited.
  */
 const lookupIntervalMs = 5_000;
 
 /**
- * Kubernetes probes time out after one second by default. If a lookup takes longer than this, the
- * next probe uses its result.
+ * How long a probe waits for a lookup. Kubernetes probes time out after one second by default. If
+ * the lookup takes longer, the next probe uses its result.
  */
 const lookupWaitMs = 500;
 
 /**
- * Whether an agent has found its cluster: it has joined another member, or its seeds, if any,
- * resolve only to itself. Once ready, it stays ready, so that a partition or a misconfigured
- * newcomer doesn't take working agents out of service.
+ * Tracks whether an agent has found its cluster. The agent is ready once it has joined another
+ * member, or if it has no seeds other than itself. It then stays ready, so that a partition or a
+ * misconfigured new node doesn't take working agents out of service.
  */
 export class Readiness {
   readonly #agent: Agent<DiscoveryConfig>;
@@ -31,9 +31,9 @@ export class Readiness {
   }
 
   async check(): Promise<boolean> {
-    // Being contacted by another member is not enough. During a rolling update, old members can
-    // find a new node whose own seeds are misspelled. Once all the old members were replaced, no
-    // node would be able to join.
+    // The agent's own join must have succeeded; being contacted by another member is not enough.
+    // During a rolling update, old members can find new nodes whose seeds are misspelled. If those
+    // nodes counted as ready, all the old members would be replaced, and then no node could join.
     this.#isReady ||= this.#agent.hasJoined && hasMetOthers(this.#agent);
     if (this.#isReady) return true;
     if (performance.now() >= this.#nextLookupMs) this.#lookup = this.#lookUpSeeds();

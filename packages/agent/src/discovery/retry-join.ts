@@ -8,8 +8,8 @@ import type { DiscoveryConfig } from './settings.js';
 export type RetryJoinResult = 'joined' | 'gave up' | 'stopped';
 
 /**
- * Delay before the first retry. It starts short and doubles up to the configured interval, because
- * nodes that start together are ready within seconds.
+ * Delay before the first retry, which then doubles up to the configured interval. It starts short
+ * because nodes that start together are usually ready within seconds.
  */
 const firstPauseMs = 1_000;
 
@@ -55,9 +55,9 @@ export async function retryJoin(
 }
 
 /**
- * Continues after a `retryJoin` that reached only the agent itself, which Serf counts as success.
- * That is common where one name resolves to all members. Retries until the agent has met another
- * member, or the seeds resolve to no other address.
+ * Keeps trying to join after `retryJoin` reached only the agent itself, which Serf counts as
+ * success. This is common when one DNS name resolves to all members. Stops once the agent knows
+ * another member, or the seeds resolve to no other address.
  */
 export async function joinOtherSeeds(
   agent: JoiningAgent & Pick<Agent, 'members'>,

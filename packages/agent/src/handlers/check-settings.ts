@@ -38,7 +38,8 @@ export async function* handlerProblems(
   yield* scheduleProblems(configs);
   const answered = new Map<string, number>();
   const shapes = loadShapes(configs, isolatesPlugins, isForOtherHost);
-  // The caller may stop at the first problem, which would leave the remaining rejections unhandled.
+  // Mark all rejections as handled, because the caller may stop at the first problem and never
+  // await the rest.
   void Promise.allSettled(shapes);
   for (const [index, handler] of configs.entries()) {
     const shape = shapes[index];
@@ -70,7 +71,10 @@ export async function pluginNotes(
   return results.flatMap((result) => (result.status === 'fulfilled' && result.value?.notes) || []);
 }
 
-/** Loads all plugins concurrently, because threads are slow to start. Scripts map to undefined. */
+/**
+ * Loads all plugins concurrently, because threads are slow to start. The result is undefined for
+ * script handlers.
+ */
 function loadShapes(
   configs: readonly HandlerConfig[],
   isolatesPlugins: boolean,
@@ -192,8 +196,8 @@ async function* pluginProblems(
       );
     }
     if (hasDeclared) answered.set(shape.name, rival ?? index);
-    // A plugin that declares queries is useful regardless of `on`, so events that it ignores are
-    // only logged.
+    // A plugin that declares queries is useful regardless of `on`, so listing an event that it
+    // doesn't handle is logged instead of being treated as an error.
     for (const event of hasDeclared ? [] : (on ?? [])) {
       const missing = missingFunction(shape, event);
       if (missing === undefined) continue;
@@ -283,8 +287,8 @@ export function* signatureProblems(
 }
 
 /**
- * Finds a name that two plugin entries share. Logs, requests and data directories identify plugins
- * by name.
+ * Returns a name that two plugin entries share, if any. Names must be unique because logs, requests
+ * and data directories identify plugins by name.
  */
 export function repeatedPlugin({ handlers = [] }: Settings): string | undefined {
   const names = handlers.flatMap(({ name, use }) => (use === undefined ? [] : [name || use]));

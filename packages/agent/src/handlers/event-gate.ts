@@ -21,11 +21,14 @@ type Sink = (event: ClusterEvent) => Promise<boolean>;
 export interface GateOptions {
   /** The name of the handler. */
   readonly name: string;
-  /** Selects the senders whose user events and queries are accepted. If undefined, all are. */
+  /**
+   * Selects the senders whose user events and queries are accepted. If undefined, every sender is
+   * accepted.
+   */
   readonly from: MemberMismatch | undefined;
   /**
-   * Selects the members of which exactly one handles each event. If undefined, every member with
-   * the handler does.
+   * Selects a group of members, exactly one of which handles each event. If undefined, every member
+   * that has the handler runs it.
    */
   readonly oneOf: MemberMismatch | undefined;
   /** Records finished user events and queries so that each is delivered only once. */
@@ -62,7 +65,10 @@ export class EventGate {
     this.#rareLog = new RareLog(host.log);
   }
 
-  /** Resolves like the sink, or to false if the event is not delivered to the handler now. */
+  /**
+   * Passes the event to the sink and resolves to the sink's result. Resolves to false if the event
+   * is filtered out or held for failover.
+   */
   async take(event: ClusterEvent): Promise<boolean> {
     return this.isFromSender(event) && this.#handleIfFirst(event, performance.now());
   }
@@ -97,8 +103,9 @@ export class EventGate {
   }
 
   /**
-   * Fails over from members that have just been declared failed. They were considered alive until
-   * now, so the next member in line handles their recent events, possibly for the second time.
+   * Reassigns the recent events of members that have just been declared failed. Those members were
+   * considered alive until now but may have missed the events, so the next member in line handles
+   * them. An event may therefore be handled twice.
    */
   takeOver(failed: readonly Pick<SerfMember, 'name'>[]): void {
     const names = new Set(failed.map(nameOf));
@@ -132,8 +139,8 @@ export class EventGate {
   }
 
   /**
-   * Members that are joining in this event rank last, because from their point of view it is
-   * everyone else who joins.
+   * Returns the member that should handle the event. For a `member-join` event, the joining members
+   * rank last, because they see the other members join instead of receiving this event.
    */
   #firstMember(event: ClusterEvent): string | undefined {
     const names = this.owners() ?? [];

@@ -6,7 +6,8 @@ import type { Log } from '../system/log/log-record.js';
 import { RareLog } from '../system/log/rare-log.js';
 
 /**
- * The journal remembers at least this many events, and at most twice as many: 480 kB in two files.
+ * Maximum number of events per file. With two files (480 kB in total), the journal remembers
+ * between this many events and twice as many.
  */
 const defaultFileLimit = 10_000;
 

@@ -4,8 +4,8 @@ import { within } from '@tserf/core/internal';
 import type { Handled } from './ordered-handlers.js';
 
 /**
- * Maximum number of pending result queries. Beyond it, the oldest is evicted: its sender chose the
- * deadline and may be long gone.
+ * Maximum number of pending result queries. Beyond this limit, the oldest query is evicted, because
+ * senders choose their own deadlines and may have stopped waiting long ago.
  */
 const questionLimit = 1_000;
 
@@ -42,7 +42,10 @@ export class EventResults {
     return known && JSON.stringify(known);
   }
 
-  /** `handled` has one element per handler of the event. */
+  /**
+   * Responds to the pending queries for this event. `handled` has one element per handler of the
+   * event.
+   */
   add(event: ClusterEvent, handled: readonly Promise<readonly Handled[]>[]): void {
     if (event.type !== 'user') return;
     for (const { name, answer } of this.#questions)

@@ -23,15 +23,18 @@ export interface HandlerConfig {
   readonly schedule: ScheduleConfig | undefined;
   /** Selects the nodes on which the handler runs. See `memberMismatch`. */
   readonly where: Tags;
-  /** Selects the senders whose user events and queries are handled. If undefined, all are. */
+  /**
+   * Selects the senders whose user events and queries are handled. If undefined, every sender is
+   * accepted.
+   */
   readonly from: Tags | undefined;
   /** User events and queries must be signed by an operator. */
   readonly signed: boolean;
   /** Each user event and query is handled only once, even if it is redelivered after a restart. */
   readonly once: boolean;
   /**
-   * Each event and scheduled run is handled only by the owner of the handler's name among the live
-   * members that match `where`.
+   * Each event and scheduled run is handled by just one of the live members that match `where`: the
+   * member that owns the handler's name (see `ownersOf`).
    */
   readonly single: boolean;
   /** Permissions of the script's token. If undefined, `scriptTokens` picks the default. */

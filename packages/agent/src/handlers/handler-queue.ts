@@ -98,7 +98,7 @@ export class HandlerQueue {
   #isHung = false;
   #hasWarned = false;
   #isRemoved = false;
-  /** Whether the last result was a failed declared query. */
+  /** Whether the most recent result came from a declared query that failed. */
   #hasQueryFailed = false;
   #last: Pick<HandlerState, 'lastResult' | 'lastResultAt' | 'lastError' | 'lastErrorAt'> = {
     lastResult: undefined,
@@ -151,8 +151,9 @@ export class HandlerQueue {
 
   /**
    * Records the result of a declared query, which runs outside this queue. Dashboards and other
-   * members poll constantly, which must neither inflate the counters nor mask a failed event. A
-   * success is therefore recorded only with `isRun`, or after a failed query.
+   * members send such queries constantly, and counting them would inflate the counters and mask
+   * failed events. A success is therefore recorded only if `isRun` is set or the previous result
+   * was a failed query.
    */
   countQuery(result: Result, { isRun = false, error }: { isRun?: boolean; error?: string }): void {
     if (result === 'succeeded' && !isRun && !this.#hasQueryFailed) return;
@@ -209,7 +210,10 @@ export class HandlerQueue {
     });
   }
 
-  /** Plugins skip expired queries. Scripts still run for them, as in Serf. */
+  /**
+   * Takes the next job from the queue. Expired queries are skipped for plugins, but scripts still
+   * run for them, as in Serf.
+   */
   #nextJob(): Job | undefined {
     for (;;) {
       const job = this.#waiting.shift();
@@ -315,7 +319,7 @@ function isPastDeadline(event: HandlerEvent, waitMs: number): boolean {
   return event.type === 'query' && Date.now() + waitMs >= event.deadline;
 }
 
-/** How much of a failed handler's output is logged. It is enough for a Node.js stack trace. */
+/** How much of a failed handler's output is logged: enough for a Node.js stack trace. */
 const shown = { lines: 15, lineLength: 500 };
 
 function lastLines(output: string): string[] {

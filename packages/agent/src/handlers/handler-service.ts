@@ -56,7 +56,7 @@ export async function startHandlers(
     knownNodes: () => status.knownNodes(),
     operators() {
       if (!agent.config.operators) return undefined;
-      // Returning undefined would mean that commands need no signature.
+      // Throw instead of returning undefined, which would mean that commands need no signature.
       if (operators === undefined) throw new Error('the agent cannot verify signed commands yet');
       return operators;
     },
@@ -96,8 +96,8 @@ export async function startHandlers(
     );
     return own;
   };
-  // Not awaited: each plugin has its own limits, and a busy plugin must not exhaust those of this
-  // shared responder.
+  // Don't await the response. Each plugin enforces its own limits, and a busy plugin must not use
+  // up the limits of this shared responder.
   agent.onQuery(declaredQueryPrefix, (query) => {
     void answerQuery(query, (plugin) => {
       if (plugin === maintenancePlugin) return maintenance.target();

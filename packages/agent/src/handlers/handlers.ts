@@ -49,7 +49,9 @@ interface Handler extends Runner {
   mismatch(): string | undefined;
 }
 
-/** After this long, a Serf-style script no longer blocks the handlers after it. */
+/**
+ * Once a Serf-style script has run for this long, it no longer blocks the handlers listed after it.
+ */
 const hungMs = 10_000;
 
 /**
@@ -191,7 +193,8 @@ export class Handlers {
     this.#host.setPrivileged?.(loaded.some((plugin) => plugin?.shape.privileged));
     const kept = new Set([...runners.values()].flatMap(({ queue, plugin }) => [queue, plugin]));
     const removed = old.filter(({ queue }) => !kept.has(queue));
-    // A plugin with new options may need the port of the one that it replaces.
+    // Stop removed plugins before starting new ones, because a reconfigured plugin may need the
+    // port that its predecessor holds.
     const plugins = new Set(removed.map(({ plugin }) => plugin));
     const stopping = [...plugins].map((plugin) =>
       kept.has(plugin) ? undefined : plugin?.stop(stopLimits.reloadMs),
@@ -352,7 +355,11 @@ export class Handlers {
     return { queue: this.#queue(options, run), plugin: undefined };
   }
 
-  /** @param changed Plugins whose entries were changed or removed, by name. */
+  /**
+   * Creates the runner for a plugin entry.
+   *
+   * @param changed The running plugins whose entries were changed or removed, by name.
+   */
   #plugin(
     config: HandlerConfig,
     { shape, create }: PreparedPlugin,
@@ -366,7 +373,8 @@ export class Handlers {
     const plugin = create(name, host, changed.get(name));
     changed.delete(name);
     const run: RunHandler = (event, signal) => {
-      // If the plugin blocks the event loop, this will be the last line in the log.
+      // Log before running the plugin, so that the last line in the log identifies it if it blocks
+      // the event loop.
       this.#host.log('DEBUG', `agent: Invoking plugin '${name}': ${eventText(event)}`);
       return plugin.run(event, signal);
     };
@@ -409,7 +417,7 @@ function serfForm(script: string, timeoutMs: number | undefined): HandlerConfig 
   };
 }
 
-/** The plugin host needs zod, so an agent without plugins doesn't load it. */
+/** Imports the plugin host lazily, so that an agent without plugins never loads zod. */
 async function prepare(config: PluginConfig): Promise<PreparedPlugin> {
   const { preparePlugin } = await import('../plugins/prepare-plugin.js');
   return preparePlugin(config);

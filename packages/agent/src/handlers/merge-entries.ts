@@ -16,14 +16,17 @@ import type { HandlersSettings } from './settings.js';
 export interface MergedLayers<Settings extends HandlersSettings> {
   /** Each merged handler takes the position of its first entry. Its values keep their origins. */
   readonly layers: Layer<Settings>[];
-  /** Conflict paths refer to the unmerged layers. In a conflict, the earlier value is kept. */
+  /**
+   * The paths in these errors refer to the unmerged layers. When two values conflict, the earlier
+   * one is kept.
+   */
   readonly conflicts: ConfigError[];
 }
 
 /** One entry as written in its file. */
 interface Part {
   readonly entry: HandlerSettings;
-  /** Its position among the entries of all layers. */
+  /** The entry's index among the entries of all layers. */
   readonly index: number;
   origin(steps: Steps): Origin | undefined;
 }
@@ -44,8 +47,8 @@ interface Contribution {
 type Report = (later: SettingPath, earlier: SettingPath, reason: string) => void;
 
 /**
- * These keys determine where and when the whole handler runs, so one file must not narrow them for
- * the others.
+ * These keys determine where and when the whole handler runs. They must be the same in every entry,
+ * so that one file cannot restrict the entries in other files.
  */
 const selectors = ['on', 'every', 'cron', 'timezone', 'where', 'from', 'single', 'once'] as const;
 
@@ -96,7 +99,8 @@ function handlersByLayer<Settings extends HandlersSettings>(layers: readonly Lay
 }
 
 /**
- * Scripts are never merged. Relative plugin paths are resolved, because they differ between
+ * Returns the key by which entries are grouped. Scripts get unique keys, because they are never
+ * merged. Relative plugin paths are resolved first, because the files may be in different
  * directories.
  */
 function identityOf({ entry: { use, name = '' }, index, origin }: Part): string {
@@ -158,7 +162,8 @@ function mergeValues(given: readonly Contribution[], mapLevels: number, report: 
     reportRepeatedItems(given, report);
     return given.flatMap(({ value }) => value);
   }
-  // A list of strings may be a command line or an allowlist, so it is treated as a single value.
+  // Don't concatenate lists of strings, which may be command lines or allowlists. Treat them as
+  // single values.
   for (const { value, pathTo } of others) {
     if (isMapping(value)) report(pathTo(), first.pathTo(), 'is defined twice');
     else if (!isDeepStrictEqual(value, first.value))
@@ -188,7 +193,8 @@ function reportRepeatedItems(lists: readonly Contribution[], report: Report): vo
 }
 
 /**
- * Traces a path in the merged entry back to the part that set the value, or its nearest ancestor.
+ * Finds the origin of a path in the merged entry, using the part that set the value or, failing
+ * that, the value's nearest ancestor.
  */
 function originIn(parts: readonly Part[], steps: Steps): Origin | undefined {
   if (steps.length === 0) {

@@ -34,11 +34,11 @@ export const waitingLimit = 16_384;
  * Runs handlers in Serf's order (protocol/agent §15.2): one event at a time, with its handlers
  * running sequentially in the configured order.
  *
- * In Serf, one hung script blocks all others. Here, the next event starts after `patienceMs`. If it
- * reaches a script that is still busy, it waits for that script while the following event starts,
- * so a script that is merely slow still sees each event before the scripts listed after it. Once
- * the queue considers a script hung, events bypass it and it catches up later. A script never runs
- * concurrently with itself.
+ * In Serf, one hung script blocks all others. Here, the next event starts after `patienceMs`. An
+ * event that reaches a busy script waits for it, and the following event starts in the meantime. A
+ * script that is merely slow therefore still sees each event before the scripts listed after it.
+ * Once a script is considered hung, events stop waiting for it, and it works through its backlog
+ * later. A script never runs concurrently with itself.
  */
 export class OrderedHandlers {
   /** Changes take effect with the next event. */

@@ -15,10 +15,10 @@ import { reasonOf } from '../system/reason-of.js';
 import type { HandlerConfig } from './handler-config.js';
 import type { HandlerQueue } from './handler-queue.js';
 
-/** Maximum number of concurrent calls of one declared query or responder. */
+/** Maximum number of concurrent calls per declared query or responder. */
 const runningLimit = 32;
 
-/** The calls of one declared query or responder. */
+/** The running and waiting calls for one declared query or responder. */
 interface Lane {
   running: number;
   readonly waiting: (() => void)[];
@@ -27,10 +27,10 @@ interface Lane {
 type Options = Pick<HandlerConfig, 'queueLimit' | 'timeoutMs' | 'signed'>;
 
 /**
- * Runs one plugin's declared queries and responders. They don't wait for the plugin's events, and a
- * slow query doesn't delay queries with other names. The entry's `queue` setting limits the total
- * backlog, and calls that expire while queued are dropped. Calls are never retried, because a
- * signed command is valid only once.
+ * Runs one plugin's declared queries and responders. They run independently of the plugin's event
+ * queue, and a slow query doesn't delay queries with other names. The entry's `queue` setting
+ * limits the total backlog, and calls that expire while queued are dropped. Calls are never
+ * retried, because a signed command is valid only once.
  */
 export class QueryQueue implements QueryTarget {
   readonly #plugin: PluginRunner;
@@ -66,8 +66,8 @@ export class QueryQueue implements QueryTarget {
   }
 
   /**
-   * Runs the plugin's responder for a member's request. Rejects with its error, or with a
-   * `RequestRefusal`.
+   * Runs the plugin's responder for a member's request. Rejects with the responder's error, or with
+   * a `RequestRefusal`.
    */
   async respond(request: RequestData): Promise<Payload> {
     if (this.#options.signed)
@@ -131,7 +131,8 @@ export class QueryQueue implements QueryTarget {
       const outcome = await this.#plugin.answer(call, signal);
       if (outcome.status === 'ok')
         this.#counters.countQuery('succeeded', { isRun: signedAction !== undefined });
-      // Other errors are the sender's fault, and any read-only client can cause them.
+      // Count only `FAILED`. Other errors are the sender's fault, and any read-only client can
+      // cause them.
       else if (outcome.code === 'FAILED')
         this.#counters.countQuery(isTimeout(signal) ? 'timed out' : 'failed', {
           error: outcome.message,

@@ -63,7 +63,7 @@ const nodeReportSchema = z.object({
   plugins: z
     .array(z.object({ name: callName, traits: z.array(callName).max(reportLimits.traits) }))
     .max(reportLimits.plugins),
-  /** The names of the Serf queries that its handlers listen for. */
+  /** The names of the Serf queries that the node's handlers listen for. */
   queries: z.array(shortText).max(reportLimits.queries),
   /** ID of the newest entry that `timelineQuery` would return. */
   newestTimelineId: z.string().max(64).optional(),

@@ -23,8 +23,8 @@ interface Entry {
 type RequestAddress = Pick<PluginRequest, 'handler' | 'plugin' | 'name'>;
 
 /**
- * Routes declared requests and queries to the plugins of the current configuration, and collects
- * what they report.
+ * Routes declared requests and queries to the currently configured plugins, and collects their
+ * services, warnings and gauges.
  */
 export class RunningPlugins {
   readonly #entries: () => readonly Entry[];
@@ -57,7 +57,7 @@ export class RunningPlugins {
 
   /**
    * Passes a member's request to the plugin's responder. Rejects with a `RequestRefusal` if the
-   * plugin's entry doesn't allow it.
+   * plugin's `handlers:` entry doesn't allow the request.
    */
   async respond(runner: PluginRunner, request: IncomingRequest): Promise<Payload> {
     const entry = this.#entries().find(({ plugin }) => plugin === runner);
@@ -120,7 +120,7 @@ export class RunningPlugins {
     return this.#runners().flatMap(({ metrics }) => metrics);
   }
 
-  /** Identical entries share one runner. */
+  /** Returns the runners without duplicates, since identical entries share a runner. */
   #runners(): PluginRunner[] {
     return [...new Set(this.#entries().flatMap(({ plugin }) => plugin ?? []))];
   }
@@ -130,8 +130,8 @@ export class RunningPlugins {
   }
 
   /**
-   * Finds a handler by name. A request that names only the plugin goes to the handler that uses it,
-   * provided there is exactly one.
+   * Finds a handler by name. A request that names only a plugin goes to the handler that uses that
+   * plugin, provided there is exactly one such handler.
    */
   #runnerFor({ handler, plugin }: RequestAddress): PluginRunner | undefined {
     const running = this.#runnersOf(plugin);

@@ -15,16 +15,17 @@ export interface RpcAccess {
 }
 
 /**
- * Builds a script's environment (protocol/agent §15.4) from the agent's own, plus variables for the
- * event and this node. If several tags map to the same variable, the last one in name order wins.
+ * Builds a script's environment (protocol/agent §15.4) from the agent's environment, plus variables
+ * for the event and this node. If several tags map to the same variable, the tag whose name sorts
+ * last wins.
  */
 export function scriptEnvironment(
   inherited: Environment,
   { name, tags }: { readonly name: string; readonly tags: Tags },
   event: HandlerEvent,
 ): Record<string, string | undefined> {
-  // A process cannot be spawned with a NUL byte in its environment, so one such tag would break all
-  // scripts.
+  // Replace NUL bytes. A process cannot be spawned with one in its environment, so a single such
+  // tag would break all scripts.
   const textOf = (tag: string) => tags[tag]?.replaceAll('\0', '\ufffd') ?? '';
   const environment: Record<string, string | undefined> = {
     ...inherited,
@@ -80,8 +81,8 @@ export function tagCollisions(tags: Tags): string[] {
 
 /**
  * Returns `SERF_TAG_` plus the uppercased tag name, with every code point other than A-Z, 0-9 and
- * `_` replaced by `_`. JavaScript uppercases some letters to two (ß to SS) and Go doesn't, so those
- * also become `_`.
+ * `_` replaced by `_`. Letters that JavaScript expands to two characters when uppercasing (ß to SS)
+ * also become `_`, because Go doesn't expand them.
  */
 function tagVariable(tag: string): string {
   const letters = Array.from(tag, (character) => {

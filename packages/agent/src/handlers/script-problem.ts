@@ -10,9 +10,9 @@ import { programOf } from './script-program.js';
 const leadingPath = /^\s*([\w.@+-]*\/[\w./@+-]*)(?=\s|$)/;
 
 /**
- * Explains why a script file cannot be run, since the shell only says `not found` for a wrong
- * directory, a missing interpreter or CRLF line endings. Resolves to undefined if there is no
- * problem or the command does not start with a path.
+ * Explains why a script file cannot be run. The shell reports only `not found`, whether the cause
+ * is the wrong working directory, a missing interpreter or CRLF line endings. Resolves to undefined
+ * if there is no problem or the command does not start with a path.
  *
  * @param checksRelative Pass false if the agent's working directory may differ from this process's.
  */

@@ -88,7 +88,7 @@ export class ScriptRunner {
     slow.cancel();
 
     let logged = utf8.decode(result.output.subarray(-loggedBytes));
-    // A script that prints its environment must not reveal the token to readers of the log.
+    // Redact the token, so that a script that prints its environment doesn't leak it into the log.
     if (rpc.authKey !== '') logged = logged.replaceAll(rpc.authKey, '[rpc_auth]');
     if (signal.aborted) throw new HandlerError('aborted', logged);
     this.#logOutput(script, event, result, logged);
@@ -136,8 +136,9 @@ export class ScriptRunner {
 }
 
 /**
- * Unlike `/bin/sh`, cmd.exe expands variables before it parses a line, so `echo %SERF_USER_EVENT%`
- * would run any commands that a sender injected into the name.
+ * On Windows, rejects event names that contain cmd.exe metacharacters. Unlike `/bin/sh`, cmd.exe
+ * expands variables before it parses a line, so `echo %SERF_USER_EVENT%` would run any commands
+ * that a sender injected into the name.
  */
 function refuseCmdSyntax(event: HandlerEvent): void {
   if (process.platform !== 'win32' || !('name' in event) || !/["&|<>^()%\r\n]/.test(event.name))

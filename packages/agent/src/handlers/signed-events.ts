@@ -45,7 +45,7 @@ export class SignedEvents {
     this.#operators = operators;
   }
 
-  /** Resolves once the handlers have finished with the event, or it has been rejected. */
+  /** Resolves once the handlers have finished with the event, or the event has been rejected. */
   async take(event: Message, text: string, handlers: readonly SignedHandler[]): Promise<Handled[]> {
     if (this.#waiting >= waitingLimit) {
       for (const { queue } of handlers) queue.drop('full');

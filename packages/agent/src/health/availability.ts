@@ -28,7 +28,8 @@ type ServiceRecord = z.output<typeof recordSchema>;
 
 const fileSchema = z.object({
   /**
-   * The history clock when the file was written. `savedMs` is the wall clock at the same moment.
+   * The value of the history clock (see `Availability`) when the file was written. `savedMs` is the
+   * wall-clock time at the same moment.
    */
   clockMs: time,
   savedMs: z.number(),
@@ -36,7 +37,7 @@ const fileSchema = z.object({
 });
 
 export interface AvailabilityHost {
-  /** Created on first use, which may throw. */
+  /** The data directory. It is created on first access, which may throw. */
   readonly dir: string;
   readonly log: { warn(text: string): void };
   problem(text: string | undefined): void;
@@ -50,7 +51,7 @@ const saveMs = 60_000;
 
 /**
  * Persists the availability of this node's services across restarts. It keeps its own monotonic
- * clock, and uses the wall clock only to measure the time between agent runs.
+ * clock (the history clock), and uses the wall clock only to measure the time between agent runs.
  */
 export class Availability {
   readonly services = new Map<string, ServiceRecord>();
@@ -66,19 +67,20 @@ export class Availability {
   }
 
   /**
-   * Loads the state saved before the last restart. The read is synchronous, like the creation of
-   * the directory, but happens only once.
+   * Loads the state saved before the last restart. Reading the file and creating its directory are
+   * synchronous, but happen only once.
    */
   restore(): void {
     try {
       const saved = readJson(fileSchema, readFileSync(this.#path));
       if (saved === undefined) throw new Error('the file is corrupt');
       const { clockMs, savedMs, services } = saved;
-      // Clamp the gap, because the wall clock may have been wrong then or may be wrong now.
+      // Clamp the gap, because the wall clock may have been wrong when the file was saved, or may
+      // be wrong now.
       const awayMs = Math.min(Math.max(0, Date.now() - savedMs), retention.days * dayMs);
       this.#originMs += clockMs + awayMs;
-      // Drop services whose last result is older than the retention period, such as those the
-      // plugin no longer has.
+      // Drop services whose last result is older than the retention period, such as services that
+      // the plugin no longer watches.
       const firstDay = Math.floor(this.#nowMs() / dayMs) - retention.days;
       for (const [name, record] of Object.entries(services))
         if (shareOf(record.days, firstDay) !== undefined) this.services.set(name, record);

@@ -20,7 +20,7 @@ interface Entry {
 }
 
 /**
- * Runs the checks of services on demand, one run at a time per service. See
+ * Runs service checks on demand, with at most one run in progress per service. See
  * docs/internals/protocol/rollouts.md, "Availability".
  */
 export class FreshChecks {
@@ -38,7 +38,10 @@ export class FreshChecks {
     return latest && performance.now() - latest.atMs < latest.forMs ? latest.check : undefined;
   }
 
-  /** Resolves to a recent result or a new one, or to `running` after 1.5 s. */
+  /**
+   * Resolves to the cached result if it is fresh, and otherwise runs the check. If the check takes
+   * longer than 1.5 s, resolves to the status `running`.
+   */
   async get(service: string): Promise<FreshCheck> {
     const recent = this.recent(service);
     if (recent !== undefined) return recent;
@@ -50,7 +53,7 @@ export class FreshChecks {
     return this.recent(service) ?? { status: 'running', consecutiveFailures };
   }
 
-  /** Discards a service's cached result, and that of any run in progress. */
+  /** Discards a service's cached result, as well as the result of any run in progress. */
   forget(service: string): void {
     this.#entries.delete(service);
   }

@@ -62,7 +62,8 @@ async function checkHttp(url: string, check: CheckSettings, options: Options): P
     stopsAt: isExpected,
     caFile: check.ca,
     insecure: check.insecure,
-    // A proxy would check its own loopback interface instead of this node's.
+    // Bypass the proxy for loopback hosts. Otherwise the check would reach the proxy's own loopback
+    // interface instead of this node's.
     direct: isLoopbackHost(hostOf(new URL(url))),
   });
   try {

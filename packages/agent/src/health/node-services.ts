@@ -48,8 +48,8 @@ export interface NodeServicesHost {
 }
 
 /**
- * How long the first checks may delay going online. A service with a slower check is drained until
- * it passes.
+ * How long the first checks may delay the node from going online. A service whose check takes
+ * longer is drained until the check passes.
  */
 const firstChecksLimitMs = 2_000;
 
@@ -61,7 +61,7 @@ const firstChecksLimitMs = 2_000;
 export class NodeServices {
   readonly #host: NodeServicesHost;
   readonly #plugins = new Set<ServiceChecks>();
-  /** During a reload, this still contains the declarations of stopped plugins. */
+  /** Declarations by plugin. During a reload, this also contains those of stopped plugins. */
   readonly #declarations = new Map<ServiceChecks, ReadonlyMap<string, ServiceDeclaration>>();
   readonly #fresh = new FreshChecks((name) => this.#checkForLease(name));
   #reloads = 0;
@@ -69,7 +69,8 @@ export class NodeServices {
   #startupGraceEndMs: number | undefined;
   #drainsStarting = false;
   /**
-   * The value of the `drain` tag. Undefined after a failure, so that the next declaration retries.
+   * The value of the `drain` tag. It is undefined after a failed update, so that the next
+   * declaration tries to set the tag again.
    */
   #drained: string | undefined = '';
   #drainSent: Promise<void> = Promise.resolve();
@@ -84,14 +85,14 @@ export class NodeServices {
   }
 
   /**
-   * While plugins are starting, the `performance.now()` time at which their services' grace period
-   * expires.
+   * The `performance.now()` time at which the services' startup grace period expires. Undefined
+   * once the plugins have started.
    */
   get startupGraceEndMs(): number | undefined {
     return this.#startupGraceEndMs;
   }
 
-  /** Gives a grace period to the services that are watched from now on, until `endStartup`. */
+  /** Grants a grace period to every service that is watched between now and `endStartup`. */
   beginStartup(graceMs: number): void {
     if (graceMs > 0) this.#startupGraceEndMs = performance.now() + graceMs;
   }
@@ -101,8 +102,9 @@ export class NodeServices {
   }
 
   /**
-   * Call this before the node goes online. It waits briefly for the first checks so that restarting
-   * the agent doesn't drain healthy services.
+   * Drains the services that are still starting. Call this before the node goes online. It first
+   * waits briefly for the initial checks, so that restarting the agent doesn't drain healthy
+   * services.
    */
   async drainStarting(): Promise<void> {
     const checks = [...this.#plugins].map((plugin) => plugin.firstChecks());
@@ -117,7 +119,7 @@ export class NodeServices {
     this.#host.changed?.();
   }
 
-  /** Lists the services from `names` as they are published to other members. */
+  /** Returns all services (see `names`) in the form that is published to other members. */
   list(): LocalService[] {
     const declared = this.#allDeclarations();
     const versions = new Map(
@@ -149,8 +151,8 @@ export class NodeServices {
   }
 
   /**
-   * Keeps the declarations of stopped plugins until `started` resolves, so that the `drain` tag has
-   * no gap.
+   * Keeps the declarations of stopped plugins until `started` resolves, so that drained services
+   * stay in the `drain` tag throughout a reload.
    */
   async keepDeclarationsUntil(started: Promise<unknown>): Promise<void> {
     this.#reloads += 1;
@@ -179,8 +181,8 @@ export class NodeServices {
   }
 
   /**
-   * Drops a crashed plugin's declarations, except `empty` ones: it is no longer changing anything,
-   * but an empty service is still empty.
+   * Drops a crashed plugin's declarations, except `empty` ones. The plugin is no longer changing
+   * any service, but an empty service is still empty.
    */
   keepOnlyEmpty(plugin: ServiceChecks): Promise<void> {
     const declared = [...(this.#declarations.get(plugin)?.values() ?? [])];
@@ -195,7 +197,8 @@ export class NodeServices {
     const nowMs = performance.now();
     const recent = this.#replaced.filter(({ atMs }) => nowMs - atMs < propagationMs);
     this.#replaced = [...recent, { tags: this.#announced, atMs: nowMs }];
-    // A cached success must not override the failures that followed it.
+    // Discard the cached success of a service that has just gone down, so that it doesn't override
+    // the more recent failures.
     const wereDown = downServices(this.#announced);
     for (const name of downServices(tags))
       if (!wereDown.includes(name) && this.#fresh.recent(name)?.status === 'passed')
@@ -216,7 +219,10 @@ export class NodeServices {
     return this.#isInMaintenance;
   }
 
-  /** Restarts during maintenance are intentional, so the flapping state is reset afterward. */
+  /**
+   * Enters or leaves maintenance. Leaving resets the flapping state, because restarts during
+   * maintenance are intentional.
+   */
   setMaintenance(isInMaintenance: boolean): void {
     if (this.#isInMaintenance && !isInMaintenance)
       for (const plugin of this.#plugins) for (const name of plugin.names()) plugin.changed(name);
@@ -227,7 +233,7 @@ export class NodeServices {
     return this.#conditionOf(name) === 'changing';
   }
 
-  /** Runs the checks of all plugins. Resolves to the first failure, if there is one. */
+  /** Runs every plugin's check for a service. Resolves to the first failure, if there is one. */
   async check(name: string): Promise<CheckResult | undefined> {
     return worstOf(await Promise.all([...this.#plugins].map((plugin) => plugin.checkNow(name))));
   }
@@ -246,8 +252,8 @@ export class NodeServices {
   }
 
   /**
-   * Results are recorded only for a service that is down or starting, because a lease may speed up
-   * recovery but must not raise alerts.
+   * Checks a service for a lease request. The result is recorded only if the service is down or
+   * starting, so that these extra checks can speed up recovery but never raise alerts.
    */
   async #checkForLease(name: string): Promise<CheckResult | undefined> {
     const checking = [...this.#plugins].map(async (plugin) => {
@@ -327,7 +333,10 @@ export class NodeServices {
     return [...this.#plugins].flatMap((plugin) => plugin.stateOf(name) ?? []);
   }
 
-  /** If the names don't fit, draining every service is safer than draining none. */
+  /**
+   * Sets the `drain` tag. If the names don't fit, it drains every service, which is safer than
+   * draining none.
+   */
   async #sendDrain(names: string): Promise<void> {
     if (await this.#setDrain(names)) return this.#logDrainProblem(undefined);
     if (this.#drained !== names) return this.#drainSent;

@@ -63,13 +63,16 @@ const warningSchema = z.object({
   /** The subject: a service name, or something like `disk`. */
   name: z.string().regex(serviceNamePattern),
   message: z.string().max(reasonLimit),
-  /** Time since the warning was raised, in the current agent process. */
+  /** Time since the warning was raised. It resets when the agent restarts. */
   forMs: z.number().nonnegative(),
 });
 
 export type Warning = z.output<typeof warningSchema>;
 
-/** Asks agents for the warnings of all their plugins. Only members with the tag `warn` have any. */
+/**
+ * Asks agents for the warnings of all their plugins. Only members with the `warn` tag have
+ * warnings.
+ */
 export const warningsQuery = defineProtocol({
   plugin: 'tserf',
   queries: {

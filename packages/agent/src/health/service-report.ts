@@ -70,8 +70,8 @@ export interface ServiceFacts {
   readonly announcedDownBy: 'checks' | 'operator' | undefined;
   readonly isAnnouncedDrained: boolean;
   /**
-   * Time since the announced `down` and `drain` tags stopped covering the service. Infinity if they
-   * never did.
+   * Time since the service was last covered by the announced `down` or `drain` tag. Infinity if it
+   * never was.
    */
   readonly sinceReturnMs: number;
   readonly fresh: FreshCheck;
@@ -111,7 +111,8 @@ function downReason(facts: ServiceFacts): string | undefined {
     case 'failed':
       return isConfirmed(facts, fresh.consecutiveFailures) ? fresh.problem : undefined;
     case 'running':
-      // Otherwise a check that always hangs until its timeout would be pending almost all the time.
+      // Count earlier failures here too. Otherwise a service whose check always hangs until its
+      // timeout would be reported as pending almost all the time.
       return isConfirmed(facts, fresh.consecutiveFailures) ? 'its check keeps failing' : undefined;
   }
 }

@@ -68,8 +68,8 @@ export function afterCheck(
 }
 
 /**
- * Resets flapping after a rollout has changed the service. It was the previous version that
- * flapped, so a fix should not have to wait.
+ * Resets flapping after a rollout has changed the service. The flapping belonged to the previous
+ * version, and should not delay the recovery of a fixed one.
  */
 export function afterChange(state: ServiceState): ServiceState {
   return { ...state, isFlapping: false, flapScore: 0 };

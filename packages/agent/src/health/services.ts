@@ -28,7 +28,7 @@ export interface WatchOptions {
   readonly timeoutMs?: number;
   /** Consecutive failures after which the service is down. Default: 3. */
   readonly failures?: number;
-  /** Consecutive successes after which it is up again. Default: 2. */
+  /** Consecutive successes after which the service is up again. Default: 2. */
   readonly recoveries?: number;
   /**
    * By default, the first result takes effect immediately, except during the agent's
@@ -89,12 +89,12 @@ export interface Services {
   list(): readonly ServiceStatus[];
   /**
    * Replaces all of this plugin's declarations. The node's `drain` tag lists the services that any
-   * plugin declares with `isDrained`; if the names don't fit, it becomes `drain=true`. Resolves
-   * once the tag has been sent, and is cheap if nothing has changed.
+   * plugin declares with `isDrained`; if the names don't fit, the tag becomes `drain=true`.
+   * Resolves once the tag has been sent. The call is cheap if nothing has changed.
    *
-   * Await it in `setup` for a service that has nothing to serve, because the node stays offline
-   * until then. A reload that restarts the plugin keeps the declarations until the new `setup` has
-   * finished.
+   * If a service has nothing to serve yet, await this call in `setup`, because the node stays
+   * offline until `setup` has finished. A reload that restarts the plugin keeps the declarations
+   * until the new `setup` has finished.
    *
    * @throws {TypeError} For an invalid or duplicate name, or an unknown condition.
    * @example
@@ -114,7 +114,8 @@ export interface Services {
 }
 
 /**
- * The availability of a healthy service changes slowly, so its metrics are updated only this often.
+ * Minimum interval between updates of a healthy service's availability metrics, which change
+ * slowly.
  */
 const measureMs = 60_000;
 
@@ -161,8 +162,8 @@ export class ServiceTracker implements Services {
   readonly report: Services['report'] = (name, given = {}) => {
     const { everyMs } = checkedWatch(name, {});
     const result = normalized(given) ?? {};
-    // Sampling the last report periodically weights availability by time, no matter how irregular
-    // the reports are.
+    // Add a periodic check that repeats the latest report, so that availability is weighted by
+    // time, no matter how irregular the reports are.
     this.#add(
       name,
       { every: everyMs, failures: 1, recoveries: 1, check: async () => result },
@@ -208,8 +209,8 @@ export class ServiceTracker implements Services {
   }
 
   /**
-   * Stops all checks after a plugin crash, but keeps the availability history for its restart.
-   * Services can be added again.
+   * Stops all checks after a plugin crash, but keeps the availability history for when the plugin
+   * restarts. Unlike after `stop`, services can be added again.
    */
   async clear(): Promise<void> {
     await Promise.all([this.#stopChecks(), this.#node.keepOnlyEmpty(this.#watcher)]);
@@ -246,7 +247,8 @@ export class ServiceTracker implements Services {
       else if (saved) {
         const { isDown, reason, warning } = saved;
         states.set(name, { ...newService, isDown, reason, warning });
-        // Otherwise each restart of the agent would resolve the warning until the first check.
+        // Restore the warning. Otherwise it would appear resolved after every agent restart, until
+        // the first check.
         this.#warnings.set('check', name, warning);
       }
     }

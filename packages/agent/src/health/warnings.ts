@@ -4,7 +4,9 @@ import { reasonOf } from '../system/reason-of.js';
 import { serviceLimit, type Warning } from './protocol.js';
 import type { WatcherHost } from './watcher.js';
 
-/** A check's warning uses its service's name, which the plugin may also use for its own warning. */
+/**
+ * Distinguishes a check's warning from the plugin's own, because both may use the service's name.
+ */
 type Source = 'check' | 'plugin';
 
 interface Entry {
@@ -20,8 +22,8 @@ interface Entry {
 const tagPauseMs = 10_000;
 
 /**
- * A node's tags are limited to 512 bytes, and `down` and `drain` take priority. Names that don't
- * fit appear only in `warningsQuery`.
+ * Maximum length of the `warn` tag. A node's tags are limited to 512 bytes in total, and `down` and
+ * `drain` take priority. Names that don't fit appear only in `warningsQuery`.
  */
 const tagLimitCharacters = 100;
 
@@ -91,7 +93,8 @@ export class Warnings {
 
   #updateTag(): void {
     const current = this.#names();
-    // Names already in the tag take priority, because evicting one would make it look resolved.
+    // Names already in the tag take priority, because evicting a name would make its warning look
+    // resolved.
     const names = this.#tagged.filter(
       (name) => this.#pause !== undefined || current.includes(name),
     );

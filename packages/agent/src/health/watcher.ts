@@ -22,7 +22,7 @@ export interface WatcherHost {
   setTag(name: string, value: string | undefined): Promise<void>;
   /** Whether a service's scheduled checks are currently paused. */
   isPaused?(name: string): boolean;
-  /** Called when the set of services has changed, or one is no longer starting. */
+  /** Called when the set of services has changed, or a service has finished starting. */
   changed?(): void;
 }
 
@@ -44,8 +44,8 @@ const firstCheckMs = 5_000;
 const startingCheckMs = 2_000;
 
 /**
- * Checks are aligned to multiples of this, or to a fifth of the interval if the interval is short.
- * Running several checks per wakeup halves their CPU cost.
+ * Checks are aligned to multiples of this duration, or to a fifth of their interval if that is
+ * shorter. Running several checks per wakeup halves their CPU cost.
  */
 const slotMs = 1_000;
 
@@ -186,7 +186,7 @@ export class Watcher {
     if (ending.signal.aborted || this.#host.isPaused?.(name)) return;
     const result = await this.checkNow(name);
     if (ending.signal.aborted || this.#host.isPaused?.(name)) return;
-    // An inconclusive check must not keep the service out of its pool.
+    // If the check is inconclusive, end the grace period, so that the service doesn't stay drained.
     if (result === undefined) this.#endStart(name);
     else this.record(name, result, Math.min(service.every, startingCheckMs));
   }
@@ -195,7 +195,9 @@ export class Watcher {
     if (this.#starting.delete(name)) this.#host.changed?.();
   }
 
-  /** Records a watched service's result, which is taken to apply for the next `forMs`. */
+  /**
+   * Records a watched service's result, which is assumed to hold for the next `forMs` milliseconds.
+   */
   record(name: string, result: CheckResult, forMs: number): void {
     const service = this.#watched.get(name)?.service;
     if (service === undefined) return;
@@ -234,7 +236,8 @@ export class Watcher {
   }
 
   /**
-   * Tag space is limited. If not all names fit, listing the first ones is better than listing none.
+   * Sets the `down` tag. Tag space is limited, so if the names don't all fit, it retries with the
+   * first half, which is better than listing none.
    */
   async #setTag(down: readonly string[]): Promise<void> {
     const { log, setTag } = this.#host;

@@ -46,8 +46,8 @@ export function toHttpError(error: unknown, code: HttpErrorCode = 'CONNECTION'):
   }
   if (errorText(error) === 'socket hang up')
     return new HttpError(code, 'connection closed without a response');
-  // Newer Node.js versions suggest a flag that enables the system trust store, which is already in
-  // use.
+  // Strip the hint in which newer Node.js versions suggest enabling the system trust store, because
+  // this client already uses that store.
   const reason = systemErrorText(error).replace(/; if the root CA .*/, '');
   return new HttpError(code, printable(reason));
 }

@@ -31,7 +31,10 @@ export function sendHttp1(socket: Socket, wire: WireRequest): Promise<WireRespon
   });
 }
 
-/** Some embedded servers recognize only the usual spelling, such as `Content-Length`. */
+/**
+ * Capitalizes a header name, because some embedded servers recognize only the conventional
+ * spelling, such as `Content-Length`.
+ */
 function capitalized(name: string): string {
   return name.replace(/(?<=^|-)[a-z]/g, (letter) => letter.toUpperCase());
 }

@@ -41,7 +41,10 @@ export function sendHttp2(socket: Socket, wire: WireRequest): Promise<WireRespon
   });
 }
 
-/** When the connection closes early, Node.js ends the stream without an error. */
+/**
+ * Yields the body, and throws if it is incomplete. Node.js itself ends the stream without an error
+ * when the connection closes early.
+ */
 async function* completeBody(stream: Readable & { rstCode?: number }): AsyncGenerator<Uint8Array> {
   yield* stream;
   if (stream.rstCode) throw incompleteResponse();

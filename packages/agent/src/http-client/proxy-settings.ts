@@ -46,8 +46,9 @@ function parseProxy(variable: string, value: string): ProxyServer {
 }
 
 /**
- * A host name entry matches that name and its subdomains. An IP address is matched against
- * addresses and networks. Names are never resolved.
+ * Whether `no_proxy` exempts a host. A host name entry matches that name and its subdomains. If the
+ * host is an IP address, it is matched against address and network entries. Names are never
+ * resolved.
  */
 function isExempt(host: string, noProxy: string): boolean {
   if (noProxy.trim() === '*') return true;

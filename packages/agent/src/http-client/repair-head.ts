@@ -33,7 +33,8 @@ export function withRepairedHead(socket: Socket): Duplex {
     stream.push(repairer.finish());
     stream.push(null);
   });
-  // After `end`, the stream may still be buffering bytes for a slow reader.
+  // Don't destroy the stream after a normal `end`, because it may still be buffering bytes for a
+  // slow reader.
   socket.on('close', () => socket.readableEnded || stream.destroy());
   return stream;
 }
@@ -42,7 +43,10 @@ class HeadRepairer {
   #state: 'status' | 'headers' | 'body' = 'status';
   /** The incomplete last line, as Latin-1. */
   #pending = '';
-  /** Includes interim responses, so that a server cannot send them indefinitely. */
+  /**
+   * Total size of the head so far. It includes interim responses, so that a server cannot send them
+   * indefinitely.
+   */
   #headBytes = 0;
   #isInterim = false;
   #keptLastHeader = false;
@@ -67,7 +71,10 @@ class HeadRepairer {
     return Buffer.concat([Buffer.from(repaired, 'latin1'), chunk.subarray(offset)]);
   }
 
-  /** Minimal servers, such as a script behind `nc`, close the connection without the empty line. */
+  /**
+   * Returns the blank line that terminates the head, if it is missing. Minimal servers, such as a
+   * script behind `nc`, close the connection without sending it.
+   */
   finish(): string {
     return this.#state === 'headers' ? '\r\n' : '';
   }

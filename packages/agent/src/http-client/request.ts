@@ -59,10 +59,11 @@ function firstHop(text: string, { method = 'GET', headers = {}, body }: HttpRequ
 }
 
 /**
- * Headers may come from another member, which could use a line break to inject a second request.
+ * Validates a header. Headers may come from another member, which could use a line break to inject
+ * a second request.
  */
 function checkedHeader([name, text]: [string, string]): [string, string] {
-  // Node.js writes headers as Latin-1. This makes it send the text as UTF-8.
+  // Node.js writes headers as Latin-1, so re-encode the text to get UTF-8 on the wire.
   const value = Buffer.from(text).toString('latin1');
   try {
     validateHeaderName(name);
@@ -77,8 +78,8 @@ function checkedHeader([name, text]: [string, string]): [string, string] {
 }
 
 /**
- * Each request uses a new connection, because an idle one can go stale, or keep working after the
- * server stops accepting new ones.
+ * Sends one request on a new connection. Connections are never reused, because an idle connection
+ * can go stale, or keep working after the server has stopped accepting new ones.
  */
 async function send(hop: Hop, options: HttpRequestOptions): Promise<HttpResponse> {
   const { signal } = options;
@@ -117,7 +118,10 @@ async function send(hop: Hop, options: HttpRequestOptions): Promise<HttpResponse
   }
 }
 
-/** Opens a connection and returns it with the request adapted to it. */
+/**
+ * Opens a connection, directly or through a proxy, and returns it with the request in the form that
+ * this connection requires.
+ */
 async function connect(
   hop: Hop,
   options: HttpRequestOptions,
@@ -139,8 +143,8 @@ async function connect(
 }
 
 /**
- * Returns the function that starts TLS on a connection. Agents that use only plain HTTP never load
- * TLS.
+ * Returns a function that starts TLS on a connection. The TLS code is imported lazily, so agents
+ * that use only plain HTTP never load it.
  */
 async function prepareTls(hop: Hop, options: HttpRequestOptions) {
   const { startTls, tlsOptions } = await import('./tls.js');

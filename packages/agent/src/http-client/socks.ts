@@ -15,7 +15,8 @@ export async function requestSocks(
   const type = scheme.startsWith('socks4') ? 4 : 5;
   const resolvesNames = scheme === 'socks4a' || scheme === 'socks5h';
   const hosts = resolvesNames ? [target.host] : await addressesOf(target.host, signal);
-  // SOCKS 4 has no IPv6, and a proxy may lack it even if this machine has it.
+  // Prefer IPv4, because SOCKS 4 doesn't support IPv6, and a proxy may lack IPv6 connectivity even
+  // if this machine has it.
   const destination = { host: hosts.find(isIPv4) ?? hosts[0] ?? target.host, port: target.port };
   try {
     await SocksClient.createConnection({
@@ -30,7 +31,8 @@ export async function requestSocks(
       destination,
     });
   } catch (error) {
-    // The library's error includes its options, which contain the password.
+    // Keep only the message, because the library's error object includes its options, which contain
+    // the password.
     throw new Error(errorText(error));
   }
 }

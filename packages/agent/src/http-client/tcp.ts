@@ -23,7 +23,8 @@ const attemptDelayMs = 200;
 const keepAliveMs = 60_000;
 
 /**
- * The deadline leaves the system's resolver time to fail over to its second and third name server.
+ * The deadline is long enough for the system resolver to fail over to its second and third name
+ * servers.
  */
 const resolver = new Resolver(undefined, { deadlineMs: 30_000 });
 
@@ -53,8 +54,8 @@ export async function addressesOf(host: string, signal?: AbortSignal): Promise<r
 }
 
 /**
- * Keeps the resolver's order within each family, so that a broken family delays the other only once
- * (RFC 8305 §4).
+ * Interleaves IPv6 and IPv4 addresses, keeping the resolver's order within each family, so that a
+ * broken family delays the other by only one attempt (RFC 8305 §4).
  */
 function alternateFamilies(addresses: readonly string[]): string[] {
   const prefersIPv6 = isIPv6(addresses[0] ?? '');
@@ -93,8 +94,8 @@ function raceConnections(addresses: string[], port: number, signal?: AbortSignal
       if (host === undefined) {
         if (attempts.size > 0) return;
         stop();
-        // "Connection refused" comes from the host itself, so it is more informative than an
-        // unroutable IP family.
+        // Prefer "connection refused", which comes from the host itself and is more informative
+        // than an error about an unroutable IP family.
         reject(errors.find(({ code }) => code === 'ECONNREFUSED') ?? errors[0]);
         return;
       }

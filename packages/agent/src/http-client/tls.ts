@@ -44,7 +44,8 @@ export async function startTls(
   signal?: AbortSignal,
 ): Promise<TLSSocket> {
   const secure = connect({ ...options, socket });
-  // The socket's next owner reports its errors. Until then, they must not go unhandled.
+  // The caller reports later socket errors. This listener keeps them from going unhandled until the
+  // caller attaches its own.
   secure.on('error', () => socket.destroy());
   try {
     await once(secure, 'secureConnect', signal && { signal });
@@ -64,8 +65,8 @@ function checkIdentity(host: string, certificate: PeerCertificate): Error | unde
 }
 
 /**
- * Like curl, and unlike Node.js, this accepts an address as the common name of a certificate that
- * has no alternative names.
+ * Whether a certificate is valid for an IP address. Like curl, and unlike Node.js, this accepts the
+ * address as the common name if the certificate has no alternative names.
  */
 function isForAddress(address: string, { raw, subject, subjectaltname }: PeerCertificate): boolean {
   if (subjectaltname === undefined) return subject?.CN === address;

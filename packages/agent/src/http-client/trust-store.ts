@@ -24,7 +24,10 @@ const pemCertificate = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1CE
 /** Maximum number of cached contexts. Beyond it, the oldest is dropped. */
 const cacheLimit = 100;
 
-/** By CA file; the machine's store is under ''. Parsing a whole store takes about 50 ms. */
+/**
+ * Contexts by CA file, with '' as the key for the machine's store. They are cached because parsing
+ * a whole store takes about 50 ms.
+ */
 const cache = new Map<string, { version: string; context: Promise<SecureContext> }>();
 
 /**
@@ -84,7 +87,8 @@ async function systemCertificates(): Promise<string[]> {
     const bundle = await optionalCertificates(file);
     if (bundle.length > 0) return [...found, ...bundle];
   }
-  // Windows fetches most roots on demand, and minimal containers have no store at all.
+  // Fall back to Node.js's bundled roots, because Windows fetches most roots on demand and minimal
+  // containers have no store at all.
   return [...found, ...tls.rootCertificates];
 }
 

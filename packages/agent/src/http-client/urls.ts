@@ -11,9 +11,9 @@ export function redactUrl(url: string | URL): string {
   const text = String(url);
   if (!URL.canParse(text)) return '(invalid URL)';
   const { protocol, host, pathname, search } = new URL(text);
-  // Without `//`, credentials would be parsed as the scheme and path.
+  // Hide a URL that lacks `//`, because its credentials would be parsed as the scheme and path.
   if (host === '') return '(invalid URL)';
-  // A parameter without a name may be a token.
+  // Also redact parameters that have no name, because they may be tokens.
   const parameters = search
     .split('&')
     .map((each) => `${/^[^=]*=(?=[^=])|^\?/.exec(each)?.[0] ?? ''}…`);
@@ -44,8 +44,8 @@ export function basicAuthorization({ user, password }: Login): string {
 }
 
 /**
- * Returns the query string verbatim if it is safe to send. `URL` encodes quotes, which would
- * invalidate a signed URL.
+ * Returns the query string verbatim if it is safe to send, because `URL` would encode quotes and
+ * thereby invalidate a signed URL.
  */
 export function queryOf(text: string, { search }: URL): string {
   return /^[^?#]*(\?[!"$-~]*)(?:#|$)/.exec(text)?.[1] ?? search;

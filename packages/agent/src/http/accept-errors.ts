@@ -3,8 +3,8 @@ import type { Log } from '../system/log/log-record.js';
 import { RareLog } from '../system/log/rare-log.js';
 
 /**
- * Accepting a connection can fail, for example when file descriptors run out. That must not crash
- * the agent.
+ * Logs failures to accept a connection, which happen when file descriptors run out, for example.
+ * Without a listener, they would crash the agent.
  */
 export function logAcceptErrors(agent: { readonly log: Log }, server: Server): void {
   const log = new RareLog((level, text) => agent.log(level, text));

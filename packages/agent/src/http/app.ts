@@ -94,7 +94,7 @@ export interface HttpHost {
    * `servicesQuery` and `timelineQuery` of `@tserf/agent/plugin`.
    */
   readonly ask: Asker['ask'];
-  /** Sends a declared request to a plugin of this agent, like `client.call`. */
+  /** Sends a declared request to one of this agent's plugins, like `client.call`. */
   readonly call: Client['call'];
   /** The handlers of this agent, with the traits, counters and gauges of its plugins. */
   handlers(): readonly HandlerRecord[];

@@ -25,8 +25,9 @@ export class Connections {
 }
 
 /**
- * Node.js accepts any number of tiny chunks and pipelined requests, each of which costs time and
- * memory. Each takes at least two lines, so limiting lines bounds both.
+ * Closes a connection that sends too many lines. Node.js accepts any number of tiny chunks and
+ * pipelined requests, which cost time and memory. Every chunk or request takes at least two lines,
+ * so limiting lines bounds both.
  */
 function limitLines(socket: Socket): void {
   let lines = 0;

@@ -14,8 +14,8 @@ export class HttpError extends Error {
 }
 
 /**
- * Returns the HTTP status for an error. An app may have its own copy of `HttpError`, so
- * `instanceof` would not work.
+ * Returns the HTTP status for an error. It checks the error's name instead of using `instanceof`,
+ * because an app may have its own copy of `HttpError`.
  */
 export function statusOf(error: unknown): number {
   const isHttpError = error instanceof Error && error.name === 'HttpError';

@@ -27,8 +27,8 @@ export function refuseOtherSites({ origin, host, ...headers }: IncomingHttpHeade
 }
 
 /**
- * Guards against DNS rebinding. A website can point its own name at this machine, but the browser
- * then sends that name as `Host`.
+ * Whether the `Host` header refers to this machine. This guards against DNS rebinding: a website
+ * can point its own domain at this machine, but the browser then sends that domain as `Host`.
  */
 export function hasLocalHost({ host = '' }: IncomingHttpHeaders): boolean {
   const name = URL.canParse(`http://${host}`) ? new URL(`http://${host}`).hostname : '';

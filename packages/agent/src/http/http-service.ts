@@ -22,8 +22,8 @@ import type { HttpConfig } from './settings.js';
 import type { Site } from './site.js';
 
 /**
- * Browsers try both loopback addresses for `localhost` and its subdomains, so bind both to keep
- * another user from taking the second.
+ * Browsers try both loopback addresses for `localhost` and its subdomains. The agent binds both, so
+ * that another user on this machine cannot listen on the other one.
  */
 const otherLoopback: Readonly<Record<string, string>> = { '127.0.0.1': '::1', '::1': '127.0.0.1' };
 
@@ -52,7 +52,7 @@ export async function startHttp(
   const other = otherLoopback[host];
   if (other !== undefined)
     await once(second.listen(port, other), 'listening').catch((cause) => {
-      // This machine may have no IPv6.
+      // Ignore other errors, because this machine may not support IPv6.
       if (errorCode(cause) !== 'EADDRINUSE') return;
       server.close();
       throw startError(joinHostPort(other, port), cause);
@@ -73,7 +73,8 @@ export async function startHttp(
   };
   let site: Promise<Site> | undefined;
   server.on('request', (request, response) => {
-    // Each connection serves one request. Responses to pipelined requests would never be sent.
+    // Ignore pipelined requests. Each connection serves only one request, so their responses would
+    // never be sent.
     if (response.socket === null) return;
     site ??= loadSite();
     site.then(

@@ -18,8 +18,8 @@ interface Row {
   readonly seconds?: FamilyName;
   readonly labels?: Labels;
   /**
-   * The name for the registry's label. Series without a label are skipped, because they are sums of
-   * the others.
+   * The Prometheus name for the metric's label in the registry. If set, unlabeled series are
+   * skipped, because they are sums of the labeled ones.
    */
   readonly label?: string;
 }
@@ -53,7 +53,7 @@ const rows: Readonly<Record<string, Row>> = {
   'memberlist.udp.received': { name: 'received_bytes_total' },
 };
 
-/** Counters such as `dropped_events` share one family per first word. */
+/** Counters such as `dropped_events` are grouped into families by their first word. */
 const losses: Readonly<Record<string, FamilyName>> = {
   dropped: 'dropped_total',
   refused: 'refused_total',
@@ -70,7 +70,7 @@ export async function metricsText(agent: Agent): Promise<string> {
   if (runtime === undefined) {
     runtime = new Registry();
     collectDefaultMetrics({ register: runtime, eventLoopMonitoringPrecision: 100 });
-    // These gauges have a `_total` suffix, which is reserved for counters.
+    // Remove these gauges, because their `_total` suffix is reserved for counters.
     for (const what of ['handles', 'requests', 'resources'])
       runtime.removeSingleMetric(`nodejs_active_${what}_total`);
   }

@@ -65,7 +65,7 @@ export class Site {
     refuseOtherSites(headers);
     const permissions = permissionsOf(agent.access, headers, isLocal);
     connections.assign(request.socket, permissions.holder);
-    // Most requests cause work on other members.
+    // Apply the cluster-wide rate limit, because most requests cause work on other members.
     const isRateLimited =
       permissions.isReadOnly || (method !== 'POST' && !permissions.allows('all'));
     if (isRateLimited) await this.#budget.clusterWide(permissions.holder, closeSignal(response));

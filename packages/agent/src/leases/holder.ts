@@ -101,7 +101,7 @@ export class NodeLease {
 
   /** @param peers Other members that run the services, for the node to remember. */
   async release(peers: readonly string[] = []): Promise<void> {
-    // A request in flight may be about to acquire the lease.
+    // Wait for any request in flight, which may be about to acquire the lease.
     await this.#request;
     const { token } = this;
     this.token = undefined;

@@ -23,9 +23,12 @@ const offerLimit = 4_096;
 export interface LocalLeases {
   /** The holder of the live lease with this fencing token, if the lease covers `key`. */
   holderOfToken(token: string, key: string): LeaseHolder | undefined;
-  /** A holder of any of the keys, preferably one that is not preemptible. */
+  /** Returns a holder of any of the keys, preferring one that is not preemptible. */
   holderOf(keys: readonly string[]): LeaseHolder | undefined;
-  /** Revokes the lease that covers `key` if this holder has it. Returns whether it did. */
+  /**
+   * Revokes the lease that covers `key` if it belongs to this holder. Returns whether a lease was
+   * revoked.
+   */
   revoke(holderId: string, key: string): boolean;
   /**
    * Returns a service's cached availability without running its checks, or undefined if this node
@@ -40,8 +43,7 @@ export interface LocalLeases {
   /** The maintenance or retirement that is in effect for a node, which may be this one. */
   recordOf(node: string): NodeRecord | undefined;
   /**
-   * Sequences the changes that different plugins make to a service before its first start on this
-   * node.
+   * Lets plugins delay a service's first start on this node until they have provided what it needs.
    */
   readonly prerequisites: Prerequisites;
 }
@@ -58,7 +60,7 @@ export interface LeaseHost {
   probe(service: string): Promise<ServiceReport | undefined>;
   /** Omitted by hosts that don't support maintenance. */
   recordOf?(node: string): NodeRecord | undefined;
-  /** The text that was last passed to `savePeers`, before a restart. */
+  /** The text that was last passed to `savePeers` before the agent restarted. */
   readonly savedPeers?: string | undefined;
   savePeers(text: string): void;
 }
@@ -100,7 +102,7 @@ export class LeaseTable implements LocalLeases {
   readonly prerequisites = new Prerequisites();
   readonly #host: LeaseHost;
   readonly #peers: ServicePeers;
-  // A token is a key of at most one of these maps.
+  // Each token appears in at most one of these maps.
   readonly #offers = new Map<string, { readonly expiresMs: number }>();
   readonly #leases = new Map<string, Lease>();
   readonly #waiters = new Map<string, Claim>();

@@ -52,8 +52,8 @@ export function openPeerFile(file: string, log: Log): PeerStore {
 }
 
 /**
- * Synchronous, because the handlers must subscribe to events before the agent's first turn of the
- * event loop.
+ * Reads the file synchronously, because the handlers must subscribe to events before the agent's
+ * first turn of the event loop.
  */
 function readIfPossible(file: string): string | undefined {
   try {

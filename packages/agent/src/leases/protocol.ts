@@ -26,7 +26,10 @@ export const leaseHolderSchema = z.object({
   description: z.string().max(300),
   /** Holders that perform the same operation have the same fingerprint. */
   fingerprint: z.string().max(64).optional(),
-  /** When the holder first asked, in milliseconds since the epoch. Waiters are ordered by it. */
+  /**
+   * When the holder first requested the lease, in milliseconds since the epoch. Waiters are ordered
+   * by this time.
+   */
   sinceMs: z.number().nonnegative(),
   /** Whether a non-preemptible holder may take over the lease. */
   isPreemptible: z.boolean(),
@@ -45,9 +48,11 @@ const reports = z.array(serviceReportSchema).max(leaseLimits.services);
 const expired = z.object({ status: z.literal('expired') });
 
 /**
- * The queries with which a coordinator leases services on a node. Every agent answers them itself, whatever its plugins. Keys are opaque:
- * two leases conflict if they share one. Replies list only the services that the node runs. A node that already has 256 leases or waiters
- * replies with the error `BUSY`. See docs/internals/protocol/rollouts.md, "Leases".
+ * The queries that a coordinator uses to lease services on a node. Every agent serves them,
+ * regardless of which plugins it runs. Keys are opaque strings, and two leases conflict if they
+ * share a key. Replies list only the services that the node runs. A node that already has 256
+ * leases or waiters replies with the error `BUSY`. See docs/internals/protocol/rollouts.md,
+ * "Leases".
  *
  * ```text
  * survey → offer      acquire(offer) → granted      renew(offer, 1), renew(offer, 2), …      release(offer)
@@ -76,8 +81,8 @@ export const leaseProtocol = defineProtocol({
       }),
     },
     /**
-     * Leases all keys atomically and checks the services. Idempotent. It ignores the queue, and a
-     * waiter that uses its own token leaves the queue.
+     * Leases all keys atomically and checks the services. Idempotent. Waiters don't block this
+     * query, and a waiter that acquires the lease with its own token is removed from the queue.
      */
     acquire: {
       permission: 'member',
@@ -88,7 +93,10 @@ export const leaseProtocol = defineProtocol({
         expired,
       ]),
     },
-    /** Checks the services of a lease, and extends it if `seq` is higher than before. */
+    /**
+     * Checks the lease's services, and extends the lease if `seq` is higher than any previous
+     * value.
+     */
     renew: {
       permission: 'member',
       input: z.object({ protocol, token, seq }),
@@ -97,7 +105,10 @@ export const leaseProtocol = defineProtocol({
         expired,
       ]),
     },
-    /** Joins the queue for 15 s, or extends that time if `seq` is higher than before. */
+    /**
+     * Joins the queue for 15 s. A repeated call extends that time if `seq` is higher than any
+     * previous value.
+     */
     wait: {
       permission: 'member',
       input: z.object({ protocol, token, seq, keys, holder: leaseHolderSchema }),
@@ -135,7 +146,10 @@ export const leaseProtocol = defineProtocol({
   },
 });
 
-/** Asks agents who holds leases on them, which shows what any plugin is currently rolling out. */
+/**
+ * Asks agents who holds leases on their nodes, which reveals the rollouts in progress for all
+ * plugins.
+ */
 export const leasesQuery = defineProtocol({
   plugin: agentPlugin,
   queries: {

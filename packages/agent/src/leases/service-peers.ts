@@ -40,7 +40,8 @@ export class ServicePeers {
   }
 
   /**
-   * Interleaves the services' peers so that each service is represented when the list is truncated.
+   * Returns the peers of the given services, interleaved so that every service is still represented
+   * if the list is truncated.
    */
   of(services: readonly string[]): string[] {
     const ranks = Array.from({ length: leaseLimits.peersPerService }, (_, rank) =>

@@ -54,7 +54,7 @@ export interface AgentProcessParts {
   readonly httpApp?: StartHttpApp | undefined;
   /** The RPC listener, if it is already open. */
   readonly rpcListener: RpcListener | undefined;
-  /** Whether the agent owns the process, and may therefore stop plugins from exiting it. */
+  /** Whether the agent owns the process, and may therefore prevent plugins from terminating it. */
   readonly ownsProcess: boolean;
 }
 
@@ -156,11 +156,11 @@ export class AgentProcess {
       const agent = await this.#starting;
       signal.throwIfAborted();
       this.#reloader = this.#makeReloader(agent, { config, settings });
-      // Write it only now, so that an agent that fails to start doesn't overwrite a running agent's
-      // file.
+      // Write the PID file only now, so that an agent that fails to start doesn't overwrite the
+      // file of a running agent.
       if (config.pidFile !== undefined) await writePidFile(config.pidFile);
-      // A script may join this agent as soon as it sees the banner, so the agent must be online
-      // first.
+      // Wait until the agent is online before printing the banner, because a script may join the
+      // agent as soon as the banner appears.
       await agent.online;
       signal.throwIfAborted();
       this.#showBanner(agent);
@@ -185,7 +185,10 @@ export class AgentProcess {
     }
   }
 
-  /** The port is already open unless its address comes from a configuration file. */
+  /**
+   * Opens the RPC listener, or reuses the open one. It is normally open already, unless its address
+   * comes from a configuration file.
+   */
   async #openRpc(address: string): Promise<RpcListener> {
     if (this.#rpcListener?.configured !== address) {
       await this.#rpcListener?.close();
@@ -206,15 +209,16 @@ export class AgentProcess {
   }
 
   async #reloadForClient(): Promise<ReloadReport> {
-    // The RPC server accepts requests shortly before startup is complete.
+    // Wait for startup to complete, because the RPC server starts accepting requests slightly
+    // earlier.
     await this.#startedAgent();
     if (this.#reloader === undefined) throw new Error('the agent is shutting down');
     return this.#reloader.reload();
   }
 
   /**
-   * Also guards the process before the first plugin is loaded, because merely importing a plugin
-   * can do harm.
+   * Reads the configuration. If it contains plugins, this also installs the process guard before
+   * any of them is loaded, because merely importing a plugin can do harm.
    */
   async #readLayers(): Promise<SettingsLayer[]> {
     const layers = await readLayers(this.#flags, { runsScripts: true });
@@ -280,7 +284,9 @@ export class AgentProcess {
     if (text !== undefined) stderr.write(text);
   }
 
-  /** Resolves only when all attempts have failed. */
+  /**
+   * Runs `retry_join`. Resolves to an exit code if all attempts fail, and otherwise never resolves.
+   */
   async #retryJoin(agent: Agent): Promise<number> {
     if (agent.config.retryJoin.length > 0) {
       const end = await retryJoin(agent, agent.config, this.#stopRetrying.signal);
@@ -325,8 +331,9 @@ export class AgentProcess {
   }
 
   /**
-   * Stops the agent after a signal during startup. Serf simply dies, and its peers see a failure.
-   * Here, a node that has already met other members leaves the cluster. The exit code is always 1.
+   * Stops the agent after a signal during startup. Serf just exits in this case, and its peers see
+   * a failure. Here, a node that already knows other members leaves the cluster first. The exit
+   * code is always 1.
    */
   async #abandon(signal: AgentSignal): Promise<number> {
     this.#abandoned.abort();
@@ -353,7 +360,8 @@ export class AgentProcess {
       if (signal === undefined) return first ?? done;
       this.#console.output(`Caught signal: ${signalWords[signal]}`);
       if (signal !== 'SIGHUP') return { signal };
-      // Not awaited: the next signal must not wait until the cluster has received new tags.
+      // Don't await the reload, so that the next signal isn't delayed until the cluster has
+      // received the new tags.
       if (this.#reloader !== undefined) void this.#reloader.reload();
       else this.#reloadsAfterStart = true;
     }

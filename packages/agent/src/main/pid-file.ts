@@ -13,7 +13,7 @@ export async function writePidFile(path: string): Promise<void> {
   }
 }
 
-/** Removes the file, unless another process has replaced it. */
+/** Removes the PID file, unless another process has overwritten it. */
 export async function removePidFile(path: string): Promise<void> {
   const pid = await readFile(path, 'utf8').catch(() => '');
   // Ignore errors, because the agent is exiting and the next one will overwrite the file.

@@ -12,13 +12,14 @@ export interface RunOptions {
   /** Receives the metrics dump on SIGUSR1. */
   readonly stderr: TextSink;
   /**
-   * Serves the HTTP paths other than `/metrics`, `/healthz` and `/readyz`, for example
-   * `startDashboard` of `@tserf/dashboard`.
+   * Serves the HTTP paths other than `/metrics`, `/healthz` and `/readyz`. An example is
+   * `startDashboard` from `@tserf/dashboard`.
    */
   readonly httpApp?: StartHttpApp | undefined;
   /**
-   * Default: this process's signals. The agent then owns the process: it sets the title to `tserf`,
-   * and keeps handling signals until exit so that a late one cannot change the exit code.
+   * The source of signals. Defaults to this process, which the agent then owns: it sets the process
+   * title to `tserf`, and keeps handling signals until exit so that a late signal cannot change the
+   * exit code.
    */
   readonly signals?: SignalSource | undefined;
 }

@@ -9,8 +9,8 @@ export const signalWords: Readonly<Record<AgentSignal, string>> = {
 };
 
 /**
- * These signals terminate a process by default. Serf ignores them, so a script that sends one must
- * not kill the agent.
+ * These signals terminate a process by default. Serf ignores them, and so does the agent, so that
+ * scripts that send them keep working.
  */
 const ignoredSignals: readonly NodeJS.Signals[] = [
   'SIGUSR2',
@@ -56,7 +56,7 @@ export class SignalQueue {
     for (const [name, listener] of this.#listeners) source.on(name, listener);
   }
 
-  /** Resolves when there is a signal to take. */
+  /** Resolves when a signal is available from `take`. */
   arrived(): Promise<void> {
     this.#arrived ??= new Promise((resolve) => {
       this.#wake = resolve;

@@ -27,8 +27,8 @@ export interface StartOptions {
   /** Called for every log record of every level. */
   readonly onLog?: ((record: LogRecord) => void) | undefined;
   /**
-   * Serves the HTTP paths other than `/metrics`, `/healthz` and `/readyz`, for example
-   * `startDashboard` of `@tserf/dashboard`.
+   * Serves the HTTP paths other than `/metrics`, `/healthz` and `/readyz`. An example is
+   * `startDashboard` from `@tserf/dashboard`.
    */
   readonly httpApp?: StartHttpApp | undefined;
   /** The RPC listener, if it is already open. */
@@ -78,11 +78,11 @@ export async function startAgent(
     const records = await openRecords(config.node, dataDirOf(config), tags, log);
     await logKeyring(config, log);
     log('INFO', 'agent: Serf agent starting');
-    // Plugins may set tags such as `drain` in `setup`, and peers must not see this node without
-    // them.
+    // Start offline if there are plugins, because they may set tags such as `drain` in `setup`, and
+    // peers must not see this node without those tags.
     const startOffline = config.handlers.some(({ runs }) => isPlugin(runs));
-    // The record file notes when this machine first used its name. An agent with no other state on
-    // disk doesn't write it.
+    // The record file stores when this machine first ran under its node name. It is written only if
+    // the agent already keeps other state on disk.
     const keepsState = startOffline || Boolean(config.operators || config.dataDir);
     const [, cluster, ...starts] = await Promise.all([
       keepsState && records.save(),

@@ -33,7 +33,8 @@ export async function startCluster(
       ...(config.snapshotPath && { snapshotFile: config.snapshotPath }),
       rejoinAfterLeave: config.rejoinAfterLeave,
       serf: {
-        // The engine may reach a seed before the next attempt of `retry_join` does.
+        // Apply the replay setting to seeds too, because the engine may reach a seed before the
+        // next `retry_join` attempt does.
         replaySeeds: config.replayOnJoin,
         broadcastTimeoutMs: config.broadcastTimeoutMs,
         reconnectIntervalMs: config.reconnectIntervalMs,
@@ -54,7 +55,8 @@ export async function startCluster(
     });
   } catch (cause) {
     if (!(cause instanceof ClusterError)) throw cause;
-    // Serf reads the keys before it creates its gossip layer, and words such errors differently.
+    // Serf reads the keys before it creates its gossip layer, so keyring errors have a different
+    // prefix.
     const [code, failed] =
       cause.code === 'BAD_KEYRING_FILE'
         ? (['SETUP_FAILED', 'Failed to setup the Serf agent'] as const)

@@ -7,11 +7,12 @@ export const unreadableCommand =
   'cannot parse the command (is a different version of tserf running?)';
 
 /**
- * Verifies and audits a command from any member, and adds it to the store without saving.
+ * Verifies and audits a command from any member, and adds it to the store without writing to disk.
  * Idempotent.
  *
- * @param isReplaced For a retirement, whether the sender claims that a new machine now has the
- *   name. This needs no proof, because it only makes the node count again.
+ * @param isReplaced For a retirement, whether the sender claims that a new machine has taken over
+ *   the node's name. The claim needs no proof, because its only effect is that the node is no
+ *   longer treated as retired.
  * @returns The reason for rejecting the command, if any.
  */
 export async function admit(
@@ -29,7 +30,10 @@ export async function admit(
   return undefined;
 }
 
-/** A single unauthenticated packet must not be able to stop an agent permanently. */
+/**
+ * Refuses to retire this node if the command cannot be authenticated. A single forged packet must
+ * not be able to stop an agent permanently.
+ */
 function retirementRefusal(host: MaintenanceHost, { verb, node }: NodeCommand): string | undefined {
   if (verb !== 'retire' || node !== host.self) return undefined;
   if (!host.isOpenToNetwork || host.operators() !== undefined) return undefined;

@@ -15,8 +15,8 @@ const muteMs = 600_000;
 const parallelLimit = 8;
 
 /**
- * Compares this node's records with other members' and fetches the missing ones. A node without
- * records never initiates a comparison.
+ * Compares this node's records with those of other members, and fetches any that are missing. A
+ * node without records never initiates a comparison.
  */
 export class AntiEntropy {
   readonly #host: MaintenanceHost;
@@ -89,7 +89,10 @@ export class AntiEntropy {
   }
 }
 
-/** Returns a key that differs between two members whenever they need to sync the record. */
+/**
+ * Returns the key by which members compare a record. The keys differ whenever the record needs to
+ * be synced.
+ */
 function keyOf({ command, isReplaced }: StoredRecord): string {
   return isReplaced ? `${command.id}+` : command.id;
 }

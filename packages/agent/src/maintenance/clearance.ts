@@ -10,12 +10,14 @@ import { lastServingObstacle, type ServiceNodes } from './last-serving.js';
 import type { Obstacle } from './protocol.js';
 
 /**
- * Number of other nodes to lease per service. One would be enough, except that a fresh check may
- * show that the chosen node has stopped serving.
+ * Number of other nodes to lease per service. More than one is leased because a fresh check may
+ * reveal that a chosen node has stopped serving.
  */
 const witnessLimit = 3;
 
-/** Up to 16 of the node's services, which one lease can cover, and the nodes that run them. */
+/**
+ * Up to 16 of the node's services (as many as one lease can cover), and the nodes that run them.
+ */
 interface Group {
   readonly scope: LeaseScope;
   readonly services: readonly ServiceNodes[];
@@ -23,8 +25,8 @@ interface Group {
 
 /**
  * Decides whether a live node can be taken out of service. Like a rollout, it leases the node and a
- * few others for each service, so that no rollout or other maintenance command can take those out
- * at the same time.
+ * few other nodes for each service, so that no rollout or other maintenance command can take those
+ * nodes out of service at the same time.
  */
 export class Clearance {
   readonly #host: MaintenanceHost;
@@ -54,7 +56,7 @@ export class Clearance {
       if (obstacle !== undefined) return obstacle;
     }
     const obstacle = this.#obstacleAmong(this.#groups.flatMap(({ services }) => services));
-    // The fresh checks in `acquire` may resolve an unsettled result.
+    // Don't report an `unsettled` obstacle yet, because the fresh checks in `acquire` may clear it.
     return obstacle?.status === 'unsettled' ? undefined : obstacle;
   }
 
@@ -67,7 +69,8 @@ export class Clearance {
     for (const { scope, services } of this.#groups) {
       const names = new Set([this.#node, ...services.flatMap(witnessesOf)]);
       const leases = new Map<string, NodeLease>();
-      // Acquire in a fixed order so that one of two racing commands gets all of its leases.
+      // Acquire in a fixed order, so that when two commands race, one of them gets all of its
+      // leases.
       for (const name of [...names].sort(byCodePoint)) {
         const lease = new NodeLease(leaseAsker(this.#host), name, scope, holder);
         this.#leases.push(lease);
@@ -104,8 +107,8 @@ export class Clearance {
       ),
     );
     if (!surveys.has(this.#node)) return silent(this.#node);
-    // Like a rollout, maintenance preempts reconciliation. A node that is in the middle of
-    // reconciling reports `changing`.
+    // Ignore preemptible holders, because maintenance preempts reconciliation just as a rollout
+    // does. A node that is in the middle of reconciling reports `changing`.
     for (const { holder } of surveys.values())
       if (holder?.isPreemptible === false) return waitingFor(holder);
     const reportOf = (name: string, service: string) =>
@@ -126,7 +129,8 @@ export class Clearance {
       others: names.flatMap((name) => {
         const reported = reportOf(name, service);
         if (reported === undefined) return [];
-        // A node that has just returned may not know its own record yet.
+        // Treat a node with a record as drained, because a node that has just come back may not
+        // have received its own record yet.
         const hasRecord = this.#host.store.effectOn(name) !== undefined;
         return { name, availability: hasRecord ? 'drained' : reported } as const;
       }),

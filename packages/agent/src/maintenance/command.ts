@@ -17,7 +17,8 @@ export const maintenanceLimits = {
   reasonLength: 200,
   nameLength: 512,
   /**
-   * Maximum size of a command including its signature. An RSA certificate takes about half of it.
+   * Maximum size of a command, including its signature. An RSA certificate takes up about half of
+   * this.
    */
   textBytes: 8_000,
   /** Maximum number of nodes with a record, counted separately for maintenance and retirement. */

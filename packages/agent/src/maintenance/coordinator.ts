@@ -58,8 +58,9 @@ export async function submitCommand(host: MaintenanceHost, text: string): Promis
 }
 
 /**
- * Anti-entropy accepts commands of any age, but a submitted command must be recent and valid for
- * its whole requested duration.
+ * Returns why a submitted command is stale, if it is. Anti-entropy accepts commands of any age, but
+ * a submitted command must be recent, and its signer's key must be valid for the whole requested
+ * duration.
  */
 function stalenessOf(command: NodeCommand, { result, verdict }: Judgment): string | undefined {
   if (Date.now() - command.atMs > commandLifetimeMs)
@@ -85,11 +86,11 @@ async function planFor(host: MaintenanceHost, intent: Intent): Promise<Plan | Ob
 
   const described = await askOne(host, node, describe, {});
   if (described === undefined) return silent(node);
-  // The node would assume that a retirement dated before its first start was meant for a
-  // predecessor.
+  // A retirement must be dated after the node's first start. Otherwise the node would assume that
+  // it was meant for an earlier machine with the same name.
   const afterMs = Math.max(earlierMs, verb === 'retire' ? described.firstStartMs : 0);
-  // An extension takes nothing out of service, and the maintenance must not expire while it waits
-  // for a rollout.
+  // Extending maintenance needs no clearance. It takes nothing out of service, and the maintenance
+  // could expire while the extension waited for a rollout.
   const isExtension = verb === 'start' && described.remainingMs > leaseTtlMs;
   if (verb === 'end' || isExtension) return { status: 'ready', afterMs, isLive: true };
   const clearance = new Clearance(host, node, described.services, intent.allowDowntime);
@@ -120,7 +121,7 @@ async function execute(
   if (command.atMs <= plan.afterMs)
     return refused(`a newer command for ${command.node} is in effect`);
 
-  // The first member decides. If it rejects the command, no other member receives it.
+  // Send the command to one member first. If that member rejects it, no other member receives it.
   const first = plan.isLive ? command.node : host.self;
   let reply: StoreReply | undefined;
   try {

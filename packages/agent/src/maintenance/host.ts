@@ -17,14 +17,16 @@ export interface MaintenanceHost {
   readonly signal: AbortSignal;
   readonly ask: Asker['ask'];
   members(): readonly Pick<SerfMember, 'name' | 'status'>[];
-  /** The nodes in the status, which may no longer be in the member list. */
+  /**
+   * The nodes that the cluster status lists, including those that are no longer in the member list.
+   */
   knownNodes(): Promise<readonly string[]>;
   /**
    * Returns undefined only if the `operators` setting is absent. Throws if the agent is not ready
    * to verify yet.
    */
   operators(): Operators | undefined;
-  /** Whether other machines can send this node gossip without a key. */
+  /** Whether other machines can send gossip to this node without an encryption key. */
   readonly isOpenToNetwork: boolean;
   /** The names of this node's services. */
   services(): readonly string[];
@@ -37,12 +39,12 @@ export interface MaintenanceHost {
   timeline(note: TimelineNote): void;
 }
 
-/** How long a member has to reply. Members that run Serf never do. */
+/** How long to wait for a member's reply. Members that run Serf never reply. */
 const replyLimitMs = 3_000;
 
 /**
- * Queries are batched because target names count toward the query size, and a thousand simultaneous
- * replies would be dropped.
+ * Members are queried in batches, because their names count toward the query size limit, and
+ * because some of a thousand simultaneous replies would be dropped.
  */
 const batch = { members: 64, parallel: 4 };
 

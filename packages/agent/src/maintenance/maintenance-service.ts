@@ -12,7 +12,10 @@ import type { MaintenanceHost } from './host.js';
 import type { Maintenance } from './maintenance.js';
 import { setOwnTags } from './own-record.js';
 
-/** Maintenance expires by the wall clock, which may jump, so recheck at least this often. */
+/**
+ * Maximum interval between expiry checks. Maintenance expires by the wall clock, which may jump, so
+ * a single timer is not enough.
+ */
 const recheckMs = 10_000;
 
 interface MaintenanceParts extends Pick<MaintenanceHost, 'store' | 'operators' | 'knownNodes'> {
@@ -33,8 +36,8 @@ export class MaintenanceService {
     this.#agent = agent;
     this.#parts = parts;
     agent.leaving.addEventListener('abort', () => this.#expiry?.cancel());
-    // This includes a record that has just expired, because `openRecords` may have drained the node
-    // for it.
+    // Apply the record even if it has just expired, because `openRecords` may already have drained
+    // the node for it.
     const hasRecord = parts.store.table.get('maintenance', agent.config.node) !== undefined;
     if (hasRecord) void this.#applyOwnRecord();
     if (parts.store.table.all.length > 0) this.#whenLoaded(() => {});

@@ -14,16 +14,16 @@ import { trustedUntilMs } from './verifier.js';
 const roundMs = 10_000;
 
 /**
- * Expected number of members that react immediately when a node joins or leaves. If none does, the
- * periodic rounds catch up.
+ * Expected number of members that react immediately when a node joins or leaves. If no member
+ * reacts, the periodic rounds do the work later.
  */
 const reactingMembers = 4;
 
 type Protocol = typeof maintenanceProtocol;
 
 /**
- * One node's side of maintenance and retirement. An agent loads it once it has a record or is asked
- * about one.
+ * Implements maintenance and retirement on one node. An agent loads it as soon as it has a record
+ * or receives a query about one.
  */
 export class Maintenance {
   readonly requests: CallFunctions<Protocol['requests']> = {
@@ -85,8 +85,8 @@ export class Maintenance {
   }
 
   /**
-   * Saves the records and applies this node's own. A full disk must not prevent the latter, since
-   * it is a common reason for maintenance.
+   * Saves the records, and applies this node's own record even if saving fails, because a full disk
+   * is a common reason for maintenance.
    */
   async #settle(): ReturnType<MaintenanceHost['applyOwnRecord']> {
     const host = this.#host;
@@ -137,7 +137,10 @@ export class Maintenance {
     await this.#antiEntropy.round();
   }
 
-  /** Revoking a key ends any maintenance that it signed. Resolves to whether anything changed. */
+  /**
+   * Verifies the stored commands again, because revoking a key ends any maintenance that was signed
+   * with it. Resolves to whether anything changed.
+   */
   async #verifyAgain(): Promise<boolean> {
     const { store } = this.#host;
     let hasChanged = false;

@@ -11,8 +11,8 @@ import { maintenanceTag, shortTime } from './command.js';
 import { RecordStore, recordFile } from './record-store.js';
 
 /**
- * Reads the records before the node starts, so that no member ever sees it undrained during its
- * maintenance.
+ * Reads the records before the node starts, so that during maintenance no member ever sees the node
+ * without its `drain` tag.
  *
  * @throws {AgentStartError} With `code` `RETIRED`.
  */

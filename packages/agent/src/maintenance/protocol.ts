@@ -56,7 +56,8 @@ const storeReplySchema = z.discriminatedUnion('status', [
 export type StoreReply = z.output<typeof storeReplySchema>;
 
 /**
- * What every agent answers about maintenance and retirement. See docs/guides/maintenance.md, "How it works".
+ * The requests and queries for maintenance and retirement, which every agent serves. See
+ * docs/guides/maintenance.md, "How it works".
  *
  * ```text
  * client → agent:   check → ready, (the operator signs), submit → done

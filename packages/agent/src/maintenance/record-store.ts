@@ -42,8 +42,8 @@ export class RecordStore {
   readonly #file: RecordFile;
   readonly #withLock = createMutex();
   /**
-   * When this machine first ran under its name. An earlier retirement was meant for a previous
-   * machine.
+   * When this machine first ran under its node name. A retirement dated before this time was meant
+   * for a previous machine.
    */
   #firstStartMs = Date.now();
   #savedText: string | undefined;
@@ -82,8 +82,9 @@ export class RecordStore {
   }
 
   /**
-   * Stores a record with immediate effect. Only this node can tell whether its own retirement
-   * refers to this machine, so it ignores what others claim.
+   * Stores a record, which takes effect immediately. For this node's own retirement, `isReplaced`
+   * is computed locally instead of being taken from other members, because only this node knows
+   * whether the retirement refers to this machine.
    */
   put(record: StoredRecord): void {
     const { verb, node, atMs } = record.command;

@@ -10,8 +10,8 @@ export interface StoredRecord {
   /** The verified signer, if there is one. */
   readonly by: string;
   /**
-   * Maintenance ends early if its signer loses the role. This is the key's expiry time, or 0 after
-   * a revocation.
+   * Maintenance ends early if its signer loses the required role. This is the expiry time of the
+   * signer's key, or 0 if the key has been revoked.
    */
   readonly trustedUntilMs?: number | undefined;
   /** For a retirement, whether a new machine has since taken the name. */
@@ -36,9 +36,9 @@ export class RecordTable {
   }
 
   /**
-   * Classifies a command. It is `outdated` if a newer one has superseded it or it is too old to
-   * matter. A full table also rejects commands older than all of its records, so an evicted record
-   * cannot be replayed.
+   * Classifies a command. A command is `outdated` if a newer one has superseded it or it is too old
+   * to have any effect. When the table is full, commands older than all of its records are also
+   * `outdated`, so that an evicted record cannot be replayed.
    */
   standingOf(command: NodeCommand, nowMs: number): 'new' | 'known' | 'outdated' {
     const slots = this.#slots[actionOf(command)];
@@ -87,8 +87,8 @@ export class RecordTable {
 }
 
 /**
- * A command is obsolete once it and everything that it superseded have expired. Until then, it is
- * kept to prevent replays.
+ * A command is obsolete once it has expired, along with every command that it superseded. Until
+ * then, it is kept to prevent those commands from being replayed.
  */
 function isObsolete({ verb, atMs }: NodeCommand, nowMs: number): boolean {
   return verb !== 'retire' && nowMs > atMs + maintenanceLimits.durationMs;

@@ -13,14 +13,14 @@ export interface Judgment {
 }
 
 /**
- * Judges a command of any age. A node without `operators` trusts all members, as it does for
- * `force-leave`.
+ * Decides whether to accept a command, regardless of its age. A node without `operators` trusts all
+ * members, as it does for `force-leave`.
  */
 export async function judge(
   operators: Operators | undefined,
   command: NodeCommand,
 ): Promise<Judgment> {
-  // A future-dated command would outrank every command signed before that date.
+  // Refuse a future-dated command, which would outrank every command signed before that date.
   if (command.atMs - Date.now() > commandLifetimeMs) {
     const reason =
       'the command is dated over five minutes in the future (check the clocks of this node and of the signer)';
@@ -29,7 +29,8 @@ export async function judge(
   if (operators === undefined) return { result: 'accepted', verdict: {} };
   const verdict = await operators.verify(command.text, subjectOf(command));
   const { refusal, signerExpiry } = verdict;
-  // The owner of an expired key can backdate a command, and a retirement cannot be undone.
+  // Refuse retirements signed with a key that has since expired, because its owner could backdate
+  // the command and a retirement cannot be undone.
   const isTooLate = command.verb === 'retire' && Date.now() >= (signerExpiry?.atMs ?? Infinity);
   const reason = refusal ?? (isTooLate ? signerExpiry?.message : undefined);
   if (reason === undefined) return { result: 'accepted', verdict };
@@ -52,7 +53,8 @@ export async function trustedUntilMs(
 ): Promise<number | undefined> {
   const judgment = await judge(operators, record.command);
   if (judgment.result !== 'refused') return recordOf(record.command, judgment).trustedUntilMs;
-  // An unreadable file or a clock that has jumped says nothing about the key.
+  // Keep the previous value if no key was identified. An unreadable file or a clock jump is no
+  // evidence that the key was revoked.
   return judgment.verdict.key === undefined ? record.trustedUntilMs : 0;
 }
 

@@ -32,7 +32,7 @@ export type AgentExit =
   | { readonly type: 'shutdown' }
   | { readonly type: 'failed'; readonly error: Error };
 
-/** The settings of the node itself, and of the features that it is built on. */
+/** The settings of the node itself and of the features that it depends on. */
 type BaseConfig = NodeConfig & AccessConfig & TelemetryConfig & SystemConfig;
 
 /** The RPC listener, which is opened before the agent is created and closed with it. */
@@ -172,7 +172,7 @@ export class Agent<Config = unknown> extends ClusterOperations {
 
   /**
    * Sets a tag on behalf of a plugin, or removes it if `value` is undefined. Tags are frozen while
-   * the node leaves, because losing `drain=true` would send traffic to it again.
+   * the node is leaving, because removing `drain=true` would route traffic to the node again.
    */
   async setPluginTag(plugin: object, name: string, value: string | undefined): Promise<void> {
     if (this.#leaving.signal.aborted) return;

@@ -167,7 +167,10 @@ export class ClusterOperations {
   }
 }
 
-/** A provider can be any file, and RPC clients must not choose what code an agent runs. */
+/**
+ * Providers are refused here because a provider can be any file, and RPC clients must not choose
+ * which code an agent runs.
+ */
 const providerRefusal =
   'an agent accepts providers only in start_join and retry_join (use "tserf join", which resolves them locally)';
 

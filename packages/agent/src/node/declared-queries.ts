@@ -20,7 +20,8 @@ export function askerOf(
 }
 
 /**
- * Declared queries skip members that run Serf, and are sent directly if their targets are named.
+ * Returns the options for a declared query, which skips members that run Serf and is sent directly
+ * if it names its targets.
  */
 export function declaredQueryOptions(options: QueryOptions): QueryOptions {
   const { filterTags, filterNodes = [] } = options;

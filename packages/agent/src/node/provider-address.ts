@@ -29,7 +29,7 @@ export interface ProviderAddress {
 
 /** A join address's provider is unknown, rejects its keys, or failed to find members. */
 export class ProviderError extends OperationError {
-  /** Whether the provider is merely not installed on this machine. */
+  /** Whether the only problem is that the provider is not installed on this machine. */
   readonly isNotInstalled: boolean;
 
   constructor(message: string, options: ProviderErrorOptions = {}) {
@@ -99,8 +99,8 @@ function quoted(value: string): string {
 }
 
 /**
- * Whether a key's value must be kept out of messages and output. This goes by name so that
- * providers don't have to declare their secrets.
+ * Whether a key's value must be kept out of messages and output. The decision is based on the key's
+ * name, so that providers don't have to declare their secrets.
  */
 export function isSecretKey(key: string): boolean {
   return /secret|token|password|access_key|api_key/i.test(key);
@@ -116,7 +116,7 @@ export function secretKeysIn(text: string): string[] {
 export function maskSecrets(text: string): string {
   let isSecret = false;
   return text.replace(pieces, (piece, spaces, key, equals, _value, offset) => {
-    // A piece without a key may be the rest of the previous value, if that lacks quotes.
+    // A piece without a key may be the rest of an unquoted previous value.
     const belongsToLast = equals === '' || (spaces === '' && offset > 0);
     if (!belongsToLast) isSecret = isSecretKey(key);
     if (!isSecret) return piece;

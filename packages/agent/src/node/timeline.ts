@@ -4,7 +4,10 @@ import { printable } from '@tserf/core/internal';
 /** Strings and lists are truncated to these lengths. */
 export const limits = { text: 200, nodes: 100, details: 10, detailText: 1_000 };
 
-/** The oldest entries are dropped beyond either limit, so that all entries fit in one reply. */
+/**
+ * When either limit is exceeded, the oldest entries are dropped, so that all entries fit in one
+ * reply.
+ */
 export const kept = { entries: 200, bytes: 500_000 };
 
 export const levels = ['info', 'warning', 'error'] as const;
@@ -18,9 +21,9 @@ export interface TimelineNote {
   readonly title: string;
   /** Default: `info`. */
   readonly level?: (typeof levels)[number] | undefined;
-  /** The members that it concerns, up to 100. Default: this node. */
+  /** The members that the entry concerns, up to 100. Default: this node. */
   readonly nodes?: readonly string[] | undefined;
-  /** Who caused it, such as the `signer` of a call. */
+  /** Who caused the event, such as the `signer` of a call. */
   readonly by?: string | undefined;
   /** Up to 10 strings of up to 1,000 characters each, keyed by heading. */
   readonly details?: Readonly<Record<string, string>> | undefined;
@@ -32,7 +35,7 @@ export interface TimelineEntry {
   readonly id: string;
   /** Milliseconds since the epoch, by the clock of the node that recorded it. */
   readonly atMs: number;
-  /** The name of the handler that added it. */
+  /** The name of the handler that added the entry. */
   readonly handler: string;
   readonly title: string;
   readonly level: (typeof levels)[number];

@@ -16,7 +16,7 @@ import {
   protocolShape,
 } from './calls.js';
 
-/** Serves declared queries. It is either a running plugin or the agent itself. */
+/** An object that serves declared queries: either a running plugin or the agent itself. */
 export interface QueryTarget {
   readonly protocol: ProtocolShape;
   /** Never rejects. */
@@ -60,8 +60,8 @@ export async function answerQuery(
   let outcome: Outcome;
   if (target === undefined)
     outcome = failure('NO_PLUGIN', `the plugin '${plugin}' is not running on that node`);
-  // The sender's agent checked the client's token against the permission in the query name, so it
-  // must match the declared one.
+  // The permission in the query name must match the declared permission, because the sender's agent
+  // checked the client's token against the name.
   else if (declared?.permission !== permission)
     outcome = failure(
       'NO_PLUGIN',
@@ -83,7 +83,8 @@ async function respond(query: QueryEvent, outcome: Outcome): Promise<void> {
     // Serf's error message says "key query" for every kind of query.
     const reason = reasonOf(error).replace('failed to respond to key query: ', '');
     const notice = encodeFailure(failure('FAILED', `the reply was not sent: ${reason}`));
-    // This reaches the sender if the reply was too large. If it was too late, nobody is listening.
+    // If the reply was too large, this error reaches the sender. If the reply was too late, nobody
+    // is listening anyway.
     await query.respond(notice).catch(() => undefined);
   } finally {
     freeBytes(reply);

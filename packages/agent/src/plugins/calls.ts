@@ -21,8 +21,8 @@ export interface Call {
    */
   readonly from: string;
   /**
-   * The operator who signed the call. Undefined if it is not declared as `signed`, or was tolerated
-   * by `signatures: log`.
+   * The operator who signed the call. Undefined if the call is not declared as `signed`, or was
+   * allowed only because of `signatures: log`.
    */
   readonly signer: string | undefined;
   /** Aborted when the handler stops or, for a query, when the entry's `timeout` expires. */
@@ -76,8 +76,8 @@ export interface IncomingCall extends CallBody {
 }
 
 /**
- * Whether the sender has given up. It may already have acted on the timeout, so the call must not
- * start.
+ * Whether the sender has stopped waiting. An expired call must not start, because the sender may
+ * already have acted on the timeout.
  */
 export function isExpired({ deadline = Infinity }: Pick<IncomingCall, 'deadline'>): boolean {
   return Date.now() >= deadline;
@@ -211,7 +211,10 @@ async function dispatch(
   return { status: 'ok', reply };
 }
 
-/** Compared by name, because a plugin may bring its own copy of the class. */
+/**
+ * Checks the error's name instead of using `instanceof`, because a plugin may have its own copy of
+ * the class.
+ */
 function isCallError(error: unknown): error is CallError {
   return error instanceof Error && error.name === 'CallError';
 }

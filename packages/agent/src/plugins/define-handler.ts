@@ -68,19 +68,20 @@ export interface HandlerDefinition<
    */
   readonly platforms?: Platforms | undefined;
   /**
-   * Set this if the plugin lets clients run code or change files. On agents that configure it, TCP
-   * clients without a token are read-only by default.
+   * Set this if the plugin lets clients run code or change files. On agents that run such a plugin,
+   * TCP clients without a token are read-only by default.
    */
   readonly privileged?: boolean | undefined;
   /**
-   * Set this if the plugin uses `context.operators`. The agent then refuses to start without the
-   * `operators` setting, or with `thread: true`. Calls declared as `signed` don't need it.
+   * Set this if the plugin uses `context.operators`. The agent then refuses to start if the
+   * `operators` setting is missing or the entry has `thread: true`. It is not needed for calls that
+   * are declared as `signed`.
    */
   readonly takesSignedCommands?:
     | {
         /**
-         * `ACTION.*` for a role that names a resource, otherwise `ACTION`. The agent warns about
-         * likely misspellings of these in the operators file.
+         * The required roles: `ACTION.*` for a role that names a resource, otherwise `ACTION`. The
+         * agent warns about likely misspellings of these roles in the operators file.
          */
         readonly roles: readonly string[];
         /** The name of a boolean option of the plugin that turns signatures off. */

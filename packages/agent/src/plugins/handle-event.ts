@@ -25,8 +25,8 @@ export async function handleEvent(
 }
 
 /**
- * JavaScript plugins can pass anything. The test kit runs the same check as the agent, so that
- * tests catch the error.
+ * Checks a payload's type at runtime, because JavaScript plugins can pass anything. The test kit
+ * runs the same check as the agent, so that tests catch the error.
  */
 function checkedPayload(value: unknown, what: string): Payload {
   if (value === undefined || value === null) return undefined;
@@ -66,8 +66,8 @@ export function eventIdOf(event: HandlerEvent): string {
   if (event.type === 'schedule') return `schedule:${event.scheduledAt}`;
   if (event.type === 'query') return `query:${event.name}:${event.ltime}:${event.id}`;
   if (event.type === 'user') {
-    // Targeted events use the query Lamport clock, so their times may collide with those of other
-    // events.
+    // Include the ID, because targeted events use the query Lamport clock, so their times may
+    // collide with those of other events.
     if (event.id !== undefined) return `user:${event.name}:${event.ltime}:${event.id}`;
     const digest = createHash('sha256')
       .update(event.payload ?? '')

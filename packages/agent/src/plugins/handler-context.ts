@@ -166,8 +166,8 @@ export interface EventContext<Options = unknown> extends HandlerContext<Options>
 }
 
 /**
- * Copies the properties instead of inheriting them, so that spreading the result keeps them.
- * Getters stay getters.
+ * Builds an event's context. The properties are copied instead of inherited, so that they survive
+ * spreading. Getters are preserved.
  */
 export function eventContext(
   context: HandlerContext,

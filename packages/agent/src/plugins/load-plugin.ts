@@ -32,14 +32,14 @@ export interface PluginConfig {
 }
 
 /**
- * A module that never finishes loading would block startup and every reload. The limit is generous
- * because busy machines are slow.
+ * Time limit for loading a module, which could otherwise block startup and every reload forever.
+ * The limit is generous because busy machines are slow.
  */
 const loadLimitMs = 60_000;
 
 /**
- * `tserf dev` appends the modification time to the file name, because Node.js caches modules by
- * URL.
+ * Matches the modification time that `tserf dev` appends to the file name to bypass Node.js's
+ * module cache, which is keyed by URL.
  */
 const versionSuffix = /\?[\d.]+$/;
 
@@ -47,7 +47,7 @@ export interface PluginProblem {
   readonly message: string;
   /** Path to the invalid value inside `with:`, or undefined if the problem is with the module. */
   readonly path?: readonly string[] | undefined;
-  /** Whether the file or package is merely missing on this machine. */
+  /** Whether the only problem is that the file or package is missing on this machine. */
   readonly isNotInstalled?: boolean;
 }
 
@@ -83,7 +83,8 @@ export interface LoadedPlugin {
  * @throws {PluginError} For the first problem with the module, or all problems with the options.
  */
 export async function loadPlugin(config: PluginConfig): Promise<LoadedPlugin> {
-  // Outside an agent, a `process.exit` in the module would otherwise exit silently.
+  // Forbid exiting while the module loads. Outside an agent, a `process.exit` call in the module
+  // would otherwise terminate the process silently.
   const allowExit = forbidExit();
   try {
     return await load(config);
@@ -258,7 +259,10 @@ function notInstalled(message: string): PluginError {
   return new PluginError([{ message, isNotInstalled: true }]);
 }
 
-/** `z.object` drops the keys that it doesn't know, which would hide a misspelled option. */
+/**
+ * Reports keys that the schema dropped. `z.object` silently drops unknown keys, which would hide a
+ * misspelled option.
+ */
 function droppedKeys(schema: object, given: unknown, output: unknown): StandardSchemaV1.Issue[] {
   const { shape } = schema as { readonly shape?: object };
   const keys = Object.keys(Object(given)).filter(
@@ -283,8 +287,8 @@ function optionProblems(
     .map(({ path }) => path)
     .filter((path) => valueAt(given, path) === undefined);
   /**
-   * For nested objects, only the required keys are known, from the issues that report them as
-   * missing.
+   * Returns the keys that are absent from an object. For nested objects, only required keys can be
+   * found, by using the issues that report them as missing.
    */
   const absentIn = (parent: readonly string[]) =>
     parent.length === 0

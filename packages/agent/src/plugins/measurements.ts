@@ -1,8 +1,8 @@
 import type { GaugeRecord } from '@tserf/client';
 
 /**
- * Names and labels may come from other machines. Beyond these limits, new counters and gauges are
- * ignored.
+ * Limits on counters and gauges, whose names and labels may come from other machines. Beyond these
+ * limits, new counters and gauges are ignored.
  */
 const limits = { counters: 100, counterName: 100, gauges: 1_000 };
 
@@ -17,7 +17,8 @@ export class Counters {
   readonly #values = new Map<string, number>();
 
   readonly add = (name: string, by = 1): void => {
-    // One bad value would make all metrics of the agent unreadable.
+    // Reject invalid increments, because one bad value would make all of the agent's metrics
+    // unreadable.
     if (!Number.isFinite(by) || by < 0)
       throw new Error(
         `invalid increment for counter "${name}": ${by} (counters can only increase)`,

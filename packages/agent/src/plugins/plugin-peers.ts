@@ -50,8 +50,8 @@ export class PluginPeers {
   }
 
   /**
-   * Called when `setup` fails or the plugin's threads exit. Names stay claimed so that the next
-   * request reruns `setup`.
+   * Removes the responders and watches when `setup` fails or the plugin's threads exit. Request
+   * names stay claimed, so that the next request reruns `setup`.
    */
   reset(): void {
     this.responders.clear();

@@ -6,9 +6,9 @@ import { jsonPayload } from './handle-event.js';
 export type RequestData = Pick<IncomingRequest, 'name' | 'from' | 'payload' | 'deadline'>;
 
 /**
- * `limit` is aborted at the entry's `timeout` and when the plugin stops. Unlike `request.signal`,
- * it ignores the sender-controlled deadline. Only the proxy of a threaded plugin uses it, to
- * terminate the threads.
+ * `limit` is aborted when the entry's `timeout` expires or the plugin stops. Unlike
+ * `request.signal`, it ignores the deadline, which the sender controls. It is used only by the
+ * proxy of a threaded plugin, to terminate the threads.
  */
 export type PluginResponder = (request: IncomingRequest, limit: AbortSignal) => unknown;
 

@@ -96,7 +96,7 @@ export class PluginRunner {
   #dispatch: Dispatch = dispatcher(undefined, {});
   #plugin: LoadedPlugin;
   readonly #counters = new Counters();
-  /** Needs no limit, because the numbers of services and warnings are already bounded. */
+  /** These gauges need no limit, because the number of services and warnings is already bounded. */
   readonly #serviceGauges = new Gauges(Infinity);
   readonly #label: string;
   readonly #host: PluginHost;
@@ -225,8 +225,8 @@ export class PluginRunner {
   }
 
   /**
-   * Runs `setup` once `previous` has settled, unless it has already run. Failures are logged, and
-   * the next event retries.
+   * Runs `setup` once `previous` has settled, unless `setup` has already run. A failure is logged,
+   * and `setup` is retried on the next event.
    */
   async start(previous: Promise<unknown>): Promise<void> {
     if (this.#setup !== undefined) return;
@@ -236,7 +236,7 @@ export class PluginRunner {
     try {
       await this.ready(previous);
     } catch (error) {
-      // Rejecting after the signal was aborted is expected.
+      // Don't log the error if the plugin was stopped, since `setup` is then expected to reject.
       if (this.#ending.signal.aborted) return;
       this.#host.log('ERR', `agent: Error starting ${this.#label}: ${reasonOf(error)}`);
     } finally {
@@ -301,8 +301,8 @@ export class PluginRunner {
   }
 
   /**
-   * Runs the responder for a member's request. Rejects with its error, or with a `RequestRefusal`
-   * if it was not called.
+   * Runs the responder for a member's request. Rejects with the responder's error, or with a
+   * `RequestRefusal` if the responder was not called.
    */
   async respond(request: RequestData, signal?: AbortSignal): Promise<Payload> {
     const ending = this.#ending.signal;

@@ -111,7 +111,9 @@ function protocolProblem(definition: HandlerDefinition): string | undefined {
   return setup ? undefined : 'it has a protocol, but no setup function to implement it';
 }
 
-/** Checks what `setup` returned, as `definitionProblem` does. */
+/**
+ * Validates the result of `setup`, in the same way that `definitionProblem` validates a definition.
+ */
 export function setupProblem(returned: object, shape: PluginShape): string | undefined {
   if (typeof returned === 'function')
     return 'setup returned a function (return an object instead, such as { stop() { … } })';
@@ -148,7 +150,7 @@ export function isOfPattern(event: ClusterEvent, element: string): boolean {
 
 /**
  * Returns the name of the callback that a plugin lacks for a pattern such as `user:deploy`, or
- * undefined if it has it.
+ * undefined if the plugin has that callback.
  */
 export function missingFunction({ functions }: PluginShape, pattern: string): string | undefined {
   const event = parseEventPattern(pattern)?.event;

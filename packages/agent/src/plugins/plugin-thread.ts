@@ -110,13 +110,14 @@ export function run({ id, members, work }: Task): Promise<Result> {
 }
 
 /**
- * Returns errors as results, so that an error from Piscina itself always means that the thread
- * died. Plugins can throw anything, including values that cannot be cloned.
+ * Runs `work` and returns any error as a result, so that an error from Piscina itself always means
+ * that the thread died. Errors are rebuilt because plugins can throw values that cannot be cloned.
  */
 async function resultOf(work: () => Promise<unknown>): Promise<Result> {
   try {
     const value = await work();
-    // Log lines and counters use a different channel than the result, and should arrive first.
+    // Flush first, because log lines and counters use a different channel than the result and
+    // should arrive before it.
     await agent.flush();
     return { value };
   } catch (thrown) {
@@ -171,14 +172,15 @@ const agent = createBirpc<AgentFunctions, ThreadFunctions>(
 parentPort?.postMessage(port2, [port2]);
 guardProcess((text) => log('error', text));
 
-// V8's resource limits don't cover array buffers.
+// Poll the size of array buffers, which V8's resource limits don't cover.
 setInterval(() => {
   const bytes = process.memoryUsage().arrayBuffers;
   if (bytes > memoryLimitMb * 1_024 ** 2) void agent.outOfMemory.asEvent();
 }, 1_000).unref();
 
 /**
- * Maximum number of pending calls to the agent, so that a runaway loop cannot exhaust its memory.
+ * Maximum number of pending calls to the agent, so that a runaway loop cannot exhaust the agent's
+ * memory.
  */
 const openCallLimit = 1_000;
 let openCalls = 0;
@@ -199,7 +201,9 @@ function send(call: () => Promise<unknown>): void {
   call().catch((error) => log('error', reasonOf(error)));
 }
 
-/** Lines beyond `openCallLimit` are dropped. */
+/**
+ * Sends a log line to the agent. The line is dropped if `openCallLimit` calls are already pending.
+ */
 function log(level: keyof HandlerContext['log'], text: string): void {
   limited(() => agent.log(level, String(text))).catch(() => undefined);
 }

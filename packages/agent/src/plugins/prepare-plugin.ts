@@ -6,8 +6,8 @@ import { type PluginShape, shapeOf } from './plugin-shape.js';
 export interface PreparedPlugin {
   readonly shape: PluginShape;
   /**
-   * Creates a runner, or returns the changed entry's previous runner `before` if it accepts the new
-   * options.
+   * Reuses `before`, the plugin's runner from the previous configuration, if it can be reconfigured
+   * with the new options. Otherwise creates a new runner.
    */
   create(name: string, host: PluginHost, before: PluginRunner | undefined): PluginRunner;
 }

@@ -28,7 +28,7 @@ export interface ThreadData {
 
 /** State that a thread can read without calling the agent. */
 export interface Snapshot {
-  /** Snapshots travel on two channels, so an older one can arrive after a newer one. */
+  /** Orders snapshots, which travel on two channels and can therefore arrive out of order. */
   readonly version: number;
   readonly self: SerfMember;
   readonly all: readonly SerfMember[];

@@ -57,9 +57,10 @@ export async function openPool(threads: number, dir: string): Promise<Piscina> {
     workerData,
     minThreads: threads,
     maxThreads: threads,
-    // Requests shouldn't wait for the event in progress. The handler's queue already limits events.
+    // Allow concurrent tasks, so that requests don't wait for the event in progress. The handler's
+    // queue already limits concurrent events.
     concurrentTasksPerWorker: 1_000,
-    // Otherwise an idle thread would block, stalling its timers and connections.
+    // With atomics enabled, an idle thread would block, stalling its timers and connections.
     atomics: 'disabled',
     resourceLimits: { maxOldGenerationSizeMb: memoryLimitMb },
   });
@@ -67,7 +68,7 @@ export async function openPool(threads: number, dir: string): Promise<Piscina> {
   return pool.on('error', () => {});
 }
 
-/** One plugin's threads. If one exits, all are terminated. */
+/** One plugin's threads. If one thread exits, all of them are terminated. */
 export class PluginThreads {
   /** The names of the plugin's functions. */
   names: readonly string[] = [];
@@ -211,14 +212,15 @@ export class PluginThreads {
     this.#requestNames.add(name);
   }
 
-  /** Each thread sends a port when it starts. */
+  /** Sets up calls to and from a thread, over the port that the thread sends when it starts. */
   #connect(port: MessagePort): void {
     const { log, event, setTag, count, gauge, problem, query, services, timeline } = this.#context;
     const queries = new Map<number, Query>();
     const checkService = async (name: string, signal: AbortSignal) => {
       const id = ++this.#lastCall;
       signal.addEventListener('abort', () => void thread.abort.asEvent(id));
-      // A thread that exits during the check says nothing about the service's health.
+      // If the thread exits during the check, the result is unknown, because that says nothing
+      // about the service's health.
       return (await thread.checkService(id, name).catch(() => undefined)) ?? 'unknown';
     };
     const functions: AgentFunctions = {

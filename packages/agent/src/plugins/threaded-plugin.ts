@@ -9,7 +9,10 @@ import type { PluginShape } from './plugin-shape.js';
 import type { Loaded } from './thread-messages.js';
 import { endReason, openPool, PluginThreads, type ThreadedOptions } from './thread-pool.js';
 
-/** The thread's own timeout is shorter, so this applies only if the module blocks it. */
+/**
+ * The thread enforces a shorter timeout itself, so this limit applies only if the module blocks the
+ * thread.
+ */
 const loadLimitMs = 70_000;
 
 interface ThreadedPlugin extends Omit<LoadedPlugin, 'options'> {
@@ -17,13 +20,14 @@ interface ThreadedPlugin extends Omit<LoadedPlugin, 'options'> {
 }
 
 /**
- * Cached by module, because a plugin can be reconfigured only if its definition is the same object.
+ * Proxy definitions are cached by module, because a plugin can be reconfigured only if its
+ * definition is the same object.
  */
 const definitions = new Map<string, HandlerDefinition>();
 
 /**
- * Cached by configuration, because the agent validates plugins before using them and threads are
- * slow to start.
+ * Loaded plugins are cached by configuration, because the agent loads each plugin once to validate
+ * it and again to use it, and threads are slow to start.
  */
 const plugins = new Map<string, ThreadedPlugin>();
 

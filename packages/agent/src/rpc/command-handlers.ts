@@ -62,8 +62,8 @@ export interface Session {
   /** Use this for log lines that the client can trigger at will. */
   readonly log: Log;
   /**
-   * Counts open streams or queries on this connection or, for a restricted client, on all
-   * connections with its token.
+   * Counts the open streams or queries on this connection. For a restricted client, it counts those
+   * on all connections that use the same token.
    */
   readonly held: (what: 'streamCount' | 'queryCount') => number;
   isHandshakeDone: boolean;
@@ -107,16 +107,16 @@ export const commandHandlers: ReadonlyMap<string, CommandHandler> = new Map(
       const permissions = host.access.permissionsOf(token);
       // An invalid token does not revoke an earlier successful authentication.
       if (permissions === undefined) return { error: refusals.invalidToken };
-      // Otherwise a monitor would outlive the token that opened it, or count against another
-      // token's limits.
+      // Stop all subscriptions when switching to a restricted token. Otherwise a monitor would
+      // outlive the token that opened it, or count against another token's limits.
       if (!permissions.allows('all')) subscriptions.stopAll();
       session.permissions = permissions;
       return {};
     },
 
     event({ Name, Payload, Coalesce }, { host }) {
-      // Decode synchronously, because events run concurrently and nothing would handle a later
-      // decoding error.
+      // Decode synchronously, because events are processed concurrently, so a later decoding error
+      // would go unhandled.
       const event = [text(Name), bytes(Payload), bool(Coalesce)] as const;
       return attempt(() => host.event(...event), noReply);
     },
@@ -284,14 +284,15 @@ function readPluginRequest(message: Fields): PluginRequest {
     bytes: bytes(Bytes) ?? new Uint8Array(),
     signedCommand: text(SignedCommand),
   };
-  // These payloads can be whole files, and the request now has its own copy.
+  // Free the original buffer. These payloads can be whole files, and the request now has its own
+  // copy.
   if (Bytes instanceof Uint8Array) freeBytes(Bytes);
   return request;
 }
 
 /**
- * Turns the outcome of `work` into a response. Error messages are sent to the client, and `replyOf`
- * then receives `undefined`.
+ * Turns the outcome of `work` into a response. If `work` fails, the error message is sent to the
+ * client, and `replyOf` is called with `undefined`.
  */
 async function attempt<T, Reply>(
   work: () => Promise<T>,
@@ -348,15 +349,15 @@ async function answerKeys(
   };
 }
 
-/** A partial failure still comes with a report. */
+/** Extracts the report from a partial failure, and rethrows any other error. */
 function reportOf(error: unknown): KeyReport {
   if (error instanceof KeysError) return error.report;
   throw error;
 }
 
 /**
- * Clamps a read-only client's timeout; 0 means the default. With a timeout under one second, the
- * client could make every member log that its response was too late.
+ * Clamps the query timeout of a read-only client (0 means the default). With a timeout under one
+ * second, the client could make every member log that its response was too late.
  */
 function queryTimeoutMs(requestedMs: number, { isReadOnly }: Permissions): number {
   return isReadOnly && requestedMs !== 0
@@ -366,8 +367,8 @@ function queryTimeoutMs(requestedMs: number, { isReadOnly }: Permissions): numbe
 
 /**
  * Whether a query name is reserved. Clients may not send internal queries, except for declared
- * queries and the event results query. Without a payload, they may also send the reachability ping
- * (protocol/rpc §8.11) and tserf's own queries, such as the one that lists handlers.
+ * queries and the event results query. They may also send the reachability ping (protocol/rpc
+ * §8.11) and tserf's own queries, such as the one that lists handlers, but only without a payload.
  */
 function isReserved(name: string, payload: Uint8Array | undefined): boolean {
   if (parseWireName(name) !== undefined) return false;

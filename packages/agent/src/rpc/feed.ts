@@ -12,7 +12,7 @@ export interface FeedOptions<T> {
   readonly outbox: Outbox;
   /** Maximum number of queued records. */
   readonly limit: number;
-  /** Precedes each record. */
+  /** The header that precedes each record. */
   readonly header: Uint8Array;
   bodyOf(record: T): object;
   /** Called with the number of records dropped since the last call. */

@@ -1,4 +1,6 @@
-/** Maximum number of concurrent operations per client. Beyond it, the client has to wait. */
+/**
+ * Maximum number of concurrent operations per client. Once it is reached, the client has to wait.
+ */
 const overlapLimit = 256;
 
 /** Runs operations concurrently, but completes them in the order in which they were added. */
@@ -15,7 +17,7 @@ export class InOrder {
     return this.#last;
   }
 
-  /** `finish` is called when `work` is done and everything before it is finished. */
+  /** Calls `finish` once `work` is done and all earlier operations have finished. */
   add<T>(work: T | Promise<T>, finish: (result: T) => Promise<void>): void {
     this.#count++;
     const before = this.#last;

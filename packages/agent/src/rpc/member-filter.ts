@@ -6,7 +6,10 @@ import { GoRegexError } from '@tserf/core/internal';
 /** Maximum total pattern length per request. Compiling this many characters takes about 50 ms. */
 const patternLimit = 4_096;
 
-/** Even a short pattern can take milliseconds to compile. */
+/**
+ * Maximum number of tag patterns per request, because even a short pattern can take milliseconds to
+ * compile.
+ */
 const tagLimit = 32;
 
 /** Filtering yields after this long so that it does not block the event loop. */

@@ -51,7 +51,7 @@ export function neededPermissions(
     case 'tags': {
       const { Tags, DeleteTags } = request;
       const names = [...Object.keys(map(Tags, text)), ...list(DeleteTags, text)];
-      // Even an empty change is sent to all members.
+      // An empty change also needs permission, because it is still sent to all members.
       return names.length === 0 ? ['tags'] : names.map((name) => `tags:${name}` as const);
     }
     case 'handler-request': {

@@ -21,8 +21,8 @@ export class OwnerTokenFile {
   }
 
   /**
-   * Call this before closing the port, after which the path may belong to the next agent.
-   * Idempotent.
+   * Removes the file. Call this before closing the port, because the path may then belong to the
+   * next agent. Idempotent.
    */
   remove(): void {
     if (this.#isRemoved) return;

@@ -39,8 +39,8 @@ const readerLimitBytes = 8 * 1_024;
 const guestLimitBytes = 64 * 1_024;
 
 /**
- * Maximum number of values per request. Legitimate large requests are mostly one payload, whereas
- * lists and maps take about 70 bytes of memory per input byte.
+ * Maximum number of decoded values per request. Legitimate large requests consist mostly of a
+ * single payload, whereas lists and maps take about 70 bytes of memory per input byte.
  */
 const valueLimit = 65_536;
 
@@ -56,7 +56,10 @@ const pluginRequestLimitBytes = 17 * 1_024 * 1_024;
 /** The commands that a client sends first on a new connection. */
 const greetings: ReadonlySet<string> = new Set(['handshake', 'auth']);
 
-/** These commands wait for other members, so they must not hold up the token's next request. */
+/**
+ * These commands wait for other members, so they must not block the next request that uses the same
+ * token.
+ */
 const clusterCommands: ReadonlySet<string> = new Set([
   'query',
   'handler-request',
@@ -95,7 +98,7 @@ export interface RpcConnectionOptions {
 interface Request {
   readonly command: string;
   readonly seq: Unsigned64;
-  /** The request was refused, and its body is ignored. */
+  /** Set if the request was refused, in which case its body is ignored. */
   readonly isRefused?: true;
 }
 
@@ -111,7 +114,7 @@ export class RpcConnection {
   readonly #session: Session;
   readonly #reader = new ObjectReader(unauthenticatedLimitBytes, freeBytes, valueLimit);
   #unauthenticatedBytes = 0;
-  /** A field that a header omits keeps its value from the previous header. */
+  /** The previous header. If a header omits a field, the field keeps its previous value. */
   #header: Fields = {};
   #request: Request | undefined;
   readonly #events = new InOrder();
@@ -120,7 +123,9 @@ export class RpcConnection {
   #isUploadRefused = false;
   #isReloading = false;
   #requestCount = 0;
-  /** The permissions as of the last request, which open streams may depend on. */
+  /**
+   * The client's permissions at the time of its last request. Its open streams may depend on them.
+   */
   #usedPermissions: readonly Action[] = [];
   readonly #closed = new AbortController();
 
@@ -184,7 +189,8 @@ export class RpcConnection {
    */
   checkPermissions(): void {
     if (this.#isClosing || !this.#hasLostPermissions) return;
-    // A client that restricted itself with its own reload still gets the response.
+    // If the client lost permissions through its own `reload` request, stay connected so that it
+    // still gets the response.
     if (this.#isReloading) this.#session.subscriptions.stopAll();
     else this.disconnect(`${this.permissions.name} has lost permissions`);
   }
@@ -293,12 +299,13 @@ export class RpcConnection {
 
   async #execute({ command, seq }: Request, body: Fields, size = 0): Promise<void> {
     const execute = () => this.#executeIfAllowed({ command, seq }, body);
-    // A client that is about to authenticate should not queue behind anonymous clients.
+    // Exempt the initial handshake and `auth` from rate limiting, so that a client that is about to
+    // authenticate doesn't queue behind anonymous clients.
     const isGreeting = this.#requestCount++ < greetings.size && greetings.has(command);
     if (!this.permissions.allows('all') && !isGreeting) {
       const { holder, isReadOnly } = this.permissions;
-      // Starting such a query is charged to the budget, because every member spends about as long
-      // compiling its patterns.
+      // A query with tag patterns is charged to the budget for the time it takes to start, because
+      // every member spends about as long compiling the patterns.
       const hasPatterns = command === 'query' && Object.keys(body['FilterTags'] ?? {}).length > 0;
       if (!clusterCommands.has(command) || (hasPatterns && !isReadOnly)) {
         await this.#events.settled;

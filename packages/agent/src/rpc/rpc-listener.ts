@@ -11,7 +11,7 @@ import {
   withRemedy,
 } from '@tserf/core/internal';
 
-/** Each client uses one of the agent's file descriptors. Serf has no limit. */
+/** Connections are limited because each one uses a file descriptor. Serf has no limit. */
 const defaultMaxConnections = 1_024;
 
 /**

@@ -29,8 +29,8 @@ export interface RpcServerOptions {
 const guestLimit = 512;
 
 /**
- * Maximum number of log lines per minute about restricted clients. A flood would make journald drop
- * the agent's other lines as well.
+ * Maximum number of log lines per minute about restricted clients. A flood of them would make
+ * journald drop the agent's other lines as well.
  */
 const guestLogLimit = 300;
 
@@ -108,7 +108,7 @@ export class RpcServer {
   async #start(): Promise<void> {
     const { access } = this.#host;
     await this.#listener.ready;
-    // Do this before serving, because clients check for the socket or token file again once the
+    // Set up the socket or token file before serving, because clients check for it again once the
     // port responds.
     await this.#admitOwner();
     this.#stopWatching = access.onChange(() => {
@@ -121,7 +121,10 @@ export class RpcServer {
     );
   }
 
-  /** Whether the agent's own user needs a private way to get all permissions. */
+  /**
+   * Whether the user who runs the agent needs a private socket or token file to get full
+   * permissions.
+   */
   get #isOwnerRestricted(): boolean {
     const { config, access } = this.#host;
     return config.rpcAuth === '' && !access.anonymous.allows('all');
@@ -217,7 +220,10 @@ export class RpcServer {
   }
 }
 
-/** `ip:port`. An IPv4 client of a listener for both IP families is shown as IPv4. */
+/**
+ * Formats a client address as `ip:port`. IPv4 clients of a dual-stack listener are shown with their
+ * plain IPv4 address.
+ */
 function formatPeer(address = '', port = 0): string {
   return joinHostPort(address.replace(/^::ffff:(?=\d+\.)/, ''), port);
 }

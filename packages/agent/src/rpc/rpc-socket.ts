@@ -6,10 +6,13 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { isPrivateDir, privateDirs, privateSocketName } from '@tserf/client/protocol';
 import { errorCode, errorText, systemErrorText } from '@tserf/core/internal';
 
-/** The limit on macOS; Linux allows four more bytes. Node.js silently truncates longer paths. */
+/**
+ * Maximum length of a socket path on macOS; Linux allows four more bytes. Node.js silently
+ * truncates longer paths.
+ */
 const pathLimitBytes = 103;
 
-/** Socket connections are counted separately so that TCP clients cannot use up the limit. */
+/** The socket has its own connection limit, so that TCP clients cannot use it up. */
 const maxConnections = 1_024;
 
 type Accept = (socket: Socket) => void;
@@ -72,8 +75,8 @@ export class RpcSocket {
   }
 
   /**
-   * A new socket's mode depends on the umask, so create it in a private directory and move it into
-   * place after `chmod`.
+   * Listens on the socket. Its initial mode depends on the umask, so it is created in a private
+   * directory and moved into place after `chmod`.
    */
   async #listen(mode: number): Promise<void> {
     const dir = await mkdtemp(`${dirname(this.path)}/.s`);

@@ -8,8 +8,8 @@ import { Feed } from './feed.js';
 import type { Outbox } from './outbox.js';
 
 /**
- * Maximum number of events queued per client. Serf queues 512, but here events arrive in batches
- * that can be larger after a burst.
+ * Maximum number of events queued per client. Serf queues 512, but here events arrive in batches,
+ * which can exceed that size after a burst.
  */
 const waitingEvents = 4_096;
 
@@ -87,8 +87,8 @@ export class Subscriptions {
     const encode = ({ line }: LogRecord) => ({ Log: line.replace(/\n$/, '') });
     const feed = this.#feed(seq, 'logs', encode, waitingLogs);
     const following = this.#host.logs.follow(minimum, (record) => {
-      // Otherwise the log line about a full queue would itself be counted as dropped, and cause the
-      // next such line.
+      // Don't count the line about dropped records as dropped itself, because that would trigger
+      // another such line.
       if (record.text.startsWith(dropping)) feed.addOptional(record);
       else feed.add(record);
     });
@@ -97,8 +97,8 @@ export class Subscriptions {
   }
 
   /**
-   * Counts the query immediately, because other connections with the same token may send queries
-   * while it starts.
+   * Starts a query. It counts toward the limit immediately, because other connections with the same
+   * token may send queries in the meantime.
    */
   startQuery(...request: Parameters<Agent['query']>): Promise<Query> {
     this.#startingQueries++;

@@ -38,15 +38,15 @@ export function clusterStatus(facts: StatusFacts): ClusterStatus {
 /** The facts about one node, from all sources. */
 interface Node {
   readonly name: string;
-  /** Empty unless it is alive. */
+  /** Empty unless the node is alive. */
   readonly tags: Tags;
   readonly services: readonly LocalService[];
   readonly isEphemeral: boolean;
   readonly absence: Absence | undefined;
   readonly maintenance: Extract<NodeRecord, { type: 'maintenance' }> | undefined;
   /**
-   * Whether the node is ephemeral and permanently gone. It then counts only for services that have
-   * no other node.
+   * Whether the node is ephemeral and permanently gone. Such a node is counted only for services
+   * that have no other node.
    */
   readonly isExempt: boolean;
   readonly previous: NodeSummary | undefined;
@@ -69,8 +69,8 @@ function nodesOf(facts: StatusFacts): Node[] {
     const record = records.get(name);
     const previous = summaries.get(name);
     const absence = absenceOf(member?.status, known?.absence ?? absenceIn(previous), facts.nowMs);
-    // A retired node that is still alive may have rejected its retirement and still be receiving
-    // requests.
+    // Omit a removed or retired node only if it is absent. One that is still alive may have
+    // rejected its retirement and still be receiving requests.
     if (absence !== undefined && (known?.isRemoved || record?.type === 'retired')) return [];
     // Serf agents and embedded members are not in the inventory, so they count as missing only
     // while they are listed as failed.
@@ -100,7 +100,7 @@ function absenceIn(node: NodeSummary | undefined): Absence | undefined {
   return { cause: node.state, sinceMs: node.sinceMs };
 }
 
-/** Includes services that a script listed in the `down` tag but that no plugin knows about. */
+/** Adds any services that a script has listed in the `down` tag but that no plugin knows about. */
 function withDownServices(services: readonly LocalService[], tags: Tags): readonly LocalService[] {
   const others = downServices(tags).filter((name) => !services.some((each) => each.name === name));
   return [...services, ...others.map((name): LocalService => ({ name, condition: 'ready' }))];
@@ -214,7 +214,7 @@ function isServiceInGrace(
   if (nodes.some(({ state }) => state === 'down')) return false;
   if (state === 'degraded')
     return nodes.every(({ state, isInGrace }) => state !== 'offline' || isInGrace);
-  // An outage ends as soon as any one node returns.
+  // One node in its grace period is enough, because the outage ends as soon as any node returns.
   return (state === 'outage' || state === 'starting') && nodes.some(({ isInGrace }) => isInGrace);
 }
 

@@ -14,7 +14,7 @@ export interface StatusFacts {
   readonly records: readonly NodeRecord[];
   /** See `ClusterStatus.isSettled`. Default: true. */
   readonly isSettled?: boolean;
-  /** The previous result, from which unchanged states keep their `sinceMs`. */
+  /** The previous result. States that haven't changed keep their `sinceMs` from it. */
   readonly previous?: ClusterStatus | undefined;
 }
 
@@ -29,9 +29,9 @@ export interface KnownNode {
   readonly node: string;
   readonly services: readonly LocalService[];
   readonly isEphemeral?: boolean;
-  /** Whether it has left permanently and should not be reported as missing. */
+  /** Whether the node has left permanently and should not be reported as missing. */
   readonly isRemoved?: boolean;
-  /** Undefined while it is alive. */
+  /** Undefined while the node is alive. */
   readonly absence?: Absence | undefined;
 }
 

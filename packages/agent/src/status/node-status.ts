@@ -15,9 +15,9 @@ import type { StatusConfig } from './settings.js';
 export type StatusSources = Pick<InventoryHost, 'records' | 'services' | 'arePluginsRunning'>;
 
 /**
- * Gathers the facts for `clusterStatus` on a running agent. The inventory is opened only on agents
- * that have a plugin or hear from one that does, so a cluster without plugins sends no more traffic
- * than a Serf cluster.
+ * Gathers the facts for `clusterStatus` on a running agent. An agent opens the inventory only if it
+ * has a plugin or hears from an agent that has one, so a cluster without plugins sends no more
+ * traffic than a Serf cluster.
  */
 export class NodeStatus {
   readonly #agent: Agent<StatusConfig>;
@@ -67,7 +67,8 @@ export class NodeStatus {
   }
 
   /**
-   * Called before a temporary leave. Peers need this node's entry in order to report it as missing.
+   * Sends pending announcements before a temporary leave, because peers need this node's entry in
+   * order to report the node as missing.
    */
   async shuttingDown(): Promise<void> {
     await (await this.#opening)?.replicator.flush();
@@ -84,7 +85,10 @@ export class NodeStatus {
     this.#warnings?.clear();
   }
 
-  /** An agent without plugins opens its saved inventory only on demand. */
+  /**
+   * Returns the inventory if it is open or has been saved. An agent without plugins opens its saved
+   * inventory only on demand.
+   */
   #inventoryIfAny(): Promise<Inventory> | undefined {
     return this.#opening ?? (existsSync(this.#path) ? this.inventory() : undefined);
   }

@@ -24,8 +24,8 @@ const serviceInstanceSchema = z.object({
   /** When this agent first saw this state. For `offline`, when the node went away. */
   sinceMs: time,
   /**
-   * Whether it is not serving but expected back, because it is `starting`, or has been `drained` or
-   * shut down for less than the grace period.
+   * Whether the instance is not serving but is expected back: it is `starting`, or it has been
+   * `drained` or shut down for less than the grace period.
    */
   isInGrace: z.boolean(),
 });
@@ -62,15 +62,18 @@ const serviceSummarySchema = z.object({
 const nodeSummarySchema = z.object({
   name: z.string(),
   /**
-   * `stopped` means that it shut down without being removed. `maintenance` takes precedence over
-   * all other states.
+   * `stopped` means that the node shut down without being removed. `maintenance` takes precedence
+   * over all other states.
    */
   state: z.enum(nodeStates),
-  /** When it became absent, when its maintenance started, or when this agent first saw it alive. */
+  /**
+   * When the node became absent, when its maintenance started, or when this agent first saw it
+   * alive.
+   */
   sinceMs: time,
-  /** Whether it is a live member, which a node in maintenance may or may not be. */
+  /** Whether the node is a live member. A node in maintenance may be either running or offline. */
   isAlive: z.boolean(),
-  /** Whether it has been `stopped` for longer than the grace period. */
+  /** Whether the node has been `stopped` for longer than the grace period. */
   isOverdue: z.boolean(),
   isEphemeral: z.boolean(),
   services: z.array(z.string()),
@@ -90,8 +93,8 @@ export const clusterStatusSchema = z.object({
   /** The agent's `shutdown_grace`. */
   graceMs: z.number(),
   /**
-   * False for up to 15 s after the agent starts, while nodes may look absent only because it has
-   * not joined them yet. Don't alert during that time.
+   * False for up to 15 s after the agent starts, while other nodes may appear absent only because
+   * the agent has not joined the cluster yet. Don't alert during that time.
    */
   isSettled: z.boolean(),
   /** A summary of the most severe user-visible problem. */

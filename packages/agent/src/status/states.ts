@@ -1,5 +1,5 @@
-// protocol.ts documents these states. They are in a separate file because that one needs zod. Each
-// list is ordered worst first.
+// The states are documented in protocol.ts, but defined here so that they can be imported without
+// loading zod. Each list is ordered worst first.
 
 export const serviceStates = [
   'outage',

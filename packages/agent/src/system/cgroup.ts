@@ -16,7 +16,10 @@ const layouts = {
   v2: { mount: 'sys/fs/cgroup', limit: 'memory.max', usage: 'memory.current', statPrefix: '' },
 };
 
-/** A limit on the agent's own systemd unit doesn't apply to the machine's other services. */
+/**
+ * Matches the agent's own systemd unit, whose limit is ignored because it doesn't apply to the
+ * machine's other services.
+ */
 const agentUnit = /\/tserf(@[^/]*)?\.service$/;
 
 /**

@@ -13,7 +13,7 @@ export function createDir(path: string, mode?: number): void {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     // With `recursive`, Node.js reports a read-only file system as a missing directory. Creating
-    // only the first directory gives the real reason.
+    // just the first missing directory reveals the real error.
     let first = path;
     while (!existsSync(dirname(first))) first = dirname(first);
     mkdirSync(first, { mode });

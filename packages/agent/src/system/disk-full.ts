@@ -1,7 +1,7 @@
 import { errorCode } from '@tserf/core/internal';
 
 /**
- * Adds the directory to a disk-full error, which doesn't include a path.
+ * Adds the directory to the message of a disk-full error, because such errors don't include a path.
  *
  * @param work An operation that writes files in `dir`.
  */

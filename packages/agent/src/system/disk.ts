@@ -11,8 +11,8 @@ import { errorCode, within } from '@tserf/core/internal';
 const slowMs = 500;
 
 /**
- * A disk is considered dead if `df` takes longer than this. Members that query this node wait three
- * seconds.
+ * A disk is considered dead if `df` takes longer than this. The limit must stay below the three
+ * seconds that other members wait for this node's reply.
  */
 const deadMs = 1_500;
 
@@ -30,15 +30,15 @@ const slowReads = new Map<string, Promise<true>>();
  * Without `read`, it only waits for the disk to respond, which is useful before a write. `path`
  * does not have to exist. `read` must not call this function.
  *
- * Reads start one at a time. While one is hung, the disk of each subsequent read is first probed
- * from a child process. Dead disks therefore tie up only one thread, no matter how many paths are
- * on them.
+ * Reads start one at a time. While a read is hung, each subsequent read first probes its disk from
+ * a child process. Dead disks therefore tie up only one thread, no matter how many paths are on
+ * them.
  *
  * @throws {Error} `the disk containing PATH is not responding` after about two seconds, or whatever
  *   `read` throws.
  */
 export async function withDiskTimeout<T = void>(path: string, read?: () => Promise<T>): Promise<T> {
-  // `statfs` is never served from the kernel's cache.
+  // Start with `statfs`, which always reaches the disk because the kernel never caches it.
   const start = () => statfs(path).then(read, read ?? (() => undefined));
   const turn = lastTurn.then(() => (slowReads.size === 0 ? begin(path, start) : undefined));
   lastTurn = turn;
@@ -82,13 +82,14 @@ export async function removeDir(path: string): Promise<void> {
     else detach(execFile('rm', ['-rf', '--', path], (error) => resolve(error === null)));
   });
   while ((await within(slowMs, removal, undefined)) === undefined) await refuseDead(path);
-  // Fall back to Node.js, because Windows has no `rm`. It also has better errors, and retries if
-  // something is still writing to the directory.
+  // If `rm` failed or is unavailable, as on Windows, fall back to Node.js. It has better error
+  // messages, and retries if something is still writing to the directory.
   if (!(await removal)) await rm(path, { recursive: true, force: true, maxRetries: 5 });
 }
 
 /**
- * Throws if the disk is dead. Any other error, such as a missing file, shows that it is responding.
+ * Throws if the disk is dead. Other errors, such as a missing file, are ignored because they show
+ * that the disk is responding.
  */
 async function refuseDead(path: string): Promise<void> {
   await diskUsage(path).catch((error) => {
@@ -108,10 +109,16 @@ export interface Usage {
   readonly total: number;
 }
 
-/** Running `df` processes by path. A hung path has only one, which exits when the disk is back. */
+/**
+ * Running `df` processes by path. Each path has at most one process, which on a hung disk exits
+ * only when the disk is back.
+ */
 const readings = new Map<string, { readonly startedMs: number; readonly usage: Promise<Usage> }>();
 
-/** Bounded, because other members can choose the paths. */
+/**
+ * Maximum number of running `df` processes. A limit is needed because other members can choose the
+ * paths.
+ */
 const readingLimit = 100;
 
 /**

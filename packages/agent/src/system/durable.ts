@@ -61,7 +61,7 @@ export async function createPublicDir(path: string): Promise<string[]> {
     if (errorCode(error) === 'EEXIST') return parents;
     throw error;
   }
-  // Keeps a setgid bit that the directory has inherited.
+  // Preserve the setgid bit if the directory has inherited it.
   await chmod(dir, ((await stat(dir)).mode & 0o2000) | 0o755);
   await syncDir(dir);
   await syncDir(dirname(dir));
@@ -80,7 +80,8 @@ function syncFileSystem(dir: string, signal: AbortSignal): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const options = { signal, env: { ...process.env, LC_ALL: 'C' } };
     execFile('sync', ['-f', '--', dir], options, (error, _output, problem) => {
-      // The kernel reports a failed write only once, so syncing each file now would hide it.
+      // Fail instead of falling back to syncing each file. The kernel reports a failed write only
+      // once, so the fallback would hide it.
       if (/Input\/output error|I\/O error|No space|quota/i.test(problem))
         reject(new Error(problem.trim()));
       else resolve(error === null);

@@ -1,6 +1,6 @@
-// Makes plugins use the tserf packages of the process that loads them. A plugin may have none of
-// its own (a lone file, or a package with optional peer dependencies), and a separate copy would
-// waste memory and have different classes and state than the agent's.
+// Makes plugins use the tserf packages of the process that loads them. A plugin may not have its
+// own copy (if it is a single file, or a package with optional peer dependencies). If it does have
+// one, that copy would waste memory and have different classes and state than the agent's.
 import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import nodeModule, { type ResolveHookContext } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
@@ -97,7 +97,8 @@ function findInstalled(): readonly Installed[] {
   const owner = statSync(agentDir).uid;
   return readdirSync(scope).flatMap((entry) => {
     const dir = join(scope, entry);
-    // A linked package can be in a directory that others write to, such as /tmp.
+    // Skip directories with a different owner, because a linked package may be in a directory that
+    // other users can write to, such as /tmp.
     if (!existsSync(join(dir, 'package.json')) || lstatSync(dir).uid !== owner) return [];
     const { name, version } = readManifest(dir);
     if (typeof name !== 'string' || !name.startsWith('@tserf/')) return [];
@@ -129,8 +130,8 @@ function refuseUntrusted(url: string): void {
 }
 
 /**
- * Applies `refuseUntrusted` to all later imports. No hook can see all of them before Node.js 22.15,
- * but the server packages bundle a newer version.
+ * Applies `refuseUntrusted` to all later imports. This requires Node.js 22.15, the first version
+ * with a hook that sees every import. The server packages bundle a recent enough version.
  */
 function guardImports(): void {
   if (guardsImports || untrustedUser() === undefined) return;
@@ -154,8 +155,8 @@ type WithRegisterHooks = typeof nodeModule & {
 };
 
 /**
- * Resolves each package as if it imported itself by name, which applies its `exports` and searches
- * no directory.
+ * Registers a hook that resolves each package as if it imported itself by name. This applies the
+ * package's `exports` without searching any directory.
  */
 function registerHook(packages: readonly Installed[]): void {
   const parents = packages.map(({ name, dir }) => {

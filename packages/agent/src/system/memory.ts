@@ -20,8 +20,8 @@ export async function memoryUsage(): Promise<Usage> {
  */
 async function usedMemoryBytes(): Promise<number> {
   if (process.platform !== 'darwin') return totalmem() - freemem();
-  // On macOS, `freemem` counts only pages that hold nothing at all, so a healthy Mac would look
-  // full.
+  // Use `vm_stat` on macOS, where `freemem` counts only completely unused pages and so would make a
+  // healthy Mac look full.
   const { stdout } = await promisify(execFile)('/usr/bin/vm_stat', { timeout: vmStatLimitMs });
   return usedBytesInVmStat(stdout);
 }

@@ -24,8 +24,8 @@ export function findServiceUser(): ServiceUser | undefined {
 }
 
 /**
- * Returns the service's user if this process runs as root, and so must not run anything that the
- * user can write. Otherwise returns undefined.
+ * If this process runs as root, returns the service's user. The process must not run any file that
+ * this user can write to. Otherwise returns undefined.
  */
 export function untrustedUser(): ServiceUser | undefined {
   // Check the real uid, because a process that has only changed its effective uid can become root
@@ -34,8 +34,8 @@ export function untrustedUser(): ServiceUser | undefined {
 }
 
 /**
- * Returns why this process must not use the code or configuration at a path, or undefined if it
- * may.
+ * Returns why this process must not use the code or configuration at a path, or undefined if the
+ * path is safe.
  */
 export function rootRefusal(path: string): string | undefined {
   const user = untrustedUser();

@@ -2,7 +2,7 @@ import { within } from '@tserf/core/internal';
 import { diskUsage, type Usage } from './disk.js';
 import { memoryUsage } from './memory.js';
 
-/** Measuring a disk starts a process, so a sample is reused for this long. */
+/** How long a sample is reused. Samples are cached because measuring a disk starts a process. */
 const maxAgeMs = 15_000;
 
 /** How long a caller waits for a new sample before it gets the previous one. */

@@ -66,7 +66,10 @@ export class TestCluster<Input = unknown> {
   readonly #plugin: { readonly use: string; release(): void };
   readonly #dir: string;
   readonly #settings: Readonly<Record<string, unknown>> & { readonly rpc_auth: string };
-  /** Without this guard, a plugin that calls `process.exit` would make the test pass. */
+  /**
+   * Without this guard, a plugin that calls `process.exit` would end the test run and make it look
+   * successful.
+   */
   readonly #allowExit: () => void;
   #stopping: Promise<void> | undefined;
 
@@ -180,7 +183,8 @@ export class TestCluster<Input = unknown> {
     } finally {
       this.#plugin.release();
       this.#allowExit();
-      // The audit log may still be receiving the result of an interrupted command.
+      // Retry, because the agent may still be writing the result of an interrupted command to the
+      // audit log.
       rmSync(this.#dir, { recursive: true, force: true, maxRetries: 3 });
     }
   }

@@ -25,16 +25,16 @@ export interface TestHandlerOptions<Input> {
   /** The other members. */
   readonly members?: readonly SerfMember[];
   /**
-   * Returns facts for `context.status()`, such as `inventory` and `records`. By default, it knows
-   * only the members, and the grace period is 5 minutes.
+   * Returns facts for `context.status()`, such as `inventory` and `records`. By default, the status
+   * is based only on the members, with a grace period of 5 minutes.
    */
   readonly status?: () => Partial<StatusFacts>;
-  /** The operators that this node trusts. If omitted, it has no `operators` setting. */
+  /** The operators that this node trusts. If omitted, the node has no `operators` setting. */
   readonly operators?: readonly TestOperator[];
   /**
-   * Returns the outputs, by member, for a declared query that the plugin sends. A `CallError`
-   * becomes an error reply. If the query includes this node, the plugin itself replies to its own
-   * queries, and the node replies to `leaseProtocol` queries.
+   * Returns each member's output for a declared query that the plugin sends. A `CallError` becomes
+   * an error reply. If the query also targets this node, that reply is real: the plugin serves its
+   * own queries, and the node serves `leaseProtocol` queries.
    */
   readonly reply?: (query: SentQuery) => Readonly<Record<string, unknown>>;
   /** Returns the responses, by member, to an ordinary query that the handler sends. */
@@ -76,8 +76,8 @@ export async function checkTestOptions(
 }
 
 /**
- * Rejects what an agent would reject: a plugin that needs operators when there are none, or one
- * that would ignore them.
+ * Rejects the same configurations as an agent: a plugin that needs operators when none are
+ * configured, or a plugin that would ignore the configured operators.
  */
 function checkSignatureSettings(
   definition: HandlerDefinition,

@@ -95,7 +95,10 @@ export class TestHandler {
   /** Created on first use. */
   #tempDir: string | undefined;
   #ltime = 0;
-  /** Without this guard, a plugin that calls `process.exit` would make the test pass. */
+  /**
+   * Without this guard, a plugin that calls `process.exit` would end the test run and make it look
+   * successful.
+   */
   readonly #allowExit = forbidExit();
 
   /**
@@ -368,8 +371,8 @@ export class TestHandler {
   }
 
   /**
-   * Simulates a reload with new options. Rejects if the plugin has no `reconfigure` function and
-   * would be restarted.
+   * Simulates a reload with new options. Rejects if the plugin has no `reconfigure` function, in
+   * which case an agent would restart it.
    */
   async reconfigure(given: unknown): Promise<void> {
     const options = await checkOptions(this.#definition, given);

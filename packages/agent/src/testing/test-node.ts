@@ -168,8 +168,8 @@ export class TestNode {
 
   /**
    * Returns environment variables that make a command connect to this node and sign as `signer`.
-   * They hide the user's own SSH keys. Commands sign with `ssh-keygen`, as they do outside of
-   * tests.
+   * They also hide the current user's SSH keys from the command. Commands sign with `ssh-keygen`,
+   * as they do outside of tests.
    *
    * @example
    * ```ts
@@ -256,7 +256,10 @@ export class TestNode {
     return join(this.#agentDir, 'audit.jsonl');
   }
 
-  /** Goes through a real file, so that tests get the same validation and defaults as operators. */
+  /**
+   * Builds the configuration from a real file, so that tests get the same validation and defaults
+   * as operators.
+   */
   async #configWith(entry: object | undefined): Promise<AgentConfig> {
     const { tags, settings } = this.#parts;
     const { handlers = [] } = settings as { readonly handlers?: readonly object[] };
@@ -282,14 +285,14 @@ export class TestNode {
       throw new Error(`setup of '${failed.name}' failed on '${this.name}': ${failed.problem}`);
   }
 
-  /** Contacts each node, which is much faster than gossip. */
+  /** Joins every running node directly, which is much faster than waiting for gossip. */
   async #join(agent: Agent): Promise<void> {
     const peers = this.#parts.peers();
     if (peers.length === 0) return;
     const isAlive = (members: readonly SerfMember[], name: string) =>
       members.some((member) => member.name === name && member.status === 'alive');
-    // A connection can time out on a busy machine, and a restarted node must first refute its own
-    // failure.
+    // Retry, because a connection can time out on a busy machine, and a restarted node must first
+    // refute its own failure.
     await waitFor(async () => {
       const unjoined = peers.filter(
         (peer) => !isAlive(peer.members, this.name) || !isAlive(agent.members(), peer.name),

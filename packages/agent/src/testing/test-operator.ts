@@ -97,7 +97,8 @@ export class TestOperator {
   ): Promise<string> {
     if (call.signed === undefined)
       throw new TypeError(`the ${call.kind} '${call.name}' is not declared as signed`);
-    // The agent derives the resource from the validated input, which has its defaults.
+    // Parse the input first, because the agent derives the resource from the validated input, with
+    // defaults applied.
     const parsed = await parseInput(call.input, callBody(input, {}).json);
     return this.sign({
       action: call.signed.action,

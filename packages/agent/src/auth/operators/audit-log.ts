@@ -106,7 +106,10 @@ export class AuditLog {
   }
 }
 
-/** Returns false if the file is missing or not readable by the agent. */
+/**
+ * Whether the file ends with a partial line. False if the file is missing or the agent cannot read
+ * it.
+ */
 async function endsMidLine(path: string): Promise<boolean> {
   const file = await open(path).catch(() => undefined);
   if (file === undefined) return false;

@@ -44,8 +44,8 @@ export async function* operatorProblems(
 }
 
 /**
- * Returns warnings about individual lines of the operators file. `operatorProblems` reports a file
- * that is unusable as a whole.
+ * Returns warnings about individual lines of the operators file. If the whole file is unusable,
+ * `operatorProblems` reports that instead.
  */
 export async function operatorWarnings(
   operators: string,

@@ -38,7 +38,8 @@ export async function openOperators(
 ): Promise<Operators> {
   const { log, config } = agent;
   const used = await openReplayLog(dir);
-  // Containers often have no syslog daemon. The file has the same records.
+  // Ignore a failure to open syslog: containers often have no syslog daemon, and the audit file
+  // gets the same records.
   const syslog =
     config.auditsToSyslog === false
       ? undefined

@@ -15,9 +15,9 @@ const startOf = (atMs: number, json: string) => `${timeOf(atMs)} ${hashOf(json).
 const endOf = (signer: string) => `${hashOf(signer).slice(0, 4)}\n`;
 
 /**
- * Records the most recently accepted commands to prevent replays. A command older than every entry
- * is treated as already used, so setting the clock back cannot revive it. The file has a fixed size
- * so that operators can still send commands when the disk is full.
+ * Records the most recently accepted commands to prevent replays. A command that is older than
+ * every entry is treated as already used, so setting the clock back cannot make it valid again. The
+ * file has a fixed size so that operators can still send commands when the disk is full.
  */
 export class ReplayLog {
   readonly #path: string;
@@ -45,8 +45,8 @@ export class ReplayLog {
   }
 
   /**
-   * Resolves to the reason for rejecting the command, or to undefined once it has been durably
-   * recorded.
+   * Records a command durably and resolves to undefined. If the command must be rejected, resolves
+   * to the reason instead.
    */
   async add(atMs: number, json: string, signer: string): Promise<string | undefined> {
     const start = startOf(atMs, json);
@@ -55,8 +55,8 @@ export class ReplayLog {
     const [oldest = ''] = this.#lines.toSorted();
     if (line < oldest || this.#lines.some((each) => each.startsWith(start)))
       return 'the command has already been used';
-    // Without a per-signer quota, a stolen key could fill the file, and the command that revokes it
-    // would be treated as already used.
+    // Limit each signer to half of the file. Otherwise an attacker with a stolen key could fill it,
+    // and the command that revokes the key would be treated as already used.
     const expired = timeOf(Date.now() - commandLifetimeMs);
     const own = this.#lines.filter((each) => each > expired && each.endsWith(end));
     if (own.length >= this.#lines.length / 2)

@@ -8,7 +8,7 @@ export function* discoveryProblems(settings: DiscoverySettings): Problems {
     const reason = 'mDNS interface specified without enabling mDNS discovery';
     yield badValue(['mdns.interface'], reason);
   }
-  // Serf checks this only when an interface is given, and otherwise logs an error at each poll.
+  // Serf checks this only when an interface is given. Without one, it logs an error on every poll.
   if (cluster && settings['mdns.disable_ipv4'] && settings['mdns.disable_ipv6']) {
     const reason = 'Invalid mDNS configuration: both IPv4 and IPv6 are disabled';
     yield badValue(['mdns.disable_ipv6'], reason);

@@ -20,8 +20,8 @@ import { DiscoveryError, service } from './service.js';
 /** As in Serf. */
 const pollIntervalMs = 60_000;
 /**
- * Poll interval until another node is found. It allows at most three queries per minute for each IP
- * family.
+ * Poll interval until another node is found, chosen so that at most three queries per minute are
+ * sent for each IP family.
  */
 const initialPollIntervalMs = 25_000;
 
@@ -98,7 +98,7 @@ export async function discover({
         signal,
       });
       const reasons = [...new Set(failures.map(({ message }) => message))].join('; ');
-      // Many hosts have only one IP family, so it is an error only if all of them fail.
+      // Many hosts support only one IP family, so log an error only if every family failed.
       const level = failures.length < asked.length ? 'DEBUG' : 'ERR';
       if (failures.length > 0) rareLog.write(level, `${failed}: ${reasons}`);
       const others = found.filter((host) => !isSame(host, self));
@@ -118,8 +118,8 @@ export async function discover({
 }
 
 /**
- * Returns the interface that gossip is bound to, if it is bound to just one. Queries must use the
- * same interface.
+ * Returns the interface that gossip is bound to, or undefined if it is not bound to a specific one.
+ * mDNS queries must use the same interface.
  */
 function interfaceOf(boundHost: string): string | undefined {
   for (const [name, addresses = []] of Object.entries(networkInterfaces())) {

@@ -11,7 +11,7 @@ import { isSameName } from './service.js';
 
 /** Size limit from RFC 6762 §17. */
 const maxMessageBytes = 9_000;
-/** A message with more questions is not from an agent. */
+/** Queries with more questions than this are ignored, because no agent sends them. */
 const maxQuestions = 32;
 /**
  * This bit in a question's class requests a unicast answer (RFC 6762 §5.4). The decoder returns it
@@ -93,7 +93,10 @@ function foundHost(records: readonly Answer[], instance: string): FoundHost | un
   return undefined;
 }
 
-/** `dns-packet` throws many different errors for malformed messages. */
+/**
+ * Decodes a message, or returns undefined if it is invalid. All errors are caught because
+ * `dns-packet` throws many different ones for malformed input.
+ */
 function read(bytes: Buffer): Packet | undefined {
   if (bytes.length > maxMessageBytes) return undefined;
   try {

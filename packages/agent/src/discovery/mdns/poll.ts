@@ -4,7 +4,10 @@ import type { FoundHost } from '../host-joiner.js';
 import { queryFor, readFoundHosts } from './message.js';
 import { type Family, LocalLinks, queryGroup } from './multicast.js';
 
-/** How long to wait for responses in total, and after the last new host (protocol/agent §9). */
+/**
+ * A poll waits up to `listenMs` for responses, but finishes `quietMs` after the most recent new
+ * host (protocol/agent §9).
+ */
 const listenMs = 1_000;
 const quietMs = 100;
 /** Maximum number of hosts per poll. The next poll finds the rest. */

@@ -5,8 +5,8 @@ import { families, LocalLinks, listenToGroup } from './multicast.js';
 import { answersTo, DiscoveryError, type Service } from './service.js';
 
 /**
- * Even a large cluster sends fewer queries while starting. A higher rate may be a reflection
- * attack.
+ * Rate limit for replies. Even a large cluster sends fewer queries than this at startup, so a
+ * higher rate may be a reflection attack.
  */
 const repliesPerSecond = 200;
 

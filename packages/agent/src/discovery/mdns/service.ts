@@ -61,8 +61,8 @@ export function service({ cluster, node, machine, host, port }: ServiceFacts): S
 }
 
 /**
- * Returns the answers to a question; none if it is about another service (see the table in
- * protocol/agent §9).
+ * Returns the answers to a question (see the table in protocol/agent §9), or an empty list if the
+ * question is about another service.
  */
 export function answersTo(question: Question, service: Service): Answer[] {
   const { name } = question;

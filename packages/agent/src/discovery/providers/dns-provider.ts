@@ -22,7 +22,8 @@ export const dnsProvider: JoinProvider<z.output<typeof options>> = {
     const stop = () => resolver.cancel();
     signal.addEventListener('abort', stop);
     try {
-      // The system resolver also reads the hosts file, but cannot use a custom name server.
+      // Prefer the system resolver, which also reads the hosts file, unless a custom name server is
+      // configured.
       const addressesOf = (host: string) =>
         server === undefined ? askSystem(host) : askServer(host, resolver);
       if (!name.startsWith('_')) return await addressesOf(name);

@@ -4,7 +4,8 @@ import { loadProvider } from './provider.js';
 import { reasonWithRemedy } from './tools.js';
 
 /**
- * A provider may retry internally, but must not block the agent's own retries for longer than this.
+ * Timeout for one lookup. A provider may retry internally, but must not hold up the agent's own
+ * retries for longer than this.
  */
 const limitMs = 30_000;
 
@@ -59,8 +60,8 @@ export async function findAddresses(text: string, options: FindOptions = {}): Pr
 }
 
 /**
- * Machines that are still starting may have no address yet, which a provider may stringify as
- * "undefined".
+ * Whether a provider's result is a usable address. Machines that are still starting may have no
+ * address yet, and a provider may return that as the string "undefined".
  */
 function isAddress(found: unknown): found is string {
   if (typeof found !== 'string') return false;

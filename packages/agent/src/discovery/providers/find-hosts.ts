@@ -3,7 +3,7 @@ import type { Agent } from '../../node/agent.js';
 import { type FoundHost, isItself } from '../host-joiner.js';
 import { findAddresses } from './find-addresses.js';
 
-/** Maximum number of discovered hosts to contact. Gossip supplies the rest. */
+/** Maximum number of discovered hosts to contact. The rest are learned through gossip. */
 const hostLimit = 16;
 
 /**

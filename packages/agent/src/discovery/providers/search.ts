@@ -8,14 +8,14 @@ import type { DiscoveryConfig } from '../settings.js';
 import { findHosts, someOf } from './find-hosts.js';
 
 /**
- * Upper bound on the search interval, which is otherwise `reconnect_interval`. It is this long
- * because cloud APIs are rate-limited.
+ * Searches run every `reconnect_interval`, but at least this often. The cap is fairly high because
+ * cloud APIs are rate-limited.
  */
 const maxIntervalMs = 30_000;
 
 /**
- * Expected number of members that search in each round. A single searcher might be unable to reach
- * the missing members.
+ * Expected number of members that search in each round. It is more than one because a single member
+ * might be unable to reach the missing members.
  */
 const searchersPerRound = 2;
 

@@ -26,8 +26,8 @@ export async function importTools(
 }
 
 /**
- * Describes an error in one line. Causes of tserf's own errors are omitted, because they add
- * nothing and may be long API responses.
+ * Describes an error in one line. For tserf's own errors, the cause is omitted, because it adds no
+ * information and may be a long API response.
  */
 export function reasonWithRemedy(error: unknown): string {
   if (!isOperationError(error)) return reasonOf(error);

@@ -1,12 +1,12 @@
 /*
- * Runs one handler on its schedule. The guarantee is in docs/guides/handlers.md, "On one member".
+ * Runs one handler on its schedule. See docs/guides/handlers.md, "On one member", for guarantees.
  *
  * The scheduler is level-triggered: a run is due while a scheduled time lies between the cursor
  * (`Progress`) and now. The cursor moves only when a run has finished, here or on another member.
- * So a run that a crashed member owed is still due on the one that takes over.
+ * If a member crashes before finishing a run, that run is still due on the member that takes over.
  *
  *   owner                          its successors                 any standby
- *     |-- exchange (before a run) -->|                               |   has somebody run it, or is somebody running it?
+ *     |-- exchange (before a run) -->|                               |   is the run finished or in progress elsewhere?
  *     |   run                        |                               |
  *     |-- exchange (after it) ------>|                               |
  *     |<------------------ exchange (while a run seems overdue) -----|   the standby catches up, or a restarted owner learns what is due
@@ -21,8 +21,8 @@ import type { Schedule } from './schedule.js';
 /** What a member knows about the runs of a handler. Times are milliseconds since the epoch. */
 export interface Progress {
   /**
-   * The earliest time at which any member is known to have had this schedule. Earlier occurrences
-   * are not backfilled.
+   * The earliest time at which any member is known to have had this schedule configured. Earlier
+   * occurrences are not backfilled.
    */
   readonly sinceMs: number;
   /**
@@ -50,7 +50,9 @@ export interface SchedulerHost {
    * local node.
    */
   candidates(): readonly string[];
-  /** Sends this node's progress to a member, and resolves to that member's. Never rejects. */
+  /**
+   * Sends this node's progress to a member, and resolves to that member's progress. Never rejects.
+   */
   exchange(member: string, own: Progress): Promise<PeerReply>;
   /**
    * Resolves to true once the handler has succeeded or exhausted its retries, and to false if the
@@ -67,8 +69,8 @@ export interface SchedulerHost {
 const tickMs = 1_000;
 
 /**
- * Before asking about an overdue run, a standby waits this long for each member ahead of it, which
- * staggers the requests.
+ * Before asking about an overdue run, a standby waits this long for each member that is ahead of it
+ * in the failover order. This staggers the standbys' requests.
  */
 const standbyMs = 5_000;
 
@@ -76,8 +78,8 @@ const standbyMs = 5_000;
 const witnesses = 3;
 
 /**
- * A finish time further in the future than this comes from a skewed clock, and must not suspend the
- * schedule.
+ * Finish times that are further in the future than this are ignored. They come from a skewed clock,
+ * and would otherwise suspend the schedule.
  */
 const clockSkewLimitMs = 60_000;
 
@@ -92,7 +94,8 @@ export class Scheduler {
   /** When this node, as a standby, last polled the members ahead of it. */
   #askedMs = 0;
   /**
-   * Cached, because evaluating a cron expression in a time zone is too slow to do on every tick.
+   * Caches the due time, because evaluating a cron expression in a time zone is too slow to do on
+   * every tick.
    */
   #due: { readonly cursorMs: number; readonly atMs: number } | undefined;
 
@@ -124,7 +127,7 @@ export class Scheduler {
     this.#stopping.abort();
   }
 
-  /** Merges another member's progress and returns this node's. */
+  /** Merges another member's progress into this node's progress, and returns the result. */
   merge({ sinceMs, finishedMs }: Progress): Progress {
     this.#sinceMs = Math.min(this.#sinceMs, sinceMs);
     if (finishedMs <= Date.now() + clockSkewLimitMs)
@@ -160,12 +163,14 @@ export class Scheduler {
     const candidates = this.#host.candidates();
     const rank = candidates.indexOf(this.#host.self());
     if (rank === -1) {
-      // A node that `where` doesn't match accumulates no missed runs.
+      // Advance the cursor, so that missed runs don't accumulate while `where` doesn't match this
+      // node.
       this.#sinceMs = nowMs;
       return false;
     }
     if (rank > 0 && !(await this.#areAllAbsent(candidates.slice(0, rank)))) return false;
-    // After a membership change, the previous owner is among the successors.
+    // Check with the successors first, because one of them may have been the owner before a
+    // membership change.
     const replies = await this.#exchangeWith(candidates.slice(rank + 1));
     const isRunningElsewhere = replies.some(
       (reply) => typeof reply === 'object' && reply.isRunning,
@@ -183,8 +188,8 @@ export class Scheduler {
   }
 
   /**
-   * Whether none of the members ahead of this node has the handler. An unresponsive member keeps
-   * its turn until it is declared failed.
+   * Whether none of the members ahead of this node has the handler configured. An unresponsive
+   * member keeps its place in line until it is declared failed.
    */
   async #areAllAbsent(ahead: readonly string[]): Promise<boolean> {
     if (Date.now() < Math.max(this.#dueMs, this.#askedMs) + ahead.length * standbyMs) return false;

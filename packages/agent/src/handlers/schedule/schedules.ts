@@ -48,15 +48,15 @@ export class Schedules {
   }
 
   /**
-   * A handler with the same name and schedule as before keeps its progress, so a reload neither
-   * repeats nor loses a run.
+   * Replaces the scheduled handlers. A handler whose name and schedule are unchanged keeps its
+   * progress, so a reload neither repeats nor skips a run.
    */
   configure(handlers: readonly ScheduledHandler[]): void {
     const desired = new Map<string, ScheduledHandler>();
     for (const handler of handlers) {
       let key = keyOf(handler);
-      // Without `single`, several entries may share a name, such as one script with different
-      // `where` conditions.
+      // Make the key unique. Without `single`, several entries may share a name, for example when
+      // the same script is listed with different `where` conditions.
       while (desired.has(key)) key += '+';
       desired.set(key, handler);
     }
@@ -71,8 +71,8 @@ export class Schedules {
   }
 
   /**
-   * When a handler runs next, and which member would run it now. Undefined if it has no schedule,
-   * or no member is selected.
+   * Returns when a handler runs next, and which member is currently responsible for it. Returns
+   * undefined if the handler has no schedule or no member matches.
    */
   nextRun(name: string): { readonly at: number; readonly member: string } | undefined {
     const [next] = [...this.#byKey.values()]
@@ -105,7 +105,7 @@ export class Schedules {
       run: (event) => active.handler.run(event),
       log: this.#host.log,
     });
-    // The handler may still be running for its previous schedule.
+    // Wait for any run that the handler started under its previous schedule.
     const previous = [...this.#removed].filter((old) => old.handler.name === handler.name);
     const stopped = Promise.all(previous.map((old) => old.stopped)).then(() => scheduler.start());
     const active: Active = { handler, scheduler, stopped };
@@ -127,15 +127,16 @@ export class Schedules {
       const theirs = response.json();
       return isProgress(theirs) ? theirs : 'silent';
     } catch (error) {
-      // An application that embeds the library has no responder.
+      // An application that embeds the library has no responder for this request, so treat it as
+      // not having the handler.
       return error instanceof ClusterError && error.code === 'NO_RESPONDER' ? 'absent' : 'silent';
     }
   }
 }
 
 /**
- * Members share progress only for identical schedules, because an old schedule's times don't apply
- * to a new one.
+ * Returns the key under which members share progress. It includes the schedule, because progress on
+ * an old schedule doesn't apply to a new one.
  */
 function keyOf({ name, config, isSingle }: ScheduledHandler): string {
   const when = config.type === 'every' ? [config.intervalMs] : [config.expression, config.timezone];

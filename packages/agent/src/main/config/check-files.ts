@@ -42,7 +42,7 @@ export interface CheckFilesOptions {
    * provide, such as `operators`, is only a warning. Default: `isForOtherHost`.
    */
   readonly hasOtherFiles?: boolean;
-  /** A file to check as if it had been copied in with the others. */
+  /** A file to check as if it had been added to the configuration directory. */
   readonly newFile?: string | undefined;
 }
 
@@ -75,7 +75,8 @@ export async function checkConfigFiles(
     const own = await findingsOf([layer], { isForOtherHost, isPartial: true });
     findings.push(...own.filter(({ code }) => code !== 'MISSING_SETTING'));
   }
-  // The missing setting may be in another file that could not be decoded.
+  // Don't report a missing setting if another file failed to decode, since that file may contain
+  // it.
   const mayBeLost = ({ code, file }: Finding) =>
     code === 'MISSING_SETTING' && files.some((other) => other.error && other.file !== file);
   const together = await findingsOf(layers, { isForOtherHost });
@@ -117,8 +118,8 @@ export async function checkConfigFiles(
 }
 
 /**
- * Inserts a file in sorted position, replacing any with the same name. A temporary copy takes its
- * target's position.
+ * Inserts a file into the list in sorted order, replacing any file with the same name. A temporary
+ * copy is sorted under the name of the file that it will replace.
  */
 async function withFile(
   files: readonly ReadFile<Settings>[],

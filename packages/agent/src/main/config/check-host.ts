@@ -73,7 +73,7 @@ export async function hostProblems(settings: Settings): Promise<ConfigError[]> {
     ['keyring_file', keyring_file, () => readKeyringFile(keyring_file ?? '')],
     ['tags_file', tags_file, () => readTagsFile(tags_file ?? '')],
     ...settingRows
-      // A keyring may be read-only.
+      // Skip the keyring file, which may be read-only.
       .filter(
         ([key, { type }]) => type === 'file' && key !== 'keyring_file' && key !== 'rpc_socket',
       )
@@ -141,7 +141,7 @@ async function checkDir(path: string): Promise<void> {
   });
 }
 
-/** The agent creates the directory of its socket if it is missing. */
+/** Checks the directory of the RPC socket. It may be missing, because the agent creates it. */
 async function checkSocketDir(path: string): Promise<void> {
   if (!existsSync(dirname(path))) return checkDir(dirname(path));
   await checkDir(path);

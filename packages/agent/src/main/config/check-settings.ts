@@ -33,8 +33,8 @@ export interface CheckOptions {
    */
   readonly isForOtherHost?: boolean;
   /**
-   * The layers are only part of the configuration, so plugins are not loaded: their options may be
-   * incomplete.
+   * The layers are only part of the configuration. Plugins are not loaded, because their options
+   * may be incomplete.
    */
   readonly isPartial?: boolean;
   /** Loads each plugin in its own thread so that it cannot block the main thread. */
@@ -68,8 +68,8 @@ export async function* settingsProblems(
 }
 
 /**
- * As in Serf, negative values of these settings are raised to a minimum, or mean "no limit" or "not
- * set".
+ * Settings that accept negative values. As in Serf, such a value is raised to a minimum, or means
+ * "no limit" or "not set".
  */
 const mayBeNegative: ReadonlySet<SettingKey> = new Set([
   'retry_interval',
@@ -92,8 +92,8 @@ function* valueProblems(settings: Settings): Problems {
           : `Unknown ${key}: ${chosen} (choose ${choices.slice(0, -1).join(', ')} or ${choices.at(-1)})`,
       );
     }
-    // Serf accepts negative values, and then reconnects in a tight loop, reaps members immediately
-    // or sends nothing.
+    // Reject negative values. Serf accepts them, but then reconnects in a tight loop, reaps members
+    // immediately or sends nothing.
     if (typeof value === 'number' && value < 0 && !mayBeNegative.has(key)) {
       const shown = type === 'duration' ? formatGoDuration(value) : value;
       yield badValue([key], `'${key}' must not be negative: ${shown}`);
@@ -191,7 +191,7 @@ export function notesOf(
   return pluginNotes(handlersOf(layers), isForOtherHost);
 }
 
-/** Describes roles in the operators file that match no command. */
+/** Returns warnings about roles in the operators file that don't match any command. */
 export async function roleWarnings(
   layers: readonly SettingsLayer[],
   { isolatesPlugins = false }: CheckOptions = {},

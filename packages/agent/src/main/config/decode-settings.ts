@@ -109,8 +109,8 @@ function canonical(entries: readonly SourceEntry[], keys: readonly string[]): So
 }
 
 /**
- * Strips source positions. In JSON, a `null` in a list or in tags becomes an empty string, as in
- * Serf.
+ * Converts the syntax tree to plain values, without positions. In JSON, a `null` in a list or in
+ * tags becomes an empty string, as in Serf.
  */
 function plainOf(value: SourceValue, isYaml: boolean, path: readonly string[]): unknown {
   if (value.type === 'list') {
@@ -159,7 +159,10 @@ function placeIn(root: SourceValue, path: SettingPath): Position {
   return at;
 }
 
-/** Assigning to `__proto__` would change the object's prototype instead of setting a tag. */
+/**
+ * Reports tags named `__proto__`, because assigning one would change the object's prototype instead
+ * of setting a tag.
+ */
 function forbiddenTags(tags: SourceValue | undefined): Problem[] {
   const entries = tags?.type === 'map' ? tags.entries : [];
   return entries

@@ -12,8 +12,8 @@ export type SettingValue =
   | { readonly [name: string]: SettingValue };
 
 /**
- * Converts a configuration back to settings that would reproduce it. Settings that were folded into
- * others or have no effect are omitted. Absent values become empty strings.
+ * Converts a configuration back to settings that would reproduce it. Settings that only feed into
+ * other settings, or have no effect, are omitted. Absent values become empty strings.
  */
 export function effectiveSettings(config: AgentConfig): ReadonlyMap<SettingKey, SettingValue> {
   const values = config as unknown as Readonly<Record<string, unknown>>;

@@ -3,7 +3,10 @@ import { dirname } from 'node:path';
 import { secretKeysIn } from '../../node/provider-address.js';
 import { type Settings, settingRows } from './agent-config.js';
 
-/** Plugins do not mark their secrets, so they are recognized by option name. */
+/**
+ * Matches the names of options that probably hold secrets. Plugins don't mark their secrets, so the
+ * name is the only clue.
+ */
 const secretOption = /token|secret|password|authorization|api.?key|webhook|slack|discord|ntfy/i;
 const urlWithPassword = /:\/\/[^/@\s]*:[^/@\s]+@/;
 
@@ -32,7 +35,7 @@ function secretsIn(settings: Settings): string[] {
 function secretOptions(value: unknown, path: string): string[] {
   if (typeof value === 'string') return urlWithPassword.test(value) ? [path] : [];
   return Object.entries(value ?? {}).flatMap(([key, inner]) =>
-    // Keys may be file paths, as in config-push.
+    // Skip keys that are file paths, such as those of the config-push plugin.
     secretOption.test(key) && !key.includes('/') && typeof inner !== 'boolean'
       ? [`${path}.${key}`]
       : secretOptions(inner, `${path}.${key}`),

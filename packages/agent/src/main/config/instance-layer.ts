@@ -45,7 +45,7 @@ export async function instanceLayer(settings: Settings): Promise<SettingsLayer |
   };
 }
 
-/** Members usually reach this node on its bind port. */
+/** Returns the port to advertise. Members usually reach this node on its bind port. */
 function portOf(bind: string | undefined): string {
   try {
     return splitHostPort(bind ?? '').port;

@@ -23,7 +23,7 @@ export function configJsonSchema(plugins: PluginSchemas = {}): object {
         delete jsonSchema.minimum;
         delete jsonSchema.maximum;
       }
-      // zod omits the default for transformed values.
+      // Restore the default, which zod omits for transformed values.
       const about = z.globalRegistry.get(zodSchema);
       if (about !== undefined && 'default' in about) jsonSchema.default = about['default'];
       // Add a cross-key constraint that the library cannot express.
@@ -66,7 +66,7 @@ function settingPath(path: readonly (string | number)[]): string[] {
   const steps: string[] = [];
   for (let at = 0; at < path.length; at++) {
     if (path[at] === 'items') steps.push('0');
-    // A tag's name is always a string, unlike its value.
+    // Only tag values are verbatim. Tag names are always strings.
     else if (path[at] === 'propertyNames') return [];
     else steps.push(String(path[at] === 'properties' ? path[++at] : path[at]));
   }

@@ -66,8 +66,8 @@ function dirOf(path: SettingPath, layers: readonly SettingsLayer[]): string {
 }
 
 /**
- * Validates the providers among the join addresses, and rewrites them so that they resolve from any
- * directory. `report` is called for each problem.
+ * Validates the providers in the join addresses, and makes their paths absolute so that they
+ * resolve from any directory. `report` is called for each problem.
  */
 export async function joinLists(
   layers: readonly SettingsLayer[],

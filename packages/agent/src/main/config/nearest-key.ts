@@ -2,7 +2,7 @@ import { nearestWord } from '@tserf/core/internal';
 import { flagOf } from '../../config/setting.js';
 import { settingRows } from './agent-config.js';
 
-/** Users who know a flag may mistakenly use its name as a key. */
+/** Maps flag names to keys, because users who know a flag may mistakenly use its name as a key. */
 const keyOfFlag: ReadonlyMap<string, string> = new Map([
   ...settingRows.map(([key, setting]) => [normalize(flagOf(setting) ?? key), key] as const),
   ['name', 'node_name'],

@@ -22,7 +22,7 @@ export const agentFormat: ConfigFormat<Settings> = {
  *
  * @param options.runsScripts Whether the caller is an agent, which will run the scripts that the
  *   files refer to.
- * @throws {ConfigError} With the problems in all files.
+ * @throws {ConfigError} Listing the problems in all files.
  */
 export async function readLayers(
   flags: AgentFlags,

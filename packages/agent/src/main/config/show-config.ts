@@ -55,9 +55,9 @@ const hidden = '(hidden, see -show-secrets)';
 function shownHandler(handler: HandlerConfig, showsSecrets: boolean): SettingValue {
   const { runs } = handler;
   if (!isPlugin(runs)) return handlerEntry(handler);
-  // The output may be saved in another directory.
+  // Make the path absolute, because the output may be saved in another directory.
   const use = runs.use.startsWith('.') ? resolve(runs.dir, runs.use) : runs.use;
-  // Options may be passwords, or URLs that contain one.
+  // Hide plugin options, which may contain passwords or URLs with credentials.
   const options = showsSecrets || runs.with === undefined ? runs.with : hidden;
   return handlerEntry({ ...handler, runs: { ...runs, use, with: options } });
 }
@@ -75,7 +75,10 @@ function originsOf(settings: Effective, layers: readonly SettingsLayer[]): Origi
   return origins;
 }
 
-/** Each tag and each list item can come from a different source. */
+/**
+ * Returns a separate path for each tag and list item, because each can come from a different
+ * source.
+ */
 function pathsOf(key: SettingKey, value: SettingValue): SettingPath[] {
   if (typeof value !== 'object') return [[key]];
   const steps = Object.keys(value);
@@ -129,7 +132,7 @@ function yamlText(settings: Effective, origins: Origins): string {
     comment(pair.key.value, pair.value, origins);
   }
   const text = document.toString({ lineWidth: 0 });
-  // The library does not write a comment after an empty list.
+  // Add the origin after empty lists and maps manually, because the library omits comments there.
   return text.replaceAll(/^(\w+): (\[\]|\{\})$/gm, (line, key) => `${line} # ${origins.get(key)}`);
 }
 

@@ -75,7 +75,7 @@ export class Console {
   #gather(record: LogRecord): void {
     if (this.#gathered === '') {
       process.nextTick(this.flush);
-      // Otherwise the last records before a crash would be lost.
+      // Also flush on exit, so that the last records before a crash aren't lost.
       process.once('exit', this.flush);
     }
     this.#gathered += shownRecord(record);

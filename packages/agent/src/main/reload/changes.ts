@@ -53,7 +53,7 @@ function describeTags(key: string, was: StringMap, now: StringMap): string[] {
   return [...set, ...gone.map((name) => `${key}: ${name} removed`)];
 }
 
-/** Entries are identified by their text or name. */
+/** Describes the changes to a list, matching entries by their text or name. */
 function describeList(
   key: string,
   was: readonly SettingValue[],

@@ -34,7 +34,7 @@ const interrupted: ReloadReport = {
  */
 export class Reloader {
   readonly #parts: ReloaderParts;
-  /** The next reload is compared with this configuration. */
+  /** The configuration that the next reload is compared against. */
   #inUse: ConfigInUse;
   #last: Promise<unknown> = Promise.resolve();
   #waiting: Promise<ReloadReport> | undefined;

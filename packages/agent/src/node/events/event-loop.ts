@@ -6,8 +6,8 @@ import { UserCoalescer } from './user-coalescer.js';
 export type EventListener = (event: ClusterEvent) => void;
 
 /**
- * Serf's values (protocol/serf §18.1). When a whole rack restarts, handlers see a few events, not
- * hundreds.
+ * Serf's coalescing periods (protocol/serf §18.1). They ensure that when a whole rack restarts,
+ * handlers see a few events instead of hundreds.
  */
 const agentPeriods: CoalescePeriods = { quietMs: 1_000, periodMs: 3_000 };
 

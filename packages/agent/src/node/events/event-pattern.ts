@@ -49,7 +49,7 @@ export function parseEventPattern(element: string): EventPattern | undefined {
 /** The part of an event that a pattern is compared with. */
 export interface NamedEvent {
   readonly type: MemberEventType | 'user' | 'query';
-  /** Only user events and queries have one. */
+  /** Only user events and queries have a name. */
   readonly name?: string;
 }
 
@@ -72,9 +72,9 @@ export function parseEventFilter(list: string): EventFilter | undefined {
 }
 
 /**
- * Returns the keys that have no effect on a handler that only handles membership events or
- * scheduled runs, which have no sender and are not redelivered after a restart. `events` includes
- * `schedule` if the handler has one.
+ * Returns the keys that have no effect because the handler handles only membership events or
+ * scheduled runs. Those have no sender and are not redelivered after a restart. `events` includes
+ * `schedule` if the handler has a schedule.
  */
 export function keysWithoutEffect(
   handler: { readonly from?: unknown; readonly once?: unknown; readonly signed?: unknown },

@@ -1,15 +1,18 @@
 import type { UserEvent } from '@tserf/core';
 import type { CoalescePeriods } from './member-coalescer.js';
 
-/** When more than this is buffered, all events are flushed immediately. None is lost. */
+/**
+ * If more than this many bytes are buffered, all events are flushed immediately. No events are
+ * lost.
+ */
 const heldLimitBytes = 16 * 1_024 * 1_024;
 
 /** Fixed overhead charged per event, so that empty events also count toward the limit. */
 const eventCostBytes = 1_024;
 
 /**
- * Delay for the first event of a name, so that events replayed together to a new member are
- * coalesced.
+ * Delay before delivering the first event with a given name, so that events that are replayed to a
+ * new member in one batch are coalesced.
  */
 const firstMs = 20;
 
@@ -18,9 +21,9 @@ interface Burst {
   /** The undelivered events with the highest Lamport time. */
   events: UserEvent[];
   ltime: number;
-  /** When the first of these events arrived, or the previous ones were delivered. */
+  /** When the first of these events arrived, or when the previous batch was delivered. */
   sinceMs: number;
-  /** When to deliver the events. If there are none by then, the burst is discarded. */
+  /** When to deliver the events. If no events have arrived by then, the burst is discarded. */
   dueMs: number;
   isFirst: boolean;
 }

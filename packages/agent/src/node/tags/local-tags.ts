@@ -46,7 +46,10 @@ export class LocalTags {
   readonly #settings: TagSettings;
   readonly #log: Log;
   #tags: Tags;
-  /** Not persisted, because only a running plugin can keep them current. */
+  /**
+   * The tags that plugins have set. They are not persisted, because only a running plugin can keep
+   * them up to date.
+   */
   #pluginTags: readonly PluginTag[] = [];
   /** Serializes changes. */
   readonly #withLock = createMutex();
@@ -104,9 +107,9 @@ export class LocalTags {
   }
 
   /**
-   * Persists the `down` tag in a file and restores its last value. The node joins before the first
-   * checks have run, so a dead service would otherwise appear to be up. The restored value is
-   * dropped after ten seconds.
+   * Persists the `down` tag in a file from now on, and restores its last value. The node joins
+   * before the first checks have run, so a dead service would otherwise appear to be up. The
+   * restored value is dropped after ten seconds.
    */
   async restoreDown(file: string, announce: Announce): Promise<void> {
     this.#downFile = file;
@@ -173,8 +176,8 @@ export class LocalTags {
     const { announced } = await this.#withLock(async () => {
       const names = [...(await change())];
       const tags = visibleTags(this.#tags, this.#pluginTags);
-      // Piggyback a pending `down` change on any other change. It costs no extra message, and the
-      // other tags may need the space that it frees.
+      // Piggyback a pending `down` change on any other change. This costs no extra message, and the
+      // other tags may need the space that the change frees up.
       if (tags[downTag] !== this.#sentDown && (names.length > 0 || this.#downPause === undefined)) {
         names.push(downTag);
         this.#sentDown = tags[downTag];
@@ -212,8 +215,8 @@ export class LocalTags {
   }
 
   /**
-   * Checks the size before the tags are written. Serf writes first, and then fails to start with
-   * the resulting file.
+   * Checks the size before the tags are written. Serf writes oversized tags to the file, and then
+   * fails to start with that file.
    */
   #checkSize(tags: Tags, pluginTags: readonly PluginTag[]): void {
     const problem = tagsProblem(visibleTags(tags, pluginTags), this.#settings.protocol);
@@ -233,8 +236,9 @@ export class LocalTags {
 }
 
 /**
- * Merges the tags to announce. A tag that several plugins set gets all of their values. Operator
- * tags take precedence, except for `drain`.
+ * Merges the operator's and the plugins' tags into the set to announce. If several plugins set the
+ * same tag, their values are joined. Operator tags take precedence, except for `drain`, whose
+ * values are merged.
  */
 export function visibleTags(tags: Tags, pluginTags: readonly PluginTag[]): Tags {
   const values = new Map<string, string>();

@@ -71,8 +71,8 @@ function parse(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    // The built-in error quotes the file's content, and the file could be a keyring that was
-    // specified by mistake.
+    // Don't include the built-in error message, which quotes the file's contents. The file could be
+    // a keyring that was specified by mistake.
     const isTorn = /end of JSON|Unterminated/.test(String(error));
     const reason = isTorn ? 'unexpected end of JSON input' : 'it is not valid JSON';
     throw unusable(`Failed to decode tags file: ${reason}`);

@@ -10,14 +10,14 @@ import { type InventoryTable, tombstoneMs } from './table.js';
 const fileSchema = z.object({ savedMs: z.number(), entries: z.array(sharedEntrySchema) });
 
 /**
- * An unchanged table is saved again after this long, so that the file's timestamp shows how long
- * the agent was down.
+ * The table is saved again after this long even if it hasn't changed, so that after a restart the
+ * saved time shows how long the agent was down.
  */
 const refreshMs = 3_600_000;
 
 /**
- * Persists an inventory across restarts. No method rejects, because without the file the agent can
- * relearn the inventory from its peers.
+ * Persists an inventory across restarts. The methods never reject, because if the file is unusable,
+ * the agent can relearn the inventory from its peers.
  */
 export class InventoryFile {
   readonly #path: string;
@@ -40,8 +40,8 @@ export class InventoryFile {
       const saved = readJson(fileSchema, await readFile(this.#path));
       if (saved === undefined) throw new Error('the file is corrupt');
       const nowMs = Date.now();
-      // Peers may have expired the tombstones of nodes removed since then, so this file would
-      // resurrect those nodes.
+      // Ignore an old file. Peers may already have expired the tombstones of nodes that were
+      // removed after it was saved, so restoring it would resurrect those nodes.
       if (nowMs - saved.savedMs > tombstoneMs) return;
       for (const entry of saved.entries) this.#table.merge(entry, Math.min(saved.savedMs, nowMs));
     } catch (error) {

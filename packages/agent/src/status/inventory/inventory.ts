@@ -13,20 +13,21 @@ import { InventoryTable, releasesOf } from './table.js';
 
 export interface InventoryHost extends Omit<ReplicatorHost, 'merged'> {
   /**
-   * Aborted when this node starts leaving. Its plugins then stop, which must not remove their
-   * services.
+   * Aborted when this node starts leaving. Its plugins then stop, but their services must stay in
+   * the inventory.
    */
   readonly leaving: AbortSignal;
   config(): StatusConfig;
   records(): readonly NodeRecord[];
   services(): readonly LocalService[];
   /**
-   * Whether every plugin is running. If not, an unlisted service may belong to a plugin that is
-   * starting or has crashed.
+   * Whether every plugin is running. If not, a service that is missing from `services` may belong
+   * to a plugin that is starting or has crashed.
    */
   arePluginsRunning(): boolean;
   /**
-   * Raises the warning about services that no plugin checks, or resolves it if there is no message.
+   * Raises the warning about services that no plugin checks, or resolves it if `message` is
+   * undefined.
    */
   warn(message: string | undefined): void;
 }
@@ -51,7 +52,7 @@ const settleMs = 15_000;
 /** The file is written at most this often. */
 const saveMs = 2_000;
 
-/** After dropping a service, how long this agent waits for the other live nodes to do the same. */
+/** How long this agent waits, after dropping a service, for the other live nodes to drop it too. */
 const removalMs = 3_600_000;
 
 type Input<Name extends 'announce' | 'sync'> = InputOf<(typeof inventoryProtocol.queries)[Name]>;
@@ -77,7 +78,7 @@ export class Inventory {
   readonly #host: InventoryHost;
   readonly #table: InventoryTable;
   readonly #file: InventoryFile;
-  /** When this node stopped running these services. */
+  /** For each service that this node no longer runs, the time at which it was dropped. */
   readonly #dropped = new Map<string, number>();
   readonly #openedMs = performance.now();
   #isAnnounced = false;
@@ -101,7 +102,10 @@ export class Inventory {
     this.replicator = new Replicator(this.#table, { ...host, merged: () => this.changed() });
   }
 
-  /** False while nodes may look absent only because this agent has not joined them yet. */
+  /**
+   * False while other nodes may appear absent only because this agent has not joined the cluster
+   * yet.
+   */
   get isSettled(): boolean {
     if (this.replicator.hasSynced || performance.now() - this.#openedMs > settleMs) return true;
     return this.#table.missing().length === 0;
@@ -123,12 +127,13 @@ export class Inventory {
   }
 
   /**
-   * Announces that a node, possibly this one, is permanently gone. If the node is alive, it refutes
-   * this. Never rejects.
+   * Announces that a node, possibly this one, is permanently gone. A node that is still alive will
+   * refute the announcement. Never rejects.
    */
   async remove(node: string): Promise<void> {
     if (this.#table.remove(node)) this.replicator.announce([node]);
-    // Not awaited, because a hung disk must not delay the leave. `stop` waits for it.
+    // Don't await the disk operation, because a hung disk must not delay leaving. `stop` waits for
+    // it instead.
     void (node === this.#host.self ? this.#file.delete() : this.#file.save());
     await this.replicator.flush();
   }
@@ -194,8 +199,8 @@ export class Inventory {
   }
 
   /**
-   * Without their plugin, services never get a `down` tag, so they would count as serving no matter
-   * what happens.
+   * Warns about services whose plugin is not running. Such services never get a `down` tag, so they
+   * would count as serving even after they fail.
    */
   #warnOfUnchecked(kept: readonly LocalService[], current: readonly LocalService[]): void {
     const checked = new Set(current.map(({ name }) => name));

@@ -37,8 +37,8 @@ const entrySchema = z.object({
 });
 
 /**
- * An agent's description of itself. Other agents change it only to remove the node, or a service
- * from an absent node.
+ * An agent's description of itself. Other agents modify an entry only to remove the node, or to
+ * remove a service from an absent node.
  */
 export type Entry = Readonly<z.output<typeof entrySchema>>;
 
@@ -74,8 +74,8 @@ export const inventoryProtocol = defineProtocol({
       input: z.object({ changed: sharedEntrySchema.optional() }),
     },
     /**
-     * If the digests differ, the receiver then syncs with the sender, unless this is already such a
-     * follow-up.
+     * Returns the entries in the buckets whose hashes differ. If any differ, the receiver also
+     * syncs with the sender, unless this query is itself such a follow-up.
      */
     sync: {
       permission: 'member',

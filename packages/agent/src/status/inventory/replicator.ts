@@ -18,11 +18,15 @@ export interface ReplicatorHost extends Asker {
 
 const { announce, sync } = inventoryProtocol.queries;
 
-/** Expected number of agents that sync with a joining member, and that it syncs with. */
+/**
+ * Expected number of agents that sync with a joining member. The joining member also syncs with
+ * about this many agents.
+ */
 const greeterCount = 4;
 
 /**
- * Maximum number of concurrent outgoing syncs. The next round catches up on any that are skipped.
+ * Maximum number of concurrent outgoing syncs. Additional syncs are skipped, and the next round
+ * makes up for them.
  */
 const syncLimit = 16;
 
@@ -30,8 +34,8 @@ const syncLimit = 16;
 const replyLimitBytes = 500_000;
 
 /**
- * Jitter per cluster member, up to `spreadLimitMs`, for actions that all members might take at
- * once.
+ * Actions that all members might take at once are delayed by a random jitter of up to this much per
+ * member, capped at `spreadLimitMs`.
  */
 const spreadPerMemberMs = 10;
 const spreadLimitMs = 30_000;
@@ -95,8 +99,8 @@ export class Replicator {
   }
 
   /**
-   * Runs one anti-entropy round with one peer that has an entry and one that doesn't, since the
-   * latter may be an agent that hasn't received anything yet.
+   * Runs one anti-entropy round with two peers: one that has an entry in the table and one that
+   * doesn't. The latter may be an agent that hasn't received any inventory yet.
    */
   round(): void {
     this.announce([]);
@@ -118,7 +122,7 @@ export class Replicator {
     const table = this.#table;
     const isSame = table.digest.every((hash, bucket) => hash === input.digest[bucket]);
     if (!isSame && !input.isFollowUp) void this.#syncWith(from, true);
-    // A random start keeps a truncated reply from repeating the same buckets.
+    // Start at a random bucket, so that truncated replies don't always contain the same buckets.
     const nodes = table.differing(input.digest, Math.floor(Math.random() * bucketCount));
     const missing = input.wantsMissing ? table.missing().map(({ node }) => node) : [];
     const entries: SharedEntry[] = [];

@@ -8,8 +8,8 @@ import { bucketCount, type Entry, inventoryLimits, type SharedEntry } from './pr
 export const tombstoneMs = 7 * 24 * 3_600_000;
 
 /**
- * A tombstone skips this many revisions so that it wins over changes that its author has not seen
- * yet.
+ * A tombstone increases the revision by this much, so that it wins over changes that the removing
+ * agent has not seen yet.
  */
 const tombstoneRevisionGap = 1_000;
 
@@ -21,8 +21,9 @@ interface Row {
 }
 
 /**
- * Tracks which services each agent runs, and how long it has been absent. It has no I/O or clock of
- * its own. Times are in milliseconds since the epoch. See docs/internals/protocol/inventory.md.
+ * Tracks which services each agent runs, and how long each agent has been absent. The table has no
+ * I/O or clock of its own. Times are in milliseconds since the epoch. See
+ * docs/internals/protocol/inventory.md.
  */
 export class InventoryTable {
   /** Counts the changes, so that the owner can tell when to save. */
@@ -55,11 +56,12 @@ export class InventoryTable {
   }
 
   /**
-   * Applies a peer's entry. `refuted` means that it was about this node, which has bumped its own
-   * revision and must announce it.
+   * Applies an entry received from a peer. Returns `refuted` if the entry was about this node,
+   * which has then bumped its own revision and must announce its entry.
    */
   merge({ entry, absence }: SharedEntry, nowMs: number): 'applied' | 'refuted' | 'ignored' {
-    // Reject implausibly high revisions, because a node must always be able to exceed them.
+    // Reject implausibly high revisions, because a node must always be able to refute an entry with
+    // a higher revision.
     if (entry.revision > Math.max(nowMs, 2 ** 32)) return 'ignored';
     const row = this.#rows.get(entry.node);
     const order = row === undefined ? 1 : compare(entry, row);
@@ -118,7 +120,7 @@ export class InventoryTable {
     }
   }
 
-  /** Replaces a node's entry with a tombstone. Returns whether there was one to replace. */
+  /** Replaces a node's entry with a tombstone. Returns whether there was an entry to replace. */
   remove(node: string): boolean {
     const row = this.#rows.get(node);
     if (row === undefined || row.entry.isRemoved) return false;
@@ -128,9 +130,9 @@ export class InventoryTable {
   }
 
   /**
-   * Completes the removal of a service once no live node has a release of it. Nodes that were
-   * already absent at `removedMs` couldn't take part, and would otherwise keep it in an outage.
-   * Returns the nodes whose entries changed.
+   * Removes a service from the entries of absent nodes, once no live node has a release of it.
+   * Nodes that were already absent at `removedMs` couldn't drop the service themselves, so it would
+   * otherwise be reported as an outage. Returns the nodes whose entries changed.
    */
   removeService(service: string, removedMs: number): string[] {
     const rows = [...this.#rows.values()].filter(({ entry }) =>
@@ -146,9 +148,9 @@ export class InventoryTable {
   }
 
   /**
-   * Removes ephemeral nodes that have been absent since `goneMs` or earlier, but keeps one node per
-   * service so that losing all of them still shows as an outage. It keeps the first by name, so
-   * that all agents agree.
+   * Removes ephemeral nodes that have been absent since `goneMs` or earlier. One node per service
+   * is kept, so that losing all of a service's nodes still shows as an outage. The first node by
+   * name is chosen, so that all agents agree.
    */
   removeEphemeral(goneMs: number, isSpared: (node: string) => boolean): void {
     const isGone = ({ entry, absence }: Row) => entry.isEphemeral && absence !== undefined;
@@ -165,7 +167,8 @@ export class InventoryTable {
   }
 
   /**
-   * A full table evicts a tombstone to make room for a new node, and otherwise rejects the entry.
+   * Whether the table has room for an entry. A full table evicts a tombstone to make room for a new
+   * node, and rejects the entry if it has no tombstones.
    */
   #hasRoomFor({ node, services }: Entry): boolean {
     const known = this.entryOf(node);

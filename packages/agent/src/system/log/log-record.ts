@@ -15,8 +15,8 @@ export interface LogRecord {
 }
 
 /**
- * Twice the limit for script output. A limit is needed because records are kept in memory, and some
- * contain data from other members.
+ * Maximum length of a record's text, which is twice the limit for script output. A limit is needed
+ * because records are kept in memory, and some contain data from other members.
  */
 const textLimit = 16_384;
 

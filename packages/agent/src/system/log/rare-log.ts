@@ -3,7 +3,7 @@ import type { Log } from './log-record.js';
 /** Minimum interval between identical messages. */
 const intervalMs = 60_000;
 /**
- * Maximum number of distinct messages to track. In practice there are only a few, because they
+ * Maximum number of distinct messages to track. In practice there are only a few, because messages
  * consist of fixed text and system errors.
  */
 const textLimit = 64;

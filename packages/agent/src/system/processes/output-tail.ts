@@ -1,4 +1,7 @@
-/** Beyond this many chunks they are concatenated, because each small chunk has memory overhead. */
+/**
+ * Chunks are concatenated once there are more than this many, because each chunk has a memory
+ * overhead.
+ */
 const chunkLimit = 1_000;
 
 /** Keeps the tail of an arbitrarily long output. */

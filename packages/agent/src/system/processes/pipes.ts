@@ -33,11 +33,13 @@ const answerLimitMs = 30_000;
  * Creates pipes for a child process's standard streams. Resolves to undefined on failure, for
  * example if too many files are open, in which case the child gets sockets.
  *
- * Node.js only provides sockets. On Linux, a script cannot open a socket as `/dev/stdin` or
- * `/dev/stderr`, and separate sockets lose the ordering between output and errors. So a small shell
- * script creates the pipes, and the agent opens them through /proc. Other systems have no such
- * /proc, but do let scripts open sockets by those names. Bun and Deno cannot use a descriptor as a
- * stream unless they opened it as one.
+ * Node.js provides only sockets for these streams. On Linux, a script cannot open a socket as
+ * `/dev/stdin` or `/dev/stderr`, and separate sockets lose the ordering between output and errors.
+ * So a small shell script creates the pipes, and the agent opens them through /proc.
+ *
+ * Other systems lack this /proc feature, but they don't need it, because scripts there can open
+ * sockets by those names. Bun and Deno also get sockets, because they can use a descriptor as a
+ * stream only if they opened it as a stream.
  */
 export async function makePipes(): Promise<StandardPipes | undefined> {
   if (process.platform !== 'linux' || otherRuntime !== undefined) return undefined;

@@ -21,7 +21,8 @@ export async function terminateGroup(leader: number, graceMs: number): Promise<v
 async function hasExitedWithin(leader: number, limitMs: number): Promise<boolean> {
   const limit = performance.now() + limitMs;
   for (let checkMs = firstCheckMs; signalGroup(leader, 0); checkMs *= 2) {
-    // On a busy machine, scanning all processes can take a minute.
+    // Limit the time spent on the scan, because scanning all processes can take a minute on a busy
+    // machine.
     if (await within(Math.max(0, limit - performance.now()), isDead(leader, limit), false)) {
       // Kill any process that was spawned during the scan.
       signalGroup(leader, 'SIGKILL');

@@ -118,7 +118,10 @@ export async function runCommand(
   });
 }
 
-/** The returned `script` is the command as a single string, for messages. */
+/**
+ * Builds the program for a command. The returned `script` is the command as a single string, for
+ * use in messages.
+ */
 function prepare(command: string | readonly string[], file?: string, dir?: string) {
   if (typeof command === 'string') {
     // Simple paths are not quoted, so a command can put its own quotes around `{}`.

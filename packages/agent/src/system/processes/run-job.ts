@@ -20,8 +20,8 @@ const idleMs = 10_000;
 /** Heap limit per thread. */
 const memoryLimitMb = 512;
 /**
- * Size of the young generation. A larger one is no faster, and makes V8 hold on to file copy
- * buffers for longer.
+ * Size of the young generation. A larger size does not speed up jobs, and makes V8 hold on to the
+ * buffers from file copies for longer.
  */
 const youngMb = 3;
 
@@ -60,8 +60,9 @@ export async function runJob<Job extends (input: never) => unknown = (input: unk
   return await withSignal([signal], timeoutMs, async (limited) => {
     try {
       const threads = await opening;
-      // Piscina replaces an aborted job's thread only up to `minThreads`. If that were lower,
-      // queued jobs could wait forever.
+      // Raise `minThreads` to match the number of open jobs. Piscina replaces the thread of an
+      // aborted job only if fewer than `minThreads` are left, so queued jobs could otherwise wait
+      // forever.
       threads.options.minThreads = Math.min(openJobs, maxThreads);
       const task: JobTask = { url: module.href, name, input };
       const outcome: JobOutcome = await threads.run(task, { signal: limited });
@@ -89,8 +90,8 @@ async function openPool(): Promise<Piscina> {
     minThreads: 1,
     maxThreads,
     maxQueue,
-    // Otherwise the thread exits whenever it is idle, and the next job has to reload its modules
-    // and warm its caches.
+    // Without an idle timeout, the thread would exit as soon as it is idle, and the next job would
+    // have to reload its modules and warm up its caches.
     idleTimeout: idleMs,
     resourceLimits: { maxOldGenerationSizeMb: memoryLimitMb, maxYoungGenerationSizeMb: youngMb },
   });

@@ -167,9 +167,9 @@ class ProcessRun {
 
   #spawnWithSockets(): ChildProcess {
     const { program, environment } = this.#options;
-    // Windows and shell-less images cannot merge the two output streams, so their relative order is
-    // lost. Also skip the shell for an executable that cannot start, because it would turn the
-    // system error into an exit code.
+    // Use a shell to merge the two output streams, which preserves their order. This is not
+    // possible on Windows or in images without a shell. Also skip the shell if the executable
+    // cannot start, because the shell would turn the system error into an exit code.
     const child =
       process.platform !== 'win32' &&
       existsSync(shell) &&
@@ -201,8 +201,8 @@ class ProcessRun {
   #write(stream: Writable): void {
     this.#streams.push(stream);
     stream.on('error', (error) => {
-      // Over a socket, even a short input fails if the process exits first. A pipe would have
-      // buffered it.
+      // Ignore errors for short inputs, which a pipe would have buffered. On a socket, even a short
+      // write fails if the process exits first.
       if (this.#options.input.length > pipeBufferBytes) this.#inputError = systemErrorText(error);
     });
     stream.end(this.#options.input);
@@ -266,8 +266,8 @@ class ProcessRun {
 }
 
 /**
- * No system accepts NUL bytes in the environment, and Node.js's own error message would reveal the
- * value.
+ * Whether a variable contains a NUL byte, which no system accepts. This is checked separately
+ * because Node.js's own error message would reveal the value.
  */
 function hasZeroByte(environment: ProcessOptions['environment']): boolean {
   return Object.values(environment).some((value) => value?.includes('\0') === true);
@@ -277,7 +277,7 @@ function hasZeroByte(environment: ProcessOptions['environment']): boolean {
  * Builds a program that runs a command in the system shell, without positional arguments.
  *
  * @param dir The working directory, by default the agent's. The shell changes into it, because
- *   Node.js would block forever if it were on a hung disk.
+ *   Node.js would block forever if the directory were on a hung disk.
  * @throws {CmdSyntaxError} On Windows, for a multi-line command.
  */
 export function shellProgram(script: string, dir?: string): Program {

@@ -4,7 +4,7 @@ import { win32 } from 'node:path';
 import { shellPath } from '@tserf/core/internal';
 import type { Program } from './program.js';
 
-/** A command that cmd.exe would run differently from how it is written. */
+/** Thrown for a command that cmd.exe would not run as written. */
 export class CmdSyntaxError extends Error {
   override readonly name = 'CmdSyntaxError';
 }
@@ -30,11 +30,11 @@ export function cmdProgram(script: string, dir?: string): Program {
 }
 
 /**
- * Runs an executable with its arguments unchanged. Batch files such as `npm`, and built-in commands
- * such as `dir`, need cmd.exe.
+ * Builds a program that runs an executable with its arguments unchanged. Batch files such as `npm`,
+ * and built-in commands such as `dir`, are run through cmd.exe.
  *
- * @throws {CmdSyntaxError} If it needs cmd.exe, and an argument has a character that no quoting
- *   protects there.
+ * @throws {CmdSyntaxError} If the command needs cmd.exe, and an argument contains a character that
+ *   cannot be quoted for cmd.exe.
  */
 export function windowsProgram(words: readonly string[], dir?: string): Program {
   const [file = '', ...args] = words;

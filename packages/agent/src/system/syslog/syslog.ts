@@ -22,7 +22,9 @@ export interface SyslogOptions {
   readonly facility: string;
   /** Default: the usual sockets of syslog daemons. */
   readonly paths?: readonly string[];
-  /** Called when records are lost. It is safe to pass the resulting record back to `write`. */
+  /**
+   * Called when records are lost. It is safe for this function to call `write` with the warning.
+   */
   readonly log: Log;
 }
 
