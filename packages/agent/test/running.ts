@@ -20,7 +20,8 @@ export class RunningAgent {
   constructor(flags: AgentFlags) {
     this.exitCode = runAgent({
       flags,
-      // On a busy machine, this warning can appear between any two lines.
+      // Filter out the event loop warning, which can appear between any two lines on a busy
+      // machine.
       stdout: {
         write: (text) => (this.stdout += text.replace(/.*event loop was blocked.*\n/g, '')),
       },
@@ -99,11 +100,14 @@ export async function silentListener(): Promise<AsyncDisposable & { readonly por
   };
 }
 
-/** Whether a process is running. One that has exited remains a zombie until its parent reaps it. */
+/**
+ * Whether a process is running. A process that has exited but has not been reaped yet (a zombie)
+ * doesn't count.
+ */
 export function isRunning(pid: number): boolean {
   try {
     process.kill(pid, 0);
-    // Without /proc, as on macOS, PID 1 is an init that reaps orphans immediately.
+    // Systems without /proc, such as macOS, have an init process that reaps orphans immediately.
     if (!existsSync(`/proc/${process.pid}`)) return true;
     return !/^State:\s+Z/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'));
   } catch {

@@ -19,8 +19,8 @@ const plugin = `export default {
 export type GuardedAgent = Awaited<ReturnType<typeof startGuarded>>;
 
 /**
- * An agent with a privileged plugin. With `rpc_socket`, clients of the same user stay on TCP, as
- * those of other users do.
+ * Starts an agent with a privileged plugin. Setting `rpc_socket` disables the private socket, so
+ * the tests' clients connect over TCP, as another user's clients would.
  */
 export async function startGuarded() {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-access-'));

@@ -60,8 +60,8 @@ describe('from', () => {
 });
 
 /**
- * Simulates members that share a handler with `single: true` and `where: { role: web }`. Each has
- * its own view of the others. For this handler's name, they rank as a, b, c, d.
+ * Simulates members that share a handler with `single: true` and `where: { role: web }`. Each
+ * member has its own view of the others. For this handler's name, the failover order is a, b, c, d.
  */
 class World {
   readonly runs: string[] = [];
@@ -93,7 +93,7 @@ class World {
     for (const name of receivers) void this.#gates.get(name)?.take(event);
   }
 
-  /** Makes these members notice that another one has failed. */
+  /** Makes the `witnesses` detect that a member has failed. */
   fail(name: string, witnesses: readonly string[]): void {
     const event = change('member-failed', name);
     for (const witness of witnesses) {
@@ -197,7 +197,10 @@ describe('once', () => {
       log,
     });
     return {
-      /** Resolves, once the handler has finished, to the number of events that it received. */
+      /**
+       * Delivers events and waits for the handler to finish. Resolves to the number of events that
+       * the handler received.
+       */
       async take(...events: readonly ClusterEvent[]): Promise<number> {
         for (const event of events) void gate.take(event);
         return (await Promise.all(runs.splice(0))).length;
@@ -269,7 +272,7 @@ describe('in a cluster', () => {
     await cluster.stop('a');
     await cluster.untilLines(3);
 
-    // For the key 'deploy', the members rank as a, c, b. The successor repeats any work that the
+    // For the key 'deploy', the failover order is a, c, b. The successor repeats any work that the
     // owner may not have finished.
     expect(cluster.lines()).toEqual(['a user', 'c user', 'c member-failed']);
   }, 120_000);

@@ -37,7 +37,8 @@ export class HandlerCluster implements AsyncDisposable {
     this.#agents.set(node, agent);
     if (other !== undefined) {
       const address = `127.0.0.1:${other.bindAddress.port}`;
-      // This profile has a one-second connection timeout, which can be too short on a busy machine.
+      // Retry the join, because this profile's one-second connection timeout can be too short on a
+      // busy machine.
       await vi.waitFor(() => agent.join([address], { replay }));
     }
     return agent;

@@ -28,7 +28,8 @@ test('a plugin queries its instance on another member, and no log or other handl
   );
   const use = './probe.mjs';
   const asker = await cluster.start('a', [{ use }]);
-  // Another member cannot answer for this one.
+  // `single` doesn't apply to declared queries, because no other member can reply on this one's
+  // behalf.
   const script = `echo $SERF_EVENT >>${dir}/written`;
   await cluster.start('b', [
     { use, single: true },

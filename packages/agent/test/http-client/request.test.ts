@@ -11,7 +11,7 @@ import { bodyOf, listen, rawServer, withCleanEnvironment } from './servers.js';
 
 withCleanEnvironment();
 
-/** Redirects to the query's `to`, and otherwise describes the request. */
+/** Redirects to the `to` query parameter if there is one, and otherwise describes the request. */
 const echo: RequestListener = async (request, response) => {
   const { method, url = '', headers, rawHeaders } = request;
   const query = new URL(url, 'http://echo').searchParams;

@@ -9,7 +9,7 @@ import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { httpRequest } from '../../src/http-client/client.js';
 import { bodyOf, certificateIssuer, listen, withCleanEnvironment } from './servers.js';
 
-/** Replaces `/etc/ssl` and `/etc/pki`. */
+/** A directory that stands in for `/etc/ssl` and `/etc/pki`. */
 const system = vi.hoisted(() => ({ dir: '' }));
 
 vi.mock('node:fs/promises', async (original) => {

@@ -8,7 +8,10 @@ let nowMs: number;
 let saved: string | undefined;
 let table: LeaseTable;
 
-/** The node runs only `shop`. It was serving, but a fresh check finds it down. */
+/**
+ * Opens a table for a node that runs only `shop`. The cached state is `serving`, but a fresh check
+ * finds the service down.
+ */
 function open(): LeaseTable {
   let tokens = 0;
   const report = (name: string, availability: ServiceReport['availability']) =>

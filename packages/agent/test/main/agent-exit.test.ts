@@ -42,7 +42,7 @@ describe.concurrent('signals', () => {
     async (second) => {
       const agent = await running();
 
-      // Send both together, because a lone node leaves within milliseconds.
+      // Send both signals together, because a node without peers leaves within milliseconds.
       agent.signal('SIGINT');
       agent.signal(second);
 

@@ -86,7 +86,7 @@ test.each(['snapshot', 'join', 'peer'])(
     if (way === 'join') await web.join([address]);
     if (way === 'peer') await cluster.join([`127.0.0.1:${bind.port}`]);
 
-    // The next periodic push/pull would take 30 seconds.
+    // This timeout is shorter than the 30 seconds until the next periodic push/pull.
     await vi.waitFor(() => expect(seen).toContain('shop'), 10_000);
     expect(seen).toEqual(['shop']);
   },

@@ -18,8 +18,8 @@ import {
 vi.setConfig({ testTimeout: 120_000, maxConcurrency: 4 });
 
 /**
- * The `local` profile allows one second for a join, which a busy machine can exceed. This profile
- * allows 30 seconds.
+ * The `local` profile allows one second for a join, which a busy machine can exceed. The `wan`
+ * profile allows 30 seconds.
  */
 const patient = { profile: 'wan' };
 
@@ -31,8 +31,8 @@ function accepts(port: number): Promise<boolean> {
   });
 }
 
-// Not concurrent: each thread compiles its sources, so several starts at once starve each other on
-// a busy machine.
+// These tests don't run concurrently, because each engine thread compiles its sources, and
+// simultaneous starts would starve each other on a busy machine.
 describe('startup', () => {
   test("prints exactly Serf's lines, and then the log", async () => {
     const agent = new RunningAgent({ ...local('web-1'), tag: ['role=web'] });
@@ -90,7 +90,8 @@ describe('startup', () => {
       `rpc_addr: 127.0.0.1:${rpc}\nhandlers: [{ use: ./early.mjs, thread: true }]`,
     );
     const steps = `${file}.steps`;
-    // If the port is closed, the plugin cannot be loaded.
+    // This plugin connects to the RPC port while it loads, so it fails to load if the port is still
+    // closed.
     const plugin = `
       import { once } from 'node:events';
       import { appendFileSync } from 'node:fs';

@@ -10,8 +10,8 @@ import {
 } from './virtual-cluster.js';
 
 /**
- * Leases `shop` on a node as a rollout or a reconciliation does. Returns the function that releases
- * it.
+ * Leases `shop` on a node, as a rollout or a reconciliation does. Returns a function that releases
+ * the lease.
  */
 async function leaseToRollout(
   { running: { leases } }: VirtualNode,

@@ -26,7 +26,8 @@ test('several agents in one process form a cluster, each with its own RPC port',
   try {
     const [first, ...others] = agents;
     const seed = `127.0.0.1:${first?.bindAddress.port}`;
-    // This profile has a one-second connection timeout, which can be too short on a busy machine.
+    // Retry the join, because this profile's one-second connection timeout can be too short on a
+    // busy machine.
     for (const agent of others) expect(await vi.waitFor(() => agent.join([seed]))).toBe(1);
 
     for (const agent of agents) {

@@ -88,7 +88,7 @@ test('an invalid address never reveals its secret, either when masked or in the 
   fc.assert(
     fc.property(pieces, pieces, (before, after) => {
       const text = `${before.join('')} token=hunter2${after.join('')}`;
-      // Inside quotes, it would not be this key's value.
+      // Skip prefixes with quotes, which could make the secret part of another key's value.
       fc.pre((before.join('').match(/"/g) ?? []).length === 0);
 
       expect(maskSecrets(text)).not.toContain('hunter2');

@@ -14,8 +14,8 @@ vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 const soon = { timeout: 30_000 };
 
 /**
- * The plugin imports nothing, so that a thread can load it without a build. This function is part
- * of its source.
+ * Declares the protocol. This function's source is embedded in the plugin, which imports nothing so
+ * that a thread can load it without a build.
  */
 function declare(text: z.ZodString, any: z.ZodAny) {
   const signed = { action: 'backup', resource: (volume: string) => volume };
@@ -113,7 +113,8 @@ beforeAll(async () => {
   const entries = { bare: [], main: [{}], thread: [{ thread: true }] };
   for (const [node, handlers] of Object.entries(entries))
     agents.set(node, await start(node, handlers));
-  // Member events that arrive during `setup` are counted, which would skew the counter tests.
+  // Wait for `setup` before joining. Member events that arrive during `setup` are counted, which
+  // would skew the counter tests.
   for (const node of ['main', 'thread'])
     await vi.waitFor(() => expect(agentOf(node).handlers()[0]?.state).toBe('idle'), soon);
   for (const node of ['main', 'thread'])

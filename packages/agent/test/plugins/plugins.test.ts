@@ -70,7 +70,7 @@ describe('a plugin', () => {
       'INFO agent: two: 1',
       'INFO agent: two: 2',
     ]);
-    // It has no `onMembers` function.
+    // The plugin has no `onMembers` function.
     handlers.take({ type: 'member-join', members: [] });
     expect(handlers.states()).toMatchObject([{ waiting: 0 }, { waiting: 0 }]);
   });

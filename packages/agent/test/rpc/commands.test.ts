@@ -314,7 +314,7 @@ describe('monitor', () => {
     const lines = await collect(stream);
 
     expect(lines).toHaveLength(513);
-    // The log line about this connection counts toward the 512.
+    // The log line about this connection counts toward the 512 buffered records.
     expect(lines[0]).toBe('2026/11/23 12:50:07 [DEBUG] test: 90');
     expect(lines[511]).toContain('[INFO] agent.ipc: Accepted client: 127.0.0.1:');
     expect(lines[512]).toBe('2026/11/23 12:50:07 [WARN] test: live\nof two lines');

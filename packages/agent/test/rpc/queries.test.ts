@@ -307,7 +307,7 @@ describe('a response', () => {
   test('can still be sent for the newest of many pending queries', async () => {
     const { rpc, client, host } = await listening();
     await using _ = rpc;
-    // Send them in two batches, because more than 512 at once would be dropped.
+    // Send the queries in two batches, because more than 512 at once would be dropped.
     for (let count = 0; count < 5_000; count++) {
       host.emit(query({ query: count }));
       if (count % 400 === 399) await pause(5);

@@ -25,8 +25,8 @@ async function stuckClient(options: Parameters<typeof startServer>[0] = {}) {
 
   let sent = 0;
   /**
-   * Emits events until it reaches the given number, or a line with the given text is logged.
-   * Returns the number of events.
+   * Emits events until their count reaches `end` or, if `end` is a string, until a log line
+   * contains it. Returns the number of events.
    */
   const floodUntil = async (end: number | string) => {
     const isOver = () =>

@@ -161,5 +161,5 @@ async function expectObject(client: RawClient, wanted: string): Promise<void> {
   expect(decode(bytesOf(got))).toEqual(value);
 }
 
-/** Use a plain Uint8Array, because bytes decoded from a Buffer would also be Buffers. */
+/** Returns a plain Uint8Array, because bytes decoded from a Buffer would also be Buffers. */
 const bytesOf = (hex: string) => new Uint8Array(Buffer.from(hex, 'hex'));

@@ -13,15 +13,15 @@ import { SignedEvents, unwrapEvent } from '../../../src/handlers/signed-events.j
 const roundInputs = 10_000;
 
 /**
- * Signs new commands. Each call of the returned function feeds a node one corrupted input and
- * resolves to the outcome, or rejects if the input did harm.
+ * Signs a fresh set of commands and returns a function. Each call of that function feeds one
+ * corrupted input to a node and resolves to the outcome, or rejects if the input caused harm.
  */
 export type FuzzTarget = (
   keys: readonly TestKey[],
   operators: Operators,
 ) => Promise<() => Promise<string>>;
 
-/** Resolves to the count of each outcome. */
+/** Runs the fuzzer, and resolves to the number of times that each outcome occurred. */
 export async function fuzz(target: FuzzTarget, count: number): Promise<Map<string, number>> {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-fuzz-'));
   const outcomes = new Map<string, number>();
@@ -82,8 +82,8 @@ function makeOperators(dir: string) {
     self: () => ({ name: 'web-1', tags: {} }),
     // Disable replay protection, which would hide a corrupted signature that passed verification.
     used: { add: async () => undefined },
-    // A late write to the directory would make its deletion fail, and that error would mask a
-    // finding.
+    // Discard the audit log. A late write to the directory would make its deletion fail, and that
+    // error would mask a real finding.
     audit: new AuditLog({ path: devNull, node: 'web-1', log: () => {} }),
   });
   return { keys: [...plain, authority.certify(TestKey.make(dir, 'bob'), '-n bob')], operators };

@@ -39,7 +39,7 @@ describe('a provider in a file', () => {
 
   test.each([
     ['nothing.mjs', 'undefined', 'expected a list of addresses, got undefined'],
-    // This error echoes a secret.
+    // This provider's error message contains a secret.
     [
       'refused.mjs',
       'Promise.reject(new Error("401 for key " + config.api_key))',

@@ -13,7 +13,7 @@ beforeAll(() => {
 afterAll(() => rmSync(dir, { recursive: true }));
 
 test('an agent joins machines that appear later, once each, and continues after a failure', async () => {
-  // Reads the addresses from a file, which is missing at first.
+  // This provider reads the addresses from a file, which is missing at first.
   const file = join(dir, 'provider.mjs');
   const list = join(dir, 'machines.json');
   writeFileSync(

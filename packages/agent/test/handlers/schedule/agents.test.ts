@@ -14,13 +14,14 @@ test('the next agent runs a script for the occurrence that its crashed owner mis
   const agents = [];
   for (const { name } of ranked) agents.push(await cluster.start(name));
   await cluster.untilAllAgree();
-  // Loads the cron library now, so that the reloads below are quick.
+  // Load the cron library now, so that the reloads below are quick.
   await parseSchedule({ type: 'cron', expression: '@daily', timezone: 'UTC' });
-  // This expression has a single occurrence, so only a late run can write a line.
+  // This expression matches only once during the test, so a line can come only from a late run.
   const at = new Date(Math.ceil(Date.now() / 1_000 + 4) * 1_000);
   const fields = [at.getUTCSeconds(), at.getUTCMinutes(), at.getUTCHours(), '* * *'];
   const script = `echo $SERF_SELF_NAME $SERF_EVENT $TSERF_SCHEDULED_AT >>${cluster.dir}/written`;
-  // Make the owner's run hang, in case the machine is so slow that the run starts at all.
+  // Make the owner's script hang, in case the machine is so slow that the run starts before the
+  // owner crashes.
   const scriptOf = (node: string) => (node === owner ? 'sleep 600' : script);
   const entry = { name: 'report', cron: fields.join(' '), single: true };
   await Promise.all(

@@ -14,13 +14,15 @@ afterEach(() => void vi.useRealTimers());
 
 interface Run {
   readonly member: string;
-  /** In seconds, like the other times. */
+  /** All times are in seconds. */
   readonly scheduled: number;
   readonly started: number;
   finished?: number;
 }
 
-/** Simulates members that share one handler, which runs every minute. They rank in name order. */
+/**
+ * Simulates members that share one handler, which runs every minute. The failover order is by name.
+ */
 class World {
   readonly runs: Run[] = [];
   readonly log: string[] = [];

@@ -283,7 +283,7 @@ test('a schedule that can never run is reported with its line number', async () 
 });
 
 test('world-readable secrets cause a warning that does not reveal them', async () => {
-  // A user's temporary directory may not be accessible to others.
+  // Use /tmp, because other users may not have access to this user's temporary directory.
   await rm(dir, { recursive: true });
   dir = await mkdtemp('/tmp/tserf-check-');
   const keys = await write('keys', '["HvY8ubRZMgafUOWvrOadwOckVa1wN3QWAo46FVKbVN8="]');

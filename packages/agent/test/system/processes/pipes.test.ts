@@ -20,7 +20,7 @@ test('Node.js still resolves modules behind symlinks after pipes have been creat
   for (const name of ['one.js', 'two.js']) writeFileSync(join(dir, 'real', name), '');
   const { resolve } = createRequire(join(dir, 'main.js'));
   try {
-    // Node.js caches the directories along the path to the first module.
+    // Resolving the first module makes Node.js cache the directories along its path.
     expect(resolve('./link/one.js')).toBe(join(dir, 'real', 'one.js'));
 
     const pipes = await makePipes();

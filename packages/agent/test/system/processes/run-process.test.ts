@@ -27,7 +27,7 @@ describe.each(platforms)('over %s', (kind, platform) => {
   setMaxListeners(0, running.signal);
   afterAll(() => running.abort());
 
-  /** The defaults are those of a Serf-style script. */
+  /** Runs a process. The default options are those of a Serf-style script. */
   async function run(
     script: string,
     options: Partial<ProcessOptions> = {},
