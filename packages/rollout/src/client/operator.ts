@@ -19,7 +19,10 @@ import {
 } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
 
-/** Polling interval of a queued command. Its queue entry expires after 15 seconds. */
+/**
+ * How often a queued command polls for its turn. Its queue entry expires if it doesn't poll for 15
+ * seconds.
+ */
 const turnMs = 1_000;
 
 /**
@@ -38,13 +41,13 @@ export interface OperatorEnvironment {
 
 /** Options for creating an {@link Operator}. */
 export interface OperatorOptions {
-  /** The requests of the coordinating agent. See `requestsOf`. */
+  /** The functions for sending requests to the coordinating agent. See `requestsOf`. */
   readonly requests: EngineRequests;
   /** Who is issuing the commands, such as `ada@laptop`. */
   readonly by: string;
   /**
-   * Adds the action and the other common fields, and resolves to the signed text. If omitted,
-   * commands are unsigned.
+   * Adds the action and the other common fields to a command, signs it, and resolves to the signed
+   * text. If omitted, commands are sent unsigned.
    */
   readonly sign?: ((fields: CommandFields) => Promise<string>) | undefined;
   readonly environment?: OperatorEnvironment;
@@ -63,7 +66,7 @@ export interface SubmitOptions {
   readonly waits: boolean;
   /** Called about once a second while another rollout is ahead. */
   onWait?(behind: LeaseHolder): void;
-  /** Called before each signature with the agent's draft of the spec. */
+  /** Called with the agent's draft of the spec each time the spec is about to be signed. */
   onDraft?(draft: Draft): void;
   /**
    * Called if this spec has to wait because the previous one was signed on a machine whose clock is
@@ -227,8 +230,8 @@ export class Operator {
       rolloutKey: key.publicKey,
     };
     const whole = { ...draft.evidence, spec: await this.#sign(fields) };
-    // Leave room for the commit. If the envelope is too large, drop the previous spec, which a
-    // later rollback can still find on the members that applied it.
+    // Leave room for the commit, which is added later. If the envelope would be too large, omit the
+    // previous spec. A later rollback can still fetch that spec from the members that applied it.
     const isTooLarge = jsonBytes({ ...whole, commit: ' '.repeat(100) }) > envelopeLimitBytes;
     const envelope = isTooLarge ? { ...whole, previous: undefined } : whole;
     return { envelope, privateKey: key.privateKey };

@@ -29,13 +29,15 @@ export interface Update<C extends Content = Content> {
    */
   readonly files?: FileSet | undefined;
   /**
-   * Parameters for the plugin's `admit` and `resolveContent`. They are neither signed nor stored.
+   * Parameters for the plugin's `admit` and `resolveContent` hooks. The parameters are neither
+   * signed nor stored.
    */
   readonly params?: Readonly<Record<string, unknown>>;
   /**
    * Returns the content to sign, for plugins with `resolveContent`. `offered` comes from the agent,
-   * which is not trusted, so copy only its harmless parts. Return undefined to sign it unchanged,
-   * in which case targets accept it only if an operator has previously signed the same content.
+   * which is not trusted, so copy only the fields that are safe to take from it. Return undefined
+   * to sign `offered` unchanged, in which case targets accept it only if an operator has previously
+   * signed the same content.
    */
   signedContent?(offered: Content): Content | undefined;
 }
@@ -44,7 +46,9 @@ export interface Update<C extends Content = Content> {
 export interface UpdateSession {
   readonly client: RpcClient;
   readonly resource: string;
-  /** The action that will be signed. Undefined if the spec will not be signed. */
+  /**
+   * The action name that the spec will be signed with. Undefined if the spec will not be signed.
+   */
   readonly signedAction: string | undefined;
   /** The agent's limits on uploaded files. Pass them to `readDirectory` or `FileSet`. */
   readonly limits: ManifestLimits;
@@ -69,8 +73,8 @@ export interface RolloutCommandDefinition<Flags extends FlagTable, C extends Con
   /** The prefix for error messages. Default: `Error starting the rollout`. */
   readonly failure?: string;
   /**
-   * Actions other than the kind's own that the plugin's `action` may require. The command never
-   * signs an action that is not listed.
+   * Additional actions, besides the kind's own, that the plugin's `action` hook may require. The
+   * command refuses to sign for any other action.
    */
   readonly otherActions?: readonly string[];
   /**

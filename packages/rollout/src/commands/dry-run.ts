@@ -57,8 +57,8 @@ export function dryRunResult(resource: string, version: string, dryRun: DryRun):
 }
 
 /**
- * Formats one group. Groups that differ only in their output share the same changes, which are
- * listed only once.
+ * Formats one group of nodes. If an earlier group has the same changes (for example, because only
+ * the output differs), refers to that group instead of listing the changes again.
  */
 function groupLines(group: Group, all: readonly Group[]): string[] {
   const { nodes, version, result, reason, output } = group;

@@ -49,8 +49,8 @@ export const updateFlags = {
 } satisfies FlagTable;
 
 /**
- * Validates a plan and reports the error in terms of its flags. The agent would only report a
- * malformed spec.
+ * Validates a plan and returns an error message that names the offending flag. Without this check,
+ * the agent would only report that the spec is malformed.
  */
 export function planProblem(plan: Plan): string | undefined {
   const [issue] = planSchema.safeParse(plan).error?.issues ?? [];

@@ -32,7 +32,7 @@ interface WatchOptions {
   readonly review?: ((progress: Progress, client: RpcClient) => Promise<Progress>) | undefined;
   /** Suppresses progress output. */
   readonly isQuiet?: boolean;
-  /** The user asked to cancel, so a rollout that was undone counts as success. */
+  /** Whether the user asked to cancel, in which case undoing the rollout counts as success. */
   readonly isCanceling?: boolean;
 }
 
@@ -65,15 +65,18 @@ export async function watchRollout(
   let agent = client;
   let heardMs = Date.now();
   let migration: Progress['migration'];
-  /** A suffix for errors after which the result is unknown. */
+  /**
+   * Returns a note about the running migration, to append to errors that leave the rollout's result
+   * unknown.
+   */
   const migrationNote = () =>
     migration?.state === 'running'
       ? `. The outcome of the migration on ${migration.node} is unknown`
       : '';
 
   /**
-   * Resolves to undefined while the agent or the coordinator is unreachable, since a rollout may
-   * restart either.
+   * Fetches the rollout's progress. Resolves to undefined while the agent or the coordinator is
+   * unreachable, since the rollout itself may be restarting either of them.
    */
   async function poll(): Promise<Progress | undefined> {
     let progress: Progress | undefined;
@@ -139,7 +142,7 @@ export function rolloutResult(progress: Progress, isCanceling = false): Result {
  */
 function isComplete(progress: Progress): boolean {
   const { action, end, spec } = progress;
-  // A rollback continues regardless of failures, but is not complete if there are any.
+  // A rollback keeps going when nodes fail, but it only counts as complete if none of them did.
   const allowed = action === 'rollback' ? 0 : spec.plan.maxFailures;
   return (
     end?.result === 'succeeded' &&

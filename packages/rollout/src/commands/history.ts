@@ -104,7 +104,7 @@ function lineOf(entry: Entry): readonly string[] {
   const where = nodes.count === 1 ? nodes.names[0] : countNodes(nodes.count);
   const outcome = nodes.count === 0 ? result : `${result} on ${where}`;
   const why = reason === undefined ? '' : `: ${reason}`;
-  // Avoid repeating the result for reasons such as "canceled by ada".
+  // If the reason already starts with the result, as in "canceled by ada", print only the reason.
   const end = nodes.count === 0 && reason?.startsWith(`${result} `) ? reason : outcome + why;
   return [timeText(endedMs), isReconcile ? action : by, what, end].map(showValue);
 }

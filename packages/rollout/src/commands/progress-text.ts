@@ -37,8 +37,8 @@ const activeStates: ReadonlySet<NodeState> = new Set([
 const problemsLimit = 20;
 
 /**
- * Without a terminal, this is the minimum interval between reprints of a phase in which only a
- * number has changed.
+ * When the output is not a terminal, a progress line in which only a number has changed is
+ * reprinted at most this often.
  */
 const countIntervalMs = 10_000;
 
@@ -48,8 +48,8 @@ export function shortId(rollout: string): string {
 }
 
 /**
- * Returns a function that displays a running rollout. A terminal is redrawn in place. Otherwise, a
- * line is printed for each node's phases and result.
+ * Returns a function that displays a running rollout. On a terminal, the display is redrawn in
+ * place. Otherwise, a line is printed whenever a node enters a new phase or finishes.
  */
 export function openRolloutView({
   stdout,
@@ -128,8 +128,8 @@ export function resultText(progress: Progress): string {
 }
 
 /**
- * Returns a note about members that are down or unresponsive. Without `-to`, they do not count as
- * targets, because it is unknown whether they have the resource.
+ * Returns a note about members that are down or unresponsive. Without `-to`, these members are not
+ * counted as targets, because there is no way to tell whether they have the resource.
  */
 export function unknownNote({ action, end, unknown }: Progress): string | undefined {
   if (end?.result !== 'succeeded' || unknown.count === 0) return undefined;

@@ -20,7 +20,7 @@ interface RestartOptions {
  * flags must include `restartFlags`.
  *
  * @returns The command's result, with exit code 0 if every live target that has a version was
- *   restarted. After Ctrl-C, just exit code 1.
+ *   restarted. If interrupted by Ctrl-C, returns the exit code 1 instead of a result.
  * @throws {NoReleaseError} If no live target has a version. Nothing is signed or recorded in the
  *   history.
  * @throws {CommandError} If there is no signing key, or if another rollout is ahead and `-no-wait`

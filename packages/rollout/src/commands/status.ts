@@ -39,14 +39,14 @@ export function askStatus(
   });
 }
 
-/** Number of verification attempts for unresponsive members. */
+/** How many times to ask an unresponsive member to verify its files before giving up. */
 const verifyTries = 3;
 
 /**
- * Resolves when all members have verified their installed files.
+ * Asks all members to verify their installed files, and resolves when they have finished.
  *
- * @throws {CommandError} If a member does not respond, because its status would otherwise look
- *   verified.
+ * @throws {CommandError} If a member does not respond. Otherwise, its unverified status would be
+ *   mistaken for a verified one.
  */
 export async function verifyAll(
   requests: EngineRequests,
@@ -79,8 +79,8 @@ export async function askPauses(
   for (const { resource, nodes } of status) {
     const rollout = rolloutOf(nodes);
     if (rollout === undefined) continue;
-    // The client may lack the permission, or the coordinator may be dead. The status is still valid
-    // without this.
+    // Ignore errors, since the client may lack permission to read the progress or the coordinator
+    // may be dead. The status can still be shown without the instructions.
     const progress = await requestsVia(client, kind)
       .progress({ ...rollout, offset: 0 })
       .catch(() => null);
@@ -91,8 +91,8 @@ export async function askPauses(
 }
 
 /**
- * Checks that a user-specified resource exists. A misspelled name must not look like a healthy
- * resource.
+ * Checks that a user-specified resource exists, so that a misspelled name is not reported as
+ * healthy.
  *
  * @throws {CommandError} If no node accepts the resource.
  */

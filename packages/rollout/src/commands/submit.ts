@@ -34,8 +34,8 @@ interface SubmitterOptions {
   readonly otherActions: readonly string[];
   readonly resource: string;
   /**
-   * Fails immediately if the key given with `-identity` lacks the role, so that a command with
-   * several changes does not stop halfway.
+   * Whether to fail immediately if the key given with `-identity` lacks the required role, so that
+   * a command that makes several changes does not stop halfway.
    */
   readonly checksRole?: boolean;
 }
@@ -65,7 +65,7 @@ export function requestsVia(client: RpcClient, { protocol }: RolloutKind): Engin
  * what it is waiting for.
  */
 export class Submitter {
-  /** Undefined if commands are not signed. */
+  /** The action name that commands are signed with, or undefined if they are not signed. */
   readonly signedAction: string | undefined;
   readonly #options: SubmitterOptions;
   readonly #operator: Operator;
@@ -126,7 +126,7 @@ export class Submitter {
     return this.#operator.dryRun(staged, plan).catch(asCommandError);
   }
 
-  /** Starts a rollback. If `version` is given, fails unless the rollback leads to that version. */
+  /** Starts a rollback. If `version` is given, fails unless that is the version being restored. */
   rollback(version: string | undefined, pace: Pace): Promise<RolloutRef> {
     return this.#submit({ type: 'rollback', resource: this.#options.resource, version }, pace);
   }

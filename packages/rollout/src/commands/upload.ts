@@ -13,8 +13,8 @@ import type { FileSet } from '../source/file-set.js';
 const parallelBatches = 4;
 
 /**
- * How often the agent may request the same chunk again. It may lose one to disk corruption, but
- * more repeats than this mean that it is broken or malicious.
+ * How many times the agent may request the same chunk. It may occasionally lose a chunk to disk
+ * corruption, but an agent that exceeds this limit is broken or malicious.
  */
 const repeatsLimit = 3;
 

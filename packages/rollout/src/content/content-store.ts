@@ -96,14 +96,17 @@ export class ContentStore {
 
   /**
    * Retains the files of a command that is still uploading or queued, even if the version that
-   * referenced them so far is dropped.
+   * previously referenced them is pruned.
    */
   async keepUpload(manifest: string): Promise<void> {
     this.#hold(manifest);
     if (this.#uploads.size > uploadsLimit) await this.prune();
   }
 
-  /** Deletes unreferenced files, including those referenced only by `abandoned`. Never rejects. */
+  /**
+   * Deletes unreferenced files. The `abandoned` manifest is treated as unreferenced even if it is
+   * still in use. Never rejects.
+   */
   async prune(abandoned?: string): Promise<void> {
     const { jobs, log } = this.#options;
     this.#retry?.cancel();
@@ -118,7 +121,8 @@ export class ContentStore {
       const present = this.#present;
       const hasNoGarbage =
         isEmpty || (present && [...present].every((each) => keep.includes(each)));
-      // `needed` may be missing a manifest that came into use in the meantime.
+      // Collect garbage only if no manifest came into use while we were waiting, since `needed`
+      // might not include it. Otherwise, retry later.
       if (generation === this.#generation) {
         this.#present = new Set(keep);
         if (hasNoGarbage || (await jobs.collectGarbage(keep))) return;
@@ -126,7 +130,8 @@ export class ContentStore {
       }
       this.#retry = after(retryMs, () => void this.prune(abandoned));
     } catch (error) {
-      // One resource's failed disk must not block rollouts of the others.
+      // Only log the error, so that a disk failure affecting one resource does not block rollouts
+      // of other resources.
       this.#present = undefined;
       log.debug(`cannot delete unused files: ${reasonOf(error)}`);
     }

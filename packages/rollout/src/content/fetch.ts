@@ -19,21 +19,21 @@ export interface FetchHost extends LocateHost {
 }
 
 /**
- * Number of batches in flight. Two keep the network busy while one is being written. Each costs
- * memory on the sender.
+ * Number of batches in flight. With two, the next batch downloads while the current one is being
+ * written. Each additional batch would use more memory on the sender.
  */
 const parallelBatches = 2;
 
 /**
- * Response timeouts. The one for the root chunk is short, because the chunk is small and some
- * members lack the plugin. By default, the engine closes a connection after ten seconds, so a batch
- * that takes longer is lost.
+ * Response timeouts. The root chunk gets a short timeout, because it is small and members without
+ * the plugin never respond. By default, the engine closes a connection after ten seconds, so there
+ * is no point in waiting much longer for a batch.
  */
 const responseTimeoutMs = { root: 5_000, batch: 15_000 };
 
 /**
- * Number of members that fetch large content directly from each sender. A single batch is fetched
- * from the first member instead, which is faster.
+ * Number of members that fetch large content directly from each sender. Content that fits in a
+ * single batch is always fetched from the first member, because that is faster.
  */
 const largeFanOut = 2;
 
@@ -41,8 +41,8 @@ const largeFanOut = 2;
 const pollMs = { first: 50, longest: 2_000 };
 
 /**
- * How long to wait for a member that lacks the next batch before trying others. Even one that has
- * nothing may be about to start its own fetch.
+ * How long to wait for a member that lacks the next batch before trying other members. Wait briefly
+ * even if the member has no content yet (`missing`), since it may be about to start fetching.
  */
 const waitMs = { later: 20_000, missing: 1_000 };
 
@@ -56,8 +56,8 @@ interface FetchParts extends FetchOptions {
 }
 
 /**
- * Fetches a manifest's missing chunks in order, so that this node can serve the first ones to
- * others before the last have arrived.
+ * Fetches a manifest's missing chunks in order, so that this node can serve the first chunks to
+ * other members while it is still fetching the rest.
  */
 export class Fetch {
   readonly #parts: FetchParts;
@@ -140,7 +140,8 @@ export class Fetch {
     let backoffMs = pollMs.first;
     for (let batch = this.#queue[0]; batch !== undefined; batch = this.#queue[0]) {
       signal.throwIfAborted();
-      // While polling, one request is enough to find out whether the member has more.
+      // While backing off, send only one request at a time. That is enough to find out whether the
+      // member has received more batches.
       const inFlight = backoffMs > pollMs.first ? 1 : parallelBatches;
       for (const next of this.#queue.slice(replies.length, inFlight))
         replies.push(this.#ask(name, next));
@@ -178,8 +179,8 @@ export class Fetch {
 
 /**
  * Returns this member's ancestors in the distribution tree, nearest first. `members` is in the same
- * order on every node, and its first entry has the content. Each member fetches from an earlier one
- * and serves `fanOut` later ones, so there are no cycles.
+ * order on every node, and the first member in it has the content. Each member fetches from a
+ * member earlier in the list and serves `fanOut` members later in the list, so there are no cycles.
  */
 function sendersOf(self: string, members: readonly string[], fanOut: number): string[] {
   const senders: string[] = [];

@@ -3,8 +3,8 @@ import type { ContentState } from '../protocol/content.js';
 
 export interface LocateHost extends Pick<HandlerContext, 'members' | 'self'> {
   /**
-   * Resolves to the replies that arrived in time, by member. A member without the plugin counts as
-   * `missing`.
+   * Asks members whether they have a manifest's files. Resolves to the replies that arrived in
+   * time, keyed by member name. A member without the plugin counts as `missing`.
    */
   askHolders(
     members: readonly string[],
@@ -15,13 +15,13 @@ export interface LocateHost extends Pick<HandlerContext, 'members' | 'self'> {
 export interface LocateOptions {
   /** Members to skip. */
   readonly except?: ReadonlySet<string>;
-  /** Whether to include holders that would not send the files to this node. */
+  /** Whether to include members that have the files but would refuse to send them to this node. */
   readonly includesRestricted?: boolean;
 }
 
 /**
- * The first query goes to only a few members, because most usually have the files. Each subsequent
- * one goes to twice as many.
+ * Number of members to ask per query. The first query goes to only a few, because most members
+ * usually have the files. Each subsequent query goes to twice as many.
  */
 const widths = { first: 16, largest: 128 };
 
@@ -52,8 +52,8 @@ export async function findHolders(
     const states = await host.askHolders(asked, manifest);
     const holders = asked.filter((name) => isHolder(states.get(name)));
     if (holders.length > 0) return holders.slice(0, holdersLimit);
-    // Retry silent members once. Finding no holder fails the rollout, and a single lost reply must
-    // not cause that.
+    // Retry each unresponsive member once. The rollout fails if no holder is found, and a single
+    // lost reply should not be enough to cause that.
     for (const name of asked.filter((each) => !states.has(each) && !retried.has(each))) {
       retried.add(name);
       candidates.push(name);

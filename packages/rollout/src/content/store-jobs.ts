@@ -25,8 +25,8 @@ export interface StoreJobsOptions {
 }
 
 /**
- * The main thread's access to the chunk store. All hashing, copying and compression happens in job
- * threads.
+ * The main thread's interface to the chunk store. All hashing, copying and compression happens in
+ * job threads.
  */
 export class StoreJobs {
   /**
@@ -38,7 +38,10 @@ export class StoreJobs {
   #running = 0;
   #collection: Promise<unknown> | undefined;
 
-  /** Creates the directory, inaccessible to other users because the files may contain passwords. */
+  /**
+   * Creates the store's directory and makes it inaccessible to other users, because the files may
+   * contain passwords.
+   */
   static async open(options: StoreJobsOptions): Promise<StoreJobs> {
     await mkdir(options.dir, { recursive: true, mode: 0o700 });
     return new StoreJobs(options);

@@ -5,7 +5,7 @@ import type { SliceEnd } from '../store/jobs.js';
 import type { Difference } from '../store/tree-reader.js';
 import type { StoreJobs } from './store-jobs.js';
 
-/** Implements `Files` with the jobs of a store. */
+/** Implements `Files` by running jobs against the chunk store. */
 export class StoredFiles implements Files {
   readonly manifest: string;
   readonly fetch: Files['fetch'];
@@ -33,8 +33,9 @@ export class StoredFiles implements Files {
     const { modifiedMs, previous, signal, onProgress } = options;
     const input = { manifest: this.manifest, dir, modifiedMs, previous };
     const write = async () => {
-      // Keep the directory private for now. A reflink is verified only after it is created, and a
-      // symlink in the previous version could have redirected it to a secret.
+      // Keep the directory private until the files are verified. A reflink can only be verified
+      // after it is created, and a symlink in the previous version could have caused it to clone a
+      // secret file.
       await mkdir(dir, { mode: 0o700 });
       await inSlices(async (from) => {
         const end = await this.#jobs.run('installSlice', { ...input, from }, signal);

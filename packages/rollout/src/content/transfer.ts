@@ -17,13 +17,13 @@ export type TransferHost = FetchHost & Pick<HandlerContext, 'count'>;
 export interface TransferOptions {
   readonly jobs: StoreJobs;
   /**
-   * Whether a member may read a manifest's files. Other members get the same response as for
-   * missing files.
+   * Whether a member may read a manifest's files. Members that may not are told that the files are
+   * missing.
    */
   mayRead(manifest: string, member: SerfMember): boolean | Promise<boolean>;
   /**
-   * Whether a spec references this manifest, in which case any member may know that this node has
-   * it.
+   * Whether a spec references this manifest. If so, any member is allowed to find out whether this
+   * node has the files.
    */
   isAnnounced(manifest: string): boolean;
   /** Called when a fetch has filled the disk, so that its partial data can be deleted. */

@@ -25,14 +25,14 @@ import type { Spec } from '../protocol/spec.js';
 const servicesLimit = 16;
 
 /**
- * Maximum number of uncommitted migrated versions to consider, so that members that report more
- * cannot push the committed ones out of the next spec.
+ * Maximum number of migrated but uncommitted versions to include in the next spec. Without a limit,
+ * a member could report enough of them to push the committed versions out of the list.
  */
 const uncommittedLimit = 10;
 
 /**
- * Number of attempts for an unresponsive member. The rollout would proceed without it, and a single
- * lost reply must not cause that.
+ * How many times to ask an unresponsive member. The rollout proceeds without members that don't
+ * respond, and a single lost reply should not be enough to exclude one.
  */
 const tries = { expected: 3, unexpected: 2 };
 
@@ -42,7 +42,10 @@ const tries = { expected: 3, unexpected: 2 };
  */
 const muteMs = 60_000;
 
-/** A member involved in a rollout, either as a target or because it runs the same service. */
+/**
+ * A member that is involved in a rollout, either because it is a target or because it runs the same
+ * service.
+ */
 interface CensusNode {
   readonly name: string;
   /**
@@ -71,7 +74,8 @@ export interface Census {
   /** Members that are down or unresponsive and might be targets. */
   readonly unknown: readonly string[];
   /**
-   * Members that are down or unresponsive, and that other nodes remember as running the services.
+   * Members that are down or unresponsive, but that were running the affected services according to
+   * other nodes.
    */
   readonly lostPeers: readonly string[];
   /**
@@ -89,7 +93,7 @@ export interface Census {
   readonly migrated: readonly string[];
 }
 
-/** Determines which members a rollout involves. It has no side effects on them. */
+/** Determines which members a rollout involves, without changing any state on those members. */
 export class CensusTaker {
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
@@ -120,8 +124,8 @@ export class CensusTaker {
     const host = this.#host;
     this.#forgetDeparted();
     const selected = host.members().filter(await memberSelector(to));
-    // Without patterns, a spec targets all members that have the resource, which can only be
-    // determined by asking them.
+    // A spec without patterns targets every member that has the resource, and the only way to find
+    // those members is to ask them.
     const isExplicit = Object.keys(to).length > 0;
     const alive = selected.flatMap(({ name, status }) => (status === 'alive' ? name : []));
     const inspected = await this.#askAll(alive, isExplicit, (name) =>
@@ -157,9 +161,10 @@ export class CensusTaker {
     // A restart ignores nodes that neither have a version nor should have one.
     const isAffected = ({ release }: { readonly release?: string | undefined }) =>
       !isRestart || release !== 'none';
-    // Work on a node in maintenance must not fail the rollout, so the node is skipped and
-    // reconciles later. There are two exceptions: if there is no other target, the rollout is
-    // clearly meant for it, and changes to the operators must not be delayed.
+    // Skip nodes that are in maintenance, so that the work being done on them cannot fail the
+    // rollout. They reconcile later. There are two exceptions: when all targets are in maintenance,
+    // the rollout is clearly meant for them, and changes to the list of operators must never be
+    // delayed.
     const skipsMaintenance =
       host.action(resource) !== 'admin' &&
       [...targets].some(([name, target]) => isAffected(target) && !isInMaintenance(host, name));
@@ -197,7 +202,7 @@ export class CensusTaker {
       else if (mayBeTarget) unknown.push(name);
     }
 
-    // The coordinator changes last, because it has to supervise the others.
+    // Update the coordinator last, because it has to supervise the other nodes.
     const rank = ({ name }: CensusNode) => Number(name === host.self.name);
     nodes.sort((one, other) => rank(one) - rank(other) || byCodePoint(one.name, other.name));
     const aheadOf = (field: 'holder' | 'waiter') =>
@@ -256,7 +261,8 @@ export class CensusTaker {
   #triesFor(name: string, isExpected: boolean): number {
     if (this.#hasResponded.has(name) || this.#antiEntropy.isPeer(name)) return tries.expected;
     const isMuted = this.#host.nowMs() < (this.#mutedUntilMs.get(name) ?? 0);
-    // A member that the operator has selected may have become reachable since the last command.
+    // Still try a muted member once if the operator selected it explicitly, since it may have
+    // become reachable since the last command.
     if (isMuted) return isExpected ? 1 : 0;
     return isExpected ? tries.expected : tries.unexpected;
   }

@@ -69,7 +69,10 @@ export class Coordinator {
     }
   }
 
-  /** This coordinator's recent rollouts, with running ones last. */
+  /**
+   * This coordinator's recent rollouts, finished ones first, followed by those that are still
+   * running.
+   */
   get rollouts(): readonly Progress[] {
     return [...this.#finished, ...[...this.#running.values()].map(({ progress }) => progress)];
   }
@@ -89,8 +92,8 @@ export class Coordinator {
   }
 
   /**
-   * Reports whether a client can sign now. With a `ticket`, the client keeps its position in the
-   * queue until then.
+   * Reports whether it is the client's turn to sign its spec. If not, and the client has a
+   * `ticket`, it keeps its position in the queue while it waits.
    */
   async turn(change: Change, by: string, ticket: string | undefined): Promise<Turn> {
     try {
@@ -158,8 +161,8 @@ export class Coordinator {
   }
 
   /**
-   * Parses and verifies a client's new spec. Each target verifies it again, but this check keeps an
-   * invalid spec from acquiring their leases.
+   * Parses and verifies a client's new spec. Each target verifies the spec again later, but
+   * checking it here keeps an invalid spec from acquiring leases on the targets.
    */
   async verified(envelope: Envelope): Promise<Spec> {
     const { host, store, verifier } = this.#parts;
@@ -181,8 +184,8 @@ export class Coordinator {
   }
 
   /**
-   * Syncs the desired state. This agent may have just started, or may have missed the last commit
-   * because it is not a target.
+   * Fetches the latest desired state from other members. This agent may be out of date because it
+   * has just started, or because it is not a target and missed the last commit.
    */
   async catchUp(resource: string): Promise<void> {
     const { host, store, antiEntropy } = this.#parts;
@@ -192,8 +195,8 @@ export class Coordinator {
   }
 
   /**
-   * Checks that no other rollout committed between the census and acquiring the leases. None can
-   * commit while the leases are held.
+   * Checks that no other rollout committed between taking the census and acquiring the leases. One
+   * check is enough, because no other rollout can commit while this one holds the leases.
    */
   async #isCurrent(spec: Spec, census: Census): Promise<boolean> {
     const targets = census.nodes.filter(({ role }) => role === 'target').map(({ name }) => name);
@@ -209,21 +212,22 @@ export class Coordinator {
   }
 
   async #waiting(behind: LeaseHolder, change: Change, ticket: string | undefined): Promise<Turn> {
-    // Never attach to a running restart, because the nodes that it has already restarted would miss
-    // any later changes.
+    // Never attach to a running restart. Something may have changed since it started, and the nodes
+    // that it has already restarted would not pick up that change.
     if (change.type === 'restart') return { status: 'waiting', behind };
     const { id: rollout, coordinator, fingerprint } = behind;
     const isRepeated = fingerprint === fingerprintOf(this.#host, this.#drafts.intentOf(change));
     const isRelative = change.type === 'rollback' && change.version === undefined;
     if (!isRepeated && !isRelative) return { status: 'waiting', behind };
-    // The other rollout may itself be queued, or its coordinator may have died.
+    // Confirm that the other rollout is actually running before attaching to it. It may itself be
+    // queued, or its coordinator may have died.
     const { reply } = await this.#host.ask(coordinator, 'progress', { rollout, offset: 0 });
     if (!reply || !(await this.#isRunning(reply, behind))) return { status: 'waiting', behind };
     if (!isRepeated) {
       if (reply.resource !== change.resource || reply.action === 'restart')
         return { status: 'waiting', behind };
-      // After waiting, "the previous version" would refer to a different one, and the rollback
-      // would undo someone else's rollout.
+      // Fail instead of waiting. Once the other rollout has finished, "the previous version" would
+      // mean a different version, and this rollback would undo someone else's rollout.
       const cancel = `tserf ${this.#host.kind.command} cancel ${change.resource}`;
       throw new Error(
         `${behind.description} is in progress: undo it with "${cancel}", or repeat this command when it has finished`,
@@ -235,7 +239,7 @@ export class Coordinator {
 
   /**
    * Verifies that the lease holder is a real, running rollout. A lease can outlive its rollout, and
-   * any member could hold one and report a fake success.
+   * a malicious member could take a lease and then report a fake success.
    */
   async #isRunning(progress: Progress, { id, fingerprint }: LeaseHolder): Promise<boolean> {
     const { host, store, verifier } = this.#parts;

@@ -31,7 +31,7 @@ export function holderOf(
   };
 }
 
-/** Returns a hash that is the same for repeated identical commands. */
+/** Returns a hash that identifies a change, so that a repeated command can be recognized. */
 export function fingerprintOf({ kind }: RolloutHost, intent: Intent): string {
   const { resource, version, content, to } = intent;
   return hashOfJson([kind.plugin, resource, version, content, to, actionOf(intent)]);
@@ -41,7 +41,8 @@ export function fingerprintOf({ kind }: RolloutHost, intent: Intent): string {
 export function admissionFailure(roster: Roster, spec: Spec): RolloutError | undefined {
   const leased = roster.targets.filter(({ wasGone }) => !wasGone);
   const rejecting = roster.inState('rejected');
-  // A spec dated in the future would override every spec signed before that time.
+  // Abort if at least half of the targets consider the spec to be dated in the future. Once
+  // committed, it would override every spec signed before that date.
   const skewed = rejecting.filter(({ rejection }) => rejection?.code === 'clock-skew');
   const hasNoCandidates = roster.inState('queued', 'unchanged').length === 0;
   const [first] = 2 * skewed.length >= leased.length ? skewed : hasNoCandidates ? rejecting : [];
@@ -67,7 +68,8 @@ export function failureOf(
   roster: Roster,
   { version, isRestart }: Spec,
 ): RolloutError {
-  // If no node has failed, none was ever attempted.
+  // If the decision names no node, the change was not attempted on any node, so report one of the
+  // excluded nodes instead.
   const [node] =
     name === undefined
       ? roster.inState('rejected', 'unreachable', 'skipped')

@@ -31,8 +31,8 @@ export class Drafts {
   }
 
   /**
-   * Resolves a change against the desired state. Rollbacks are idempotent: a second one leads to
-   * the same version.
+   * Resolves a change against the desired state. Rollbacks are idempotent: a second rollback
+   * resolves to the same version as the first.
    */
   intentOf(change: Change): Intent {
     if (change.type === 'update') return change;

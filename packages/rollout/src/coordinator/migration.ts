@@ -34,8 +34,8 @@ export interface MigrationContext extends RolloutContext {
 }
 
 /**
- * The coordinator's view of a rollout's migration. Once a node has been chosen to run it, no other
- * node is ever asked.
+ * The coordinator's view of a rollout's migration. Once a node has been chosen to run the
+ * migration, no other node is ever asked to run it.
  */
 export class Migration {
   readonly #context: MigrationContext;
@@ -95,7 +95,8 @@ export class Migration {
 
   /**
    * Called instead of the first `apply` while `isDue` is true. Each call either surveys the
-   * participants or starts the migration, so that the start always follows a fresh decision.
+   * participants or starts the migration, but never both, so that the planner reevaluates the
+   * rollout right before the migration starts.
    *
    * @throws {RolloutError} If the migration cannot be started.
    */
@@ -116,7 +117,7 @@ export class Migration {
   }
 
   /**
-   * Called when the rollout finishes. The outcome of a migration that is still running will remain
+   * Called when the rollout finishes. If the migration is still running, its outcome is recorded as
    * unknown.
    */
   close(): void {
@@ -161,8 +162,8 @@ export class Migration {
         'migration-failed',
         'none of the targets that can run the migration is ready',
       );
-    // An interrupted migration may have outlived its agent, and only the node that started it can
-    // wait for it.
+    // Prefer a node whose earlier migration was interrupted. That migration's process may have
+    // outlived the agent, and only the same node can wait for it to exit.
     const interrupted = eligible.filter((node) => stateOf(node) === 'interrupted');
     const node = chooseMigrator(interrupted.length > 0 ? interrupted : eligible);
     if (node === undefined) return;
@@ -170,7 +171,8 @@ export class Migration {
     try {
       await save();
     } catch (error) {
-      // Without the record, a restarted coordinator could choose a second node.
+      // Don't start the migration unless the choice of node is saved. Otherwise, a restarted
+      // coordinator could run it again on a different node.
       this.#record = { state: 'due' };
       const reason = `the migration was not started, because the coordinator cannot save its state: ${reasonOf(error)}`;
       throw new RolloutError('failed', 'migration-failed', reason);
@@ -200,8 +202,8 @@ export class Migration {
   }
 
   /**
-   * Drives the migration step on a node. Retrying is safe, because a node runs it at most once per
-   * rollout. Resolves to undefined after `close`.
+   * Drives the migration step on a node. Retrying is safe, because a node runs the migration at
+   * most once per rollout. Resolves to undefined if `close` is called in the meantime.
    */
   async #drive(node: Participant, sources: readonly string[]): Promise<StepOutcome | undefined> {
     const { host, spec } = this.#context;
@@ -237,8 +239,8 @@ export class Migration {
   }
 
   /**
-   * Records the success on all participants, so that it outlives this rollout and the node that ran
-   * the migration.
+   * Records the migration's success on all participants, so that the record outlives both this
+   * rollout and the node that ran the migration.
    */
   async #announce(): Promise<void> {
     const { host, spec, key, roster, migrations } = this.#context;

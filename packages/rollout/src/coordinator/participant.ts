@@ -17,7 +17,7 @@ import type { Spec } from '../protocol/spec.js';
 import type { Availability, NodeStep, PlanNode } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 
-/** Maximum age of a report that a step may rely on. */
+/** Maximum age of a node's report for it to be used when deciding to start a step. */
 const recentMs = 3_000;
 
 /** Polling interval for a node that is unresponsive, busy, or about to change state. */
@@ -27,8 +27,8 @@ export const retryMs = 500;
 const restartMs = 10_000;
 
 /**
- * How long the plugin may be unresponsive on a node whose lease is still valid. The agent renews
- * leases even if the plugin has stopped.
+ * How long to tolerate an unresponsive plugin on a node whose lease is still valid. A separate
+ * timeout is needed because the agent renews leases even if the plugin has stopped.
  */
 export const pluginSilenceMs = 2 * leaseTtlMs;
 
@@ -46,7 +46,7 @@ const finishedStates = {
   undo: { done: 'undone', failed: 'undo-failed' },
 } as const satisfies Record<NodeStep, Record<StepOutcome['status'], NodeState>>;
 
-/** Maps each step that takes a service down to the state in which it starts. */
+/** For each step that takes a service down, the state that a node is in before the step starts. */
 const statesBefore: Partial<Record<NodeStep, NodeState>> = { apply: 'waiting', undo: 'done' };
 
 /** The coordinator's record of a node, which persists across restarts. */
@@ -62,8 +62,8 @@ export const participantSchema = z.object({
   wasDown: z.boolean().default(false),
   wasGone: z.boolean().default(false),
   /**
-   * Whether the node was down when the rollout started, but other nodes remember that it runs the
-   * service.
+   * Whether the node was down when the rollout started, but was running the service according to
+   * other nodes.
    */
   isLostPeer: z.boolean().default(false),
   token: z.string().optional(),
@@ -161,7 +161,8 @@ export class Participant implements PlanNode {
   }
 
   /**
-   * Whether the node has failed, left, or been unresponsive for a full lease TTL. It may come back.
+   * Whether the node has failed, left, or been unresponsive for a full lease TTL. Such a node may
+   * still come back later.
    */
   get isGone(): boolean {
     if (this.wasGone) return true;
@@ -170,7 +171,8 @@ export class Participant implements PlanNode {
     const silentMs = host.nowMs() - this.#lastHeardMs;
     const status = this.#wasSeenAlive ? host.member(this.name)?.status : 'alive';
     if (status === 'failed') return true;
-    // A step may restart the agent, which then leaves the cluster temporarily.
+    // Wait longer for a node that is in the middle of a step, since the step may restart the agent,
+    // which then leaves the cluster temporarily.
     const mayReturn = status === 'alive' || this.state === 'applying' || this.state === 'undoing';
     return silentMs > (mayReturn ? leaseTtlMs : restartMs);
   }
@@ -183,7 +185,8 @@ export class Participant implements PlanNode {
       (isOwn ? this.#assumedAvailability : undefined);
     const mayRun = isOwn || (state === undefined && service !== undefined);
     if (this.wasGone) return mayRun ? 'gone' : undefined;
-    // A restarted coordinator has no reports yet.
+    // Right after a coordinator restart, there is no report yet. Assume that the node may be
+    // running the service.
     const isUnheard = mayRun && lease.confirmedMs === Number.NEGATIVE_INFINITY;
     if (lease.isFresh || (reported === undefined && !isUnheard)) return reported;
     return this.isGone ? 'gone' : 'unknown';
@@ -239,7 +242,8 @@ export class Participant implements PlanNode {
     if (reply.status === 'rejected') this.#reject(reply);
     else if (reply.holds === 'nothing') this.#exclude('skipped', 'it has no release yet');
     else if (this.state === 'queued') {
-      // A rollout also repairs drift, and restarts a service that is down.
+      // Only treat the node as up to date if its files are intact and its service is not down,
+      // because a rollout also repairs drift and restarts services that are down.
       if (reply.holds === 'intact' && this.availability(this.service) !== 'down')
         this.state = 'unchanged';
     } else if (reply.holds === 'other' && this.#isSettled && !spec.isRestart)
@@ -254,7 +258,10 @@ export class Participant implements PlanNode {
     else this.#exclude('skipped', status === 'failed' ? 'it has failed' : 'it has left');
   }
 
-  /** Marks a step as started. `run` notifies the node after the coordinator has persisted this. */
+  /**
+   * Marks a step as started. The node is not notified until `run` is called, after the coordinator
+   * has persisted the new state.
+   */
   begin(step: NodeStep): void {
     if (step === 'prepare' || step === 'apply')
       this.#wasDown = this.availability(this.service) === 'down';
@@ -264,7 +271,7 @@ export class Participant implements PlanNode {
 
   /**
    * Drives the current step in the background. `isRepeated` means that the node may already have
-   * received it.
+   * received the request for this step.
    */
   run(sources: readonly string[], { isRepeated = false } = {}): void {
     const { step } = this;
@@ -273,9 +280,10 @@ export class Participant implements PlanNode {
   }
 
   /**
-   * The availability assumed for a target whose agent does not report its service. That is normal
-   * before a file's first version has arrived. Afterward, it means that the plugin is restarting,
-   * or that a reload removed the plugin or the resource, so the node cannot be relied on.
+   * The availability to assume for a target whose agent does not report its service. A missing
+   * report is normal until a file's first version has arrived. If the agent stops reporting the
+   * service later, either the plugin is restarting or a reload removed the plugin or the resource,
+   * so the node cannot be relied on.
    */
   get #assumedAvailability(): Availability {
     if (this.#unreportedMs === undefined) return 'serving';
@@ -310,8 +318,8 @@ export class Participant implements PlanNode {
       const isUnresponsive =
         silentSinceMs !== undefined && host.nowMs() - silentSinceMs > pluginSilenceMs;
       if (reply?.status === 'done' || reply?.status === 'failed') {
-        // The next decision needs the service's state after the step. Renew twice, because a
-        // request already in flight may predate it.
+        // The next decision needs the service's state as of after the step. Renew the lease twice,
+        // because the first call may reuse a request that was sent before the step finished.
         if (step !== 'prepare') await this.keepLease().then(() => this.keepLease());
         this.#finish(step, reply);
       } else if (reply?.status === 'started' || reply?.status === 'running') {
@@ -321,12 +329,15 @@ export class Participant implements PlanNode {
       } else if (reply?.status === 'rejected' && reply.code !== 'lease-expired') {
         this.#reject(reply);
       } else if (reply === undefined && (this.isGone || isUnresponsive)) {
-        // If a node dies in the middle of a change, the change may be the cause.
+        // If a node dies in the middle of a change, count that as a failure, since the change may
+        // have caused it.
         const reason = 'it stopped responding during the change';
         if (wasStarted && step !== 'prepare') this.#finish(step, { status: 'failed', reason });
         else this.skip();
       } else if (reply?.status === 'not-started' && isGuarded) {
-        // Withdraw the step only if it still has not started after its proof was invalidated.
+        // Resend the step if the service can still spare this node. Otherwise, replace the lease to
+        // invalidate the earlier request, and withdraw the step only if it still has not started
+        // after that.
         if (await this.#context.canSpare(this)) {
           isPolling = false;
           isFencedOff = false;
@@ -345,7 +356,7 @@ export class Participant implements PlanNode {
 
   /**
    * Acquires a new fencing token, so that a delayed or replayed step can no longer start. Resolves
-   * to whether it succeeded.
+   * to true on success.
    */
   async #replaceLease(): Promise<boolean> {
     await this.lease.release();
@@ -360,8 +371,9 @@ export class Participant implements PlanNode {
     this.#phase = undefined;
     this.isConfirmed = step === 'check';
     if (outcome.status === 'done') return;
-    // If the node recovered once restarted on its previous version, the new version is at fault
-    // after all.
+    // Don't blame the new version if the node was already down. The exception is a node that
+    // recovered after being restored to its previous version, which shows that the new version is
+    // at fault.
     if (this.state === 'failed' && this.#wasDown && !outcome.isRestored) this.state = 'still-down';
     this.#reason = clipReason(outcome.reason);
     this.#output = outcome.output;
@@ -374,7 +386,8 @@ export class Participant implements PlanNode {
     if (code === 'superseded')
       this.#context.interrupt(new RolloutError('interrupted', code, `${this.name}: ${message}`));
     this.rejection = rejection;
-    // The machine was recreated, or abandoned the rollout while it was partitioned.
+    // In these cases, the node was recreated, or it abandoned the rollout during a network
+    // partition. Report it as skipped rather than rejected.
     if (code === 'unknown-rollout' || code === 'finished' || code === 'superseded' || hasChanged)
       this.#exclude('skipped', message);
     else this.#exclude('rejected', message);
@@ -397,13 +410,14 @@ export class Participant implements PlanNode {
       await this.#wakeup.sleep(pollsFast ? (this.isGone ? recentMs : retryMs) : pauseMs);
       if (this.#isStopped) return;
       const result = await this.keepLease();
-      // After this agent restarts, the node may still report this rollout's earlier lease as held.
+      // Ignore a lease held by this same rollout. After this agent restarts, the node may still
+      // report the lease from before the restart.
       if (result.status === 'held' && result.by.id !== this.#context.spec.id) {
         const reason = `${this.name} is now leased to ${result.by.description}`;
         interrupt(new RolloutError('interrupted', 'lease-lost', reason));
       }
-      // A new lease means that the node restarted or was partitioned, so its state may have
-      // changed.
+      // A newly granted lease means that the node restarted or was partitioned. Its state may have
+      // changed, so run admission again.
       needsAdmission ||= result.status === 'granted';
       if (needsAdmission && this.lease.isFresh)
         needsAdmission = this.#isSettled && (await this.admit()) !== 'answered';

@@ -17,7 +17,7 @@ export interface PlanNode {
   readonly state: NodeState | undefined;
   /** The service that a change interrupts on this target. */
   readonly service: string | undefined;
-  /** Whether the node started changing before the version was proven. */
+  /** Whether the node started changing before enough nodes had shown that the new version works. */
   readonly isCanary: boolean;
   /** Whether this canary has passed its second health check. */
   readonly isConfirmed: boolean;
@@ -26,7 +26,7 @@ export interface PlanNode {
    * batch size.
    */
   readonly wasGone: boolean;
-  /** Whether the node's last report is recent enough to base a step on. */
+  /** Whether the node's last report is recent enough to be used when deciding to start a step. */
   readonly isRecent: boolean;
   /**
    * Returns undefined if the node does not run the service. If there is no service, a reachable
@@ -76,8 +76,8 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   const last = limits.allowDowntime ? undefined : irreplaceableNode(nodes);
   if (last !== undefined) return { type: 'fail', code: 'last-serving-node', node: last.name };
 
-  // No node changes until all have accepted the content. A node that is unresponsive, or busy with
-  // an earlier change, does not block the others.
+  // Don't change any node until all nodes have accepted the content, except that nodes that are
+  // unresponsive or busy with an earlier change don't hold up the others.
   const queued = inState(nodes, 'queued');
   const preparing = inState(nodes, 'preparing').filter(
     (node) => !isIn(node, 'changing', 'unknown'),
@@ -85,7 +85,8 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   if (queued.length + preparing.length > 0)
     return act('prepare', queued.slice(0, Math.max(0, preparingLimit - preparing.length)));
 
-  // A canary that dies during a pause is replaced only after `promote`.
+  // Until the rollout is promoted, a canary that has died still counts, so that no other node is
+  // updated in its place during the pause.
   const proven = limits.pauses ? updatedNodes(nodes) : provenNodes(nodes);
   const remaining = inState(nodes, 'preparing', 'waiting');
   const isBusy = nodes.some(isChanging);
@@ -105,8 +106,8 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
 }
 
 /**
- * Returns the nodes that prove that the version works. A canary that died before its second check
- * does not count.
+ * Returns the nodes that have shown that the new version works. A canary that died before its
+ * second health check does not count.
  */
 export function provenNodes(nodes: readonly PlanNode[]): PlanNode[] {
   const isLost = (node: PlanNode) => node.isCanary && !node.isConfirmed && isIn(node, 'gone');
@@ -114,8 +115,8 @@ export function provenNodes(nodes: readonly PlanNode[]): PlanNode[] {
 }
 
 /**
- * Returns the nodes that passed their health check on the new version. A file on a node whose app
- * has no release is never checked.
+ * Returns the nodes that passed their health check on the new version. Nodes whose app has no
+ * release yet are excluded, because a file pushed to them is never health-checked.
  */
 function updatedNodes(nodes: readonly PlanNode[]): PlanNode[] {
   return inState(nodes, 'done', 'checking').filter((node) => !isIn(node, 'empty'));
@@ -166,7 +167,8 @@ export function witnessFor<Node extends PlanNode>(
 }
 
 /**
- * Whether the service can still spare a node that was chosen earlier but has not started its step.
+ * Whether the service can still do without a node that was chosen for a step but has not started it
+ * yet.
  */
 export function isSpare(node: PlanNode, nodes: readonly PlanNode[]): boolean {
   if (node.service === undefined || serversOf(nodes, node.service).length < 2) return true;
@@ -187,7 +189,8 @@ function nextBatch(
   const busy = nodes.filter(isChanging).length;
   const down = candidates.filter((node) => isIn(node, 'down'));
   const idle = candidates.filter((node) => isIn(node, 'drained', 'empty'));
-  // A node that is down has nothing to lose, so it does not wait for a canary.
+  // Nodes that are already down can't be made worse, so update them without waiting for the
+  // canaries.
   const starting = down.slice(0, Math.max(0, batch - busy));
   const room = (limit: number) => Math.max(0, Math.min(limit, canaryRoom) - busy - starting.length);
   starting.push(...idle.slice(0, room(batch)));
@@ -203,13 +206,14 @@ function nextBatch(
     taking.add(node);
   }
 
-  // For each service, the invariant relies on the report of a node that keeps serving or, failing
-  // that, on the reports of the nodes that appear not to be serving.
+  // The availability invariant is only as reliable as the reports behind it. For each service,
+  // require a recent report from a node that keeps serving. If there is no such node, require one
+  // from each node that is about to change, to confirm that it is not serving.
   const services = new Set(starting.map(({ service }) => service));
   const witnesses = new Map([...services].map((each) => [each, servers.witness(each, taking)]));
   const reliedOn = (node: PlanNode) => witnesses.get(node.service) ?? node;
-  // Start the ready nodes without waiting for the rest, because a thousand reports are never all
-  // recent at the same time.
+  // Start the nodes that are ready without waiting for the rest. In a cluster of a thousand nodes,
+  // the reports would never all be recent at the same time.
   const ready = starting.filter((node) => node.service === undefined || reliedOn(node).isRecent);
   return ready.length > 0 ? act(step, ready) : act('refresh', [...new Set(starting.map(reliedOn))]);
 }
@@ -269,8 +273,8 @@ function serversOf(nodes: readonly PlanNode[], service: string | undefined): Pla
 }
 
 /**
- * Finds a target that has yet to change and is the only node of its service that is serving or
- * might start to.
+ * Finds a target that still has to be changed but cannot be taken out of service, because no other
+ * node of its service is serving or might start serving.
  */
 function irreplaceableNode(nodes: readonly PlanNode[]): PlanNode | undefined {
   for (const service of new Set(nodes.flatMap((node) => node.service ?? []))) {
@@ -286,18 +290,23 @@ function mayServe(node: PlanNode, service: string): boolean {
   const availability = node.availability(service);
   if (availability === 'gone') return false;
   if (availability === 'serving' || isUnsettled(availability) || isChanging(node)) return true;
-  // The new version may fix the node. A canary that has gone down is checked first, because that
-  // would fail the rollout.
+  // A node that is down may still recover once it gets the new version. A canary that has gone down
+  // also counts for now, so that its health check runs first and fails the rollout for the right
+  // reason.
   const isUnchecked = node.state === 'done' && node.isCanary && !node.isConfirmed;
   if (isUnchecked) return availability === 'down';
   return availability !== 'drained' && isUnstarted(node);
 }
 
-/** A version is committed only if at least one node is healthy on it. */
+/**
+ * Decides whether to commit once all targets have been processed. A version is committed only if at
+ * least one node is healthy on it.
+ */
 function conclude(nodes: readonly PlanNode[]): UpdateDecision {
   const holders = inState(nodes, 'done', 'unchanged');
   if (holders.some((node) => isIn(node, 'serving', 'drained'))) return { type: 'commit' };
-  // A file may be pushed before the first release of its service.
+  // A file may be pushed before the first release of its service. No node can be healthy in that
+  // case, so commit anyway.
   const isUnreleased = nodes.every(
     (node) => node.state === undefined || isIn(node, 'empty', 'gone'),
   );

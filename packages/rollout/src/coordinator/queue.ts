@@ -60,7 +60,7 @@ export class Queue {
 
   /**
    * Enqueues `holder`, whose ID is the ticket. If it is already queued, it keeps its position.
-   * Resolves like `ahead`.
+   * Returns the same result as `ahead`.
    */
   enter(holder: LeaseHolder, census: Census): Promise<LeaseHolder | undefined> {
     const host = this.#host;

@@ -10,7 +10,10 @@ import {
 import { actionOf, type Spec } from '../protocol/spec.js';
 import type { SavedRollout } from './saved-rollout.js';
 
-/** Suffixes that describe the migration's state in the reason of an unsuccessful rollout. */
+/**
+ * Suffixes that are appended to an unsuccessful rollout's reason to describe the state of its
+ * migration.
+ */
 const migrationNotes = {
   running: '',
   failed: '',

@@ -31,12 +31,15 @@ import { type SavedRollout, saveRollout, saveRolloutOrFail } from './saved-rollo
 /** Maximum interval between two decisions. */
 const decideMs = 500;
 
-/** The minimum interval grows with the number of nodes, because each decision scans all of them. */
+/**
+ * Minimum interval between two decisions, per node. The interval grows with the cluster because
+ * each decision scans all nodes.
+ */
 const restPerNodeMs = 0.05;
 
 /**
- * Each restart advances the lease sequence numbers by this much, which is more than a rollout ever
- * uses.
+ * Each agent restart advances the lease sequence numbers by this much, so that they exceed every
+ * number used before the restart.
  */
 const seqPerRestart = 1_000_000;
 
@@ -52,7 +55,9 @@ export class Rollout {
   readonly #roster: Roster;
   readonly #migration: Migration;
   readonly #wakeup: Wakeup;
-  /** Set by a participant or an operator, and thrown at the next decision. */
+  /**
+   * The reason to stop, set by a participant or an operator. It is thrown before the next decision.
+   */
   #stop: RolloutError | undefined;
   #quorumMs: number;
   #savedMs: number;
@@ -247,7 +252,9 @@ export class Rollout {
     }
   }
 
-  /** This is the point of no return: from here on, the spec is the desired state. */
+  /**
+   * Commits the spec. This is the point of no return: from here on, the spec is the desired state.
+   */
   async #commit(): Promise<HistoryEntry> {
     const envelope = this.#committed;
     const entry = this.#entryOf({ result: 'succeeded' });
@@ -256,7 +263,8 @@ export class Rollout {
       (name) => this.#host.ask(name, 'commit', { envelope, entry }),
       { needsQuorum: true },
     );
-    // For example, the operator's key was revoked during the rollout.
+    // The commit can still be rejected, for example if the operator's key was revoked during the
+    // rollout.
     if (own?.status === 'rejected' && !isConfirmed) {
       const reason = `the commit was rejected: ${own.message}`;
       return this.#endUncommitted(new RolloutError('interrupted', 'rejected', reason).outcome);
@@ -321,8 +329,8 @@ export class Rollout {
   }
 
   /**
-   * Whether enough targets still respond. If not, this coordinator is probably on the minority side
-   * of a partition.
+   * Whether enough targets are still responding. If not, this coordinator is probably on the
+   * minority side of a partition.
    */
   #hasQuorum(): boolean {
     const nowMs = this.#host.nowMs();
@@ -350,7 +358,8 @@ export class Rollout {
   }
 
   async #sleep(): Promise<void> {
-    // A restarted agent uses the time of the last save to determine how long it was down.
+    // Save periodically even if nothing has changed, because a restarted agent uses the time of the
+    // last save to determine how long it was down.
     if (this.#host.nowMs() - this.#savedMs > renewMs) await this.#save();
     await this.#host.pause(this.#roster.all.length * restPerNodeMs);
     await this.#wakeup.sleep(decideMs);

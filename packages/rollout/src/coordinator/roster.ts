@@ -13,8 +13,9 @@ import {
 import { LeaseHeldError } from './rollout-error.js';
 
 /**
- * A node that takes longer than this to verify its version goes through all steps. `apply` waits
- * for the verification, and is a no-op if the version is intact.
+ * How long to wait for a node to verify its installed version. A node that takes longer goes
+ * through all the steps as if it needed the update. This is harmless, because `apply` waits for the
+ * verification and does nothing if the version is intact.
  */
 const verifyLimitMs = 120_000;
 
@@ -22,8 +23,8 @@ const verifyLimitMs = 120_000;
 const tries = 3;
 
 /**
- * If two rollouts each acquired some of the leases, the one with the lower ID waits this long for
- * the other to back off.
+ * If two rollouts have each acquired some of the leases, the rollout with the lower ID waits this
+ * long for the other to back off.
  */
 const contendMs = 5_000;
 
@@ -33,8 +34,8 @@ const settleMs = 10_000;
 const retryMs = 250;
 
 /**
- * How long to retry sending an outcome to unresponsive nodes. They will learn it from other members
- * later.
+ * How long to keep resending a rollout's outcome to unresponsive nodes. Nodes that miss it learn
+ * the outcome from other members later.
  */
 const repeatMs = 4_000;
 
@@ -78,8 +79,8 @@ export class Roster {
   }
 
   /**
-   * Whether at least half of the initial targets still respond, not counting those that left
-   * gracefully.
+   * Whether at least half of the initial targets are still responding, not counting targets that
+   * left gracefully.
    */
   get hasQuorum(): boolean {
     const hasLeft = ({ name }: Participant) => this.#host.member(name)?.status === 'left';
@@ -97,7 +98,8 @@ export class Roster {
     try {
       const reachable = this.all.filter(({ wasGone }) => !wasGone);
       let hasLost = false;
-      // Each node's first `keepLease` call below is deduplicated with this one.
+      // This sends no extra requests, because each node's first `keepLease` call in `#acquire`
+      // shares the request started here.
       const holdsAny = Promise.allSettled(reachable.map((node) => node.keepLease())).then(() =>
         reachable.some(({ lease }) => lease.isFresh),
       );
@@ -118,7 +120,10 @@ export class Roster {
     }
   }
 
-  /** Asks the targets to verify the spec, once it is known which of them are down. */
+  /**
+   * Asks each target to verify the spec, after waiting for its first health check to show whether
+   * its service is down.
+   */
   async admit(): Promise<void> {
     const host = this.#host;
     const untilMs = host.nowMs() + settleMs;
@@ -147,8 +152,8 @@ export class Roster {
   }
 
   /**
-   * Retries a message until `nodes` (by default, the targets) have acknowledged it. Resolves to
-   * whether at least half of those still present did.
+   * Resends a message until `nodes` (by default, the targets) have acknowledged it. Resolves to
+   * true if at least half of the nodes that are still present acknowledged it.
    */
   async broadcast(
     send: (name: string) => Promise<Answer<Acknowledgment>>,
@@ -165,7 +170,7 @@ export class Roster {
     for (;;) {
       const answers = await Promise.all(left.map(({ name }) => send(name)));
       acknowledged += answers.filter(({ reply }) => reply?.status === 'ok').length;
-      // A bystander may not be running the plugin.
+      // Retry a bystander only if it timed out, since it may not be running the plugin at all.
       left = left.filter(({ state }, index) => {
         const failure = answers[index]?.failure;
         return state === undefined ? failure === 'silent' : failure !== undefined;
@@ -185,7 +190,8 @@ export class Roster {
         (service) => ![undefined, 'empty', 'gone'].includes(node.availability(service)),
       );
     const lost = this.all.filter(({ isLostPeer }) => isLostPeer);
-    // One more than the limit, because each node is left out of its own list.
+    // Keep one more peer than the limit, because each node is removed from the list that it
+    // receives.
     const peers = [...this.all.filter(runsService), ...lost]
       .map(({ name }) => name)
       .slice(0, peersLimit + 1);
@@ -205,7 +211,8 @@ export class Roster {
       const result = await node.keepLease();
       if (result.status === 'held') {
         const mustYield = result.by.id <= this.#context.holder.id;
-        // If the rival holds all the leases, it has already started and will not back off.
+        // If this rollout got no lease at all, the other rollout has already started and will not
+        // back off, so don't wait for it.
         if (mustYield || host.nowMs() > untilMs || !(await holdsAny))
           throw new LeaseHeldError(result.by);
         await host.pause(retryMs);

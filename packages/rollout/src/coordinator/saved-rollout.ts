@@ -26,7 +26,10 @@ const savedRolloutSchema = z.object({
   outcome: outcomeSchema.optional(),
   /** Undefined if the version needs no migration. */
   migration: migrationRecordSchema.optional(),
-  /** Whether no node was serving before, in which case even the last one can safely be undone. */
+  /**
+   * Whether no node was serving before the rollout. If so, even the last serving node can safely be
+   * rolled back.
+   */
   isFirstRelease: z.boolean(),
   sources: z.array(z.string()),
   isPromoted: z.boolean(),

@@ -15,12 +15,16 @@ import type { SpecStore } from './spec-store.js';
 /** Average interval between two rounds. */
 const roundMs = 10_000;
 
-/** The interval while no peer is known, for the first `searchMs` after startup or a join. */
+/**
+ * The interval between rounds while no peer is known. It applies for `searchMs` after startup or
+ * after a member joins.
+ */
 const searchRoundMs = 1_000;
 const searchMs = 30_000;
 
 /**
- * Number of members probed per round while searching, and number of peers tried until one responds.
+ * `searchWidth` is the number of members probed per round while searching for peers. `peerTries` is
+ * the number of peers that a sync tries before giving up.
  */
 const searchWidth = 20;
 const peerTries = 3;
@@ -32,25 +36,31 @@ const peerTries = 3;
 const nonPeerBackoffMs = 600_000;
 
 /**
- * An outdated or rejected spec is not refetched from the same member for this long. It is retried
- * eventually, because the operators file may change.
+ * After an outdated or rejected spec is fetched from a member, wait this long before fetching it
+ * from that member again. Retrying is worthwhile because the operators file may have changed.
  */
 const refetchMs = 30_000;
 
-/** Bounds the work that a member can cause by inventing IDs. */
+/**
+ * Maximum number of spec IDs to read from one member. This bounds the work that a malicious member
+ * can cause by inventing IDs.
+ */
 const idsLimit = 100_000;
 
 /** Number of members that `catchUp` asks concurrently, and how long its success is cached. */
 const catchUpWidth = 8;
 const caughtUpMs = 10_000;
 
-/** How long a caller waits for a comparison, which then continues in the background. */
+/**
+ * How long a caller waits for missing specs to be fetched. After that, the fetch continues in the
+ * background.
+ */
 const pullTimeoutMs = 5_000;
 
 /**
- * Makes the desired state converge. Each round compares digests with one member that is known to
- * run the plugin (a peer) and with one other member, so the cost per node does not depend on the
- * size of the cluster.
+ * Replicates the desired state between members until it converges. Each round compares digests with
+ * one member that is known to run the plugin (a peer) and with one other member, so the cost per
+ * node does not depend on the size of the cluster.
  */
 export class AntiEntropy {
   readonly #host: RolloutHost;
@@ -58,7 +68,9 @@ export class AntiEntropy {
   readonly #peers = new Set<string>();
   /** When each non-peer member was last asked. */
   readonly #askedMs = new Map<string, number>();
-  /** When each member's specs were last fetched, and both digests at that point. */
+  /**
+   * For each member, when its specs were last fetched, along with its digest and ours at that time.
+   */
   readonly #pulled = new Map<string, { readonly digests: string; readonly atMs: number }>();
   readonly #pulling = new Map<string, Promise<void>>();
   /** The last member that reported a different digest. The next round starts with it. */
@@ -97,9 +109,9 @@ export class AntiEntropy {
   }
 
   /**
-   * Resolves to whether this node is up to date with the cluster's specs, meaning that it has just
-   * fetched them from some members, or that no member has the plugin. Unlike `sync`, it searches
-   * all members if necessary.
+   * Fetches the cluster's specs, and resolves to whether this node is now up to date. That is the
+   * case if it has just fetched all specs from at least one member, or if no other member has the
+   * plugin. Unlike `sync`, this searches all members if necessary.
    */
   catchUp(): Promise<boolean> {
     const host = this.#host;
@@ -160,8 +172,8 @@ export class AntiEntropy {
   }
 
   /**
-   * Returns the members to try next. Those with the same tags as this node are the most likely to
-   * run the plugin.
+   * Returns the members to probe next. Members with the same tags as this node come first, because
+   * they are the most likely to run the plugin.
    */
   #nonPeers(): string[] {
     const host = this.#host;
@@ -184,7 +196,7 @@ export class AntiEntropy {
 
   async #search(): Promise<boolean> {
     const host = this.#host;
-    // Try drained members last, because they may be as new as this one.
+    // Try drained members last, because they may have just joined too and not have the specs yet.
     const rank = (name: string) =>
       2 * Number(host.member(name)?.tags['drain'] !== undefined) + Number(!this.#peers.has(name));
     const others = shuffled(host, liveNames(host)).filter((name) => name !== host.self.name);
@@ -195,8 +207,9 @@ export class AntiEntropy {
       const results = await Promise.all(page.map((name) => this.#compare(name)));
       if (results.includes('incomplete')) return false;
       if (results.includes('complete')) return true;
-      // A Serf agent never responds, so wait for an unresponsive non-peer only during the initial
-      // search for peers.
+      // An unresponsive member makes the result inconclusive only if it is a known peer, or if the
+      // initial search for peers is still running. Otherwise, it is probably a Serf agent, which
+      // never responds.
       const isExpected = (name: string) =>
         this.#peers.has(name) || host.nowMs() < this.#searchUntilMs;
       isConclusive &&= !page.some((name, index) => results[index] === 'silent' && isExpected(name));
@@ -205,8 +218,8 @@ export class AntiEntropy {
   }
 
   /**
-   * Compares digests with a member. Resolves to `complete` if this node has fetched all of its
-   * specs.
+   * Compares digests with a member. Resolves to `complete` if this node has fetched all of that
+   * member's specs.
    */
   async #compare(name: string): Promise<'complete' | 'incomplete' | NoReply> {
     const { reply, failure } = await this.#host.ask(name, 'digest', { digest: this.#store.digest });

@@ -7,12 +7,15 @@ export interface Period {
 }
 
 /**
- * After this long, a node has fetched any specs that it missed, and any running rollout has
- * finished.
+ * How long a node must have been running before we assume that it has fetched any specs that it
+ * missed, and that any rollout in progress has finished.
  */
 const catchUpMs = 3_600_000;
 
-/** What a node knows firsthand about a signature. Only `signedMs` is claimed by the signer. */
+/**
+ * The facts used to judge an expired signature. The node knows all of them firsthand, except for
+ * `signedMs`, which the signer claims.
+ */
 export interface ExpiryFacts {
   /**
    * Whether the signature belongs to a spec that is starting now, to a committed spec, or to an
@@ -36,25 +39,27 @@ export interface ExpiryFacts {
 }
 
 /**
- * Whether to still honor a signature that was valid at its claimed time. Anyone with an expired key
- * can backdate a spec, so a node trusts the claim only if it could not have seen the spec earlier.
+ * Whether to still honor a signature that was valid at its claimed signing time. Anyone with an
+ * expired key can backdate a spec, so a node believes the claimed time only if it had no
+ * opportunity to see the spec before the key expired.
  */
 export function isStillValid(facts: ExpiryFacts): boolean {
   const { use, signedMs, expiresMs, nowMs, isTarget, presence } = facts;
   if (nowMs < expiresMs) return true;
   if (use === 'new') return false;
-  // An admin could otherwise have a change admitted, abandon it, and commit it long after the
-  // expiry.
+  // Never accept a sensitive spec after its signer has expired, except as evidence that this node
+  // has already seen. Otherwise, an admin could get a change admitted, abandon it, and commit it
+  // long after their key expired.
   if (facts.isSensitive) return use === 'evidence' && facts.isKnown;
   if (facts.isKnown) return true;
   if (facts.isFirst) return true;
-  // Non-targets learn of a rollout only after it finishes, and never learn of a spec that was
-  // quickly replaced.
+  // Be more lenient on nodes that are not targets. They only learn of a rollout after it finishes,
+  // and may never see a spec that was quickly replaced.
   if (!isTarget && (use === 'evidence' ? facts.isRollback : nowMs < expiresMs + catchUpMs))
     return true;
   const wasAway = !presence.some(({ fromMs, toMs }) => fromMs <= signedMs && signedMs <= toMs);
-  // Anti-entropy replicates only the newest specs, so a node may first see an older one as
-  // evidence, long after it came back.
+  // For evidence, only count the time until the signer expired. Anti-entropy replicates only the
+  // newest specs, so a node may first see an older spec as evidence, long after coming back online.
   const untilMs = use === 'evidence' ? expiresMs : nowMs;
   return wasAway && presentMs(presence, signedMs, untilMs) < catchUpMs;
 }

@@ -42,8 +42,8 @@ export class Migrations {
   }
 
   /**
-   * Records the start of a migration. If this rejects, the migration must not start, because it
-   * could run again after a crash.
+   * Records the start of a migration. If this call rejects, the migration must not start, because
+   * without the record it could run a second time after a crash.
    */
   async begin({ id, resource }: Spec): Promise<void> {
     const before = this.of(resource);
@@ -61,8 +61,8 @@ export class Migrations {
   }
 
   /**
-   * Forgets a resource's migrations. An unmanaged resource may lose its data, so every version must
-   * be migrated again.
+   * Forgets a resource's migrations. A resource may lose its data while it is not managed, so every
+   * version must be migrated again afterward.
    */
   async forget(resource: string): Promise<void> {
     if (this.of(resource).migrated.length > 0) await this.#update(resource, { migrated: [] });

@@ -6,8 +6,8 @@ import { readSpec, type Signed, type Spec, signedSchema } from '../protocol/spec
 const keptLimit = 50;
 
 /**
- * Stores the signed specs in which operators vouched for the content of recent versions. One is
- * required to roll out a kept version again.
+ * Stores the signed specs in which operators vouched for the content of recent versions. Rolling
+ * out a kept version again requires such an original.
  */
 export class Originals {
   readonly #host: RolloutHost;

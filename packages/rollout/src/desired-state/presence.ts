@@ -6,13 +6,14 @@ import type { Period } from './expiry.js';
 const heartbeatMs = 60_000;
 
 /**
- * Each write covers the time until after the next one, so that a crash cannot make the node forget
- * that it was present.
+ * How far into the future each write claims presence. This extends past the next heartbeat, so that
+ * a crash cannot leave time during which the node was running unrecorded.
  */
 const claimedMs = heartbeatMs + 10_000;
 
 /**
- * Beyond this many periods, the oldest two are merged, so the gap between them counts as presence.
+ * Maximum number of periods to store. Beyond that, the oldest two are merged, and the gap between
+ * them counts as time when the node was present.
  */
 const periodsLimit = 100;
 

@@ -19,8 +19,8 @@ import { Presence } from './presence.js';
 import type { Verifier } from './verifier.js';
 
 /**
- * Maximum number of resources per action, which is far more than any cluster needs. Additional ones
- * are rejected.
+ * Maximum number of resources per action, set far higher than any cluster needs. Specs for
+ * additional resources are rejected.
  */
 const resourcesLimit = 10_000;
 
@@ -28,7 +28,8 @@ const resourcesLimit = 10_000;
 const auditedLimit = 1_000;
 
 /**
- * Maximum number of resources for which a spec with an expired signer is remembered, for `status`.
+ * Maximum number of resources for which to remember a spec whose signer has expired, so that
+ * `status` can report it.
  */
 const expiredLimit = 1_000;
 
@@ -48,8 +49,8 @@ export class SpecStore {
   readonly migrations: Migrations;
   readonly presence: Presence;
   /**
-   * Whether this node is still participating in the spec's rollout, which started while the signer
-   * was valid.
+   * Whether this node is still participating in the spec's rollout. If so, the rollout must have
+   * started before the signer expired.
    */
   hasJoined: (spec: Spec) => boolean = () => false;
   /** Called after a new spec has been stored. */
@@ -61,8 +62,8 @@ export class SpecStore {
   readonly #selectors = new WeakMap<Spec, MemberSelector>();
   readonly #audited = new Set<string>();
   /**
-   * The newest expired spec for this node, by resource. Not persisted, because anti-entropy
-   * delivers them again after a restart.
+   * The newest spec with an expired signer that targets this node, by resource. Not persisted,
+   * because anti-entropy delivers these specs again after a restart.
    */
   readonly #expired = new Map<string, ExpiredSpec>();
   #digest: string | undefined;
@@ -71,8 +72,8 @@ export class SpecStore {
     const store = new SpecStore(host, verifier);
     // If the file is unreadable, the specs are recovered from other members.
     const saved = readJson(z.array(envelopeSchema), host.saved.get(fileName) ?? '[]') ?? [];
-    // A spec whose key was revoked is kept but not applied, so that an older one cannot take its
-    // place.
+    // Load the specs without verifying them. A spec whose key was revoked is kept but not applied,
+    // so that an older spec cannot take its place.
     for (const spec of saved.flatMap((envelope) => readSpec(envelope) ?? []))
       await store.#add(spec);
     return store;
@@ -150,23 +151,23 @@ export class SpecStore {
   }
 
   /**
-   * Returns a rejection if a verified spec must not start a rollout. This is the case if its signer
-   * has expired, or if it relies on evidence that this node cannot confirm and whose signer has
-   * expired.
+   * Returns a rejection if a verified spec must not start a rollout. That is the case if the spec's
+   * own signer has expired, or if the spec relies on evidence from an expired signer that this node
+   * cannot confirm.
    */
   expiryRejection(spec: Spec): Promise<Rejection | undefined> {
     return this.#expiryRejection(spec, 'new', this.resources);
   }
 
   /**
-   * Stores those untrusted specs that have a valid signature and commit. Resolves once they are
-   * written, with one reply per envelope.
+   * Verifies untrusted specs, and stores each one that has a valid signature and commit. Resolves
+   * to one reply per envelope, once the specs have been written to disk.
    */
   async learn(envelopes: readonly Envelope[]): Promise<Acknowledgment[]> {
     const before = this.digest;
     const replies: Acknowledgment[] = [];
-    // A resource can have several specs, for different targets. Their order in the list must not
-    // matter.
+    // Take a snapshot of the known resources first. A resource can have several specs for different
+    // targets, and whether they are accepted must not depend on their order in the list.
     const { resources } = this;
     for (const envelope of envelopes)
       replies.push(await this.#learn(readSpec(envelope), resources));
@@ -201,8 +202,8 @@ export class SpecStore {
 
   #hasRoomFor(resource: string): boolean {
     if (this.#specs.has(resource) || this.#specs.size < resourcesLimit) return true;
-    // The limit is per action. Otherwise a stolen key could fill the store and block its own
-    // revocation from reaching nodes that are offline.
+    // Apply the limit per action. Otherwise, an attacker with a stolen key could fill the store,
+    // and nodes that are currently offline would have no room for the spec that revokes the key.
     const action = this.#host.action(resource);
     const alike = this.resources.filter((name) => this.#host.action(name) === action);
     return alike.length < resourcesLimit;

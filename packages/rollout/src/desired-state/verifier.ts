@@ -33,8 +33,8 @@ export class Verifier {
   }
 
   /**
-   * Checks the signatures of a spec of any age, each as of its own timestamp, without auditing. See
-   * also `expiring`.
+   * Checks a spec's signatures regardless of its age, validating each signature as of its own
+   * timestamp. Does not write to the audit log. See also `expiring`.
    */
   async rejection(spec: Spec): Promise<Rejection | undefined> {
     if (spec.atMs > this.#host.clockMs() + unsignedLeadLimitMs)
@@ -44,8 +44,8 @@ export class Verifier {
   }
 
   /**
-   * Returns the verified spec and its required evidence, filtered to those whose signers have an
-   * expiry time.
+   * Returns the signer's expiry time for a verified spec and for each piece of evidence that it
+   * requires. Signers that never expire are omitted.
    */
   async expiring(spec: Spec): Promise<{ readonly signed: Spec; readonly expiry: SignerExpiry }[]> {
     const { operators } = this.#host;
@@ -71,8 +71,8 @@ export class Verifier {
   }
 
   /**
-   * Consumes the signature of a spec that is starting on this node. It must be fresh, unused and
-   * addressed to this node. Writes to the audit log.
+   * Consumes the signature of a spec that is starting on this node. The signature must be fresh,
+   * unused and addressed to this node. Writes to the audit log.
    */
   async accept(spec: Spec): Promise<Rejection | undefined> {
     const text = signedText(spec.envelope.spec);
@@ -97,7 +97,10 @@ export class Verifier {
     await this.record(spec, refusal ? 'tolerated' : 'accepted', refusal ?? 'reconcile');
   }
 
-  /** Writes to the audit log. Never rejects, because the event has already happened. */
+  /**
+   * Writes to the audit log. Errors are logged rather than thrown, because the event being recorded
+   * has already happened.
+   */
   async record(spec: Spec, result: AuditEntry['result'], reason?: string): Promise<void> {
     try {
       const { signer, key } = await this.#verify(spec);
@@ -110,8 +113,8 @@ export class Verifier {
   }
 
   /**
-   * Returns the first of these untrusted specs in which a current operator, who had the content at
-   * hand, signed this version.
+   * Returns the first of these untrusted specs that is an original of this version, meaning that a
+   * current operator signed it while in possession of the content.
    */
   originalOf(
     resource: string,
@@ -135,8 +138,8 @@ export class Verifier {
   }
 
   /**
-   * Describes any missing evidence. Whatever the signer had to take from an agent must be backed by
-   * an earlier signature.
+   * Returns an error message if the spec lacks required evidence. Any field that the signer had to
+   * take from an agent must be backed by an earlier signature.
    */
   async #missingEvidence(spec: Spec): Promise<string | undefined> {
     const { resource, version, envelope } = spec;

@@ -16,7 +16,7 @@ import { stepError } from '../resource/service.js';
 /** How long to delay a reply while a preview is running. */
 const replyWaitMs = 500;
 
-/** Number of previews retained for their coordinators to collect. */
+/** Number of preview results to retain until their coordinators fetch them. */
 const keptLimit = 10;
 
 export interface PreviewsParts {
@@ -46,8 +46,8 @@ export class Previews {
   }
 
   /**
-   * Starts a preview, or returns its result. The result may reveal file contents, so only the
-   * holder of the spec's key receives it.
+   * Starts a preview, or returns its result if it has finished. The result may reveal file
+   * contents, so it is only sent to the holder of the spec's key.
    */
   async handle(message: MessageInput<'preview'>): Promise<MessageReply<'preview'>> {
     const { host, verifier } = this.#parts;
@@ -123,8 +123,8 @@ function clipChanges(changes: Preview['changes']): NodePreview['changes'] {
 }
 
 /**
- * Returns the changes with the shortest paths, in their original order. Otherwise, deeply nested
- * `node_modules` files would crowd out the app's own.
+ * Returns up to `limit` changes with the least deeply nested paths, in their original order.
+ * Otherwise, files deep inside `node_modules` would crowd out the app's own files.
  */
 function shallowest(changes: Preview['changes'], limit: number): Preview['changes'] {
   const ranked = changes.map((change) => ({ change, depth: change.path.split('/').length }));

@@ -19,8 +19,8 @@ import { requestHandlers } from './requests.js';
 
 /**
  * The rollout engine on one node. It stores the desired state, applies changes to this node, and
- * coordinates the rollouts that start here. It is agnostic of content, which is left to `Resource`.
- * The protocol is specified in docs/internals/protocol/rollouts.md.
+ * coordinates the rollouts that start here. It treats content as opaque and leaves its handling to
+ * `Resource`. The protocol is specified in docs/internals/protocol/rollouts.md.
  */
 export class Engine {
   readonly parts: EngineParts;
@@ -101,8 +101,8 @@ export class Engine {
   }
 
   /**
-   * Called when this node's configuration has changed. Its resources may differ, and earlier
-   * failures are worth retrying.
+   * Called when this node's configuration has changed. Picks up any new resources, and retries
+   * earlier failures since the change may have fixed them.
    */
   async configured(): Promise<void> {
     const { executors } = this.parts;
@@ -115,8 +115,8 @@ export class Engine {
   }
 
   /**
-   * Describes what this plugin must still provide on this node before the service can first start.
-   * Never rejects.
+   * Describes anything that this plugin still has to install on this node before the service can
+   * start for the first time. Never rejects.
    */
   missingFor(service: string): Promise<string | undefined> {
     return missingFor(this.parts, service).catch(reasonOf);

@@ -47,8 +47,8 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
 }
 
 /**
- * Accepts a reported success only if the rollout key proves it, because any member can impersonate
- * the coordinator of a spec that it has seen.
+ * Accepts a reported success only if it comes with a commit signed by the rollout key. Otherwise,
+ * any member that has seen the spec could pose as its coordinator.
  */
 function withProvenEnd(progress: Progress, { rollout, coordinator }: RolloutRef): Progress {
   const { end } = progress;

@@ -25,7 +25,7 @@ interface Selection {
   readonly after?: string | undefined;
 }
 
-/** This node's part of `status`. */
+/** Returns this node's contribution to the output of `status`. */
 export async function localStatus(
   { host, executors, store }: EngineParts,
   { limit, ...selection }: MessageInput<'status'>,
@@ -50,9 +50,9 @@ export async function localStatus(
 }
 
 /**
- * Returns one page of resource states across all nodes. The desired state comes from this node,
- * after syncing with the others, because a member that is down cannot report it and one that has
- * just returned may not know it.
+ * Returns one page of resource states across all nodes. The desired state is taken from this node's
+ * store, after syncing with the other members, because a member that is down cannot report its
+ * desired state and a member that has just come back may not know it yet.
  */
 export async function clusterStatus(
   parts: EngineParts,
@@ -71,7 +71,8 @@ export async function clusterStatus(
   const mentioned = replies.flatMap(({ states }) => states.map(({ resource }) => resource));
   const managed = store.resources.filter((name) => store.newest(name)?.content !== undefined);
   const known = selected(host, [...new Set([...mentioned, ...managed])], selection);
-  // Beyond the end of a member's page, nothing is known about that member.
+  // Stop this page where the shortest truncated reply ends, because that member's state is unknown
+  // for all later resources.
   const ends = replies.flatMap(({ states, hasMore }) => (hasMore && states.at(-1)?.resource) || []);
   const [end] = ends.sort(byCodePoint);
   const names = known
@@ -106,8 +107,8 @@ export async function clusterStatus(
 }
 
 /**
- * Returns the peers that a resource's live nodes remember, or undefined if that list may be
- * incomplete.
+ * Returns the members that run a resource's service according to its live nodes, or undefined if
+ * that list may be incomplete.
  */
 function knownServers(states: readonly ResourceState[]): ReadonlySet<string> | undefined {
   const installed = states.filter(({ version }) => version !== undefined);
@@ -158,8 +159,8 @@ function lineOf(
 }
 
 /**
- * A node does not store a spec whose signer was removed or revoked, so it cannot explain why it
- * lacks that version. This fills in the reason.
+ * Fills in the reason for nodes that lack a version because its signer was removed or revoked. Such
+ * nodes never store the spec, so they cannot report the reason themselves.
  */
 async function withRemovedSigners(
   { host, store, verifier }: EngineParts,

@@ -8,7 +8,7 @@ import type { EngineParts } from './parts.js';
 /** How long to delay a reply while a verification is running. */
 const replyWaitMs = 1_000;
 
-/** This node's part of `status -verify`. */
+/** Verifies this node's installed files for `status -verify`. */
 export async function verifyLocally(
   { host, executors }: EngineParts,
   { resource, id }: MessageInput<'verify'>,
@@ -18,7 +18,10 @@ export async function verifyLocally(
   return { status: (await orTimeout(host, replyWaitMs, all)) === undefined ? 'running' : 'done' };
 }
 
-/** Asks all live members to verify. `silent` lists only those that are known to run the plugin. */
+/**
+ * Asks all live members to verify their installed files. In the result, `silent` lists only
+ * unresponsive members that are known to run the plugin.
+ */
 export async function verifyEverywhere(
   { host, antiEntropy }: EngineParts,
   input: MessageInput<'verify'>,

@@ -39,7 +39,9 @@ export function admittedResources({ saved }: RolloutHost): readonly string[] {
  */
 export class Admission {
   readonly spec: Spec;
-  /** The last admitted update or rollback. Same as `spec`, unless that is a restart. */
+  /**
+   * The last admitted update or rollback. This is the same as `spec`, unless `spec` is a restart.
+   */
   readonly lastChange: Spec | undefined;
   readonly #host: RolloutHost;
   #outcomes: Partial<Record<StepName, StepOutcome>> = {};
@@ -72,7 +74,10 @@ export class Admission {
     return this.#outcomes[step];
   }
 
-  /** Records a step's outcome, which is visible immediately. Resolves once it has been saved. */
+  /**
+   * Records a step's outcome. It is visible to readers immediately, and the promise resolves once
+   * it has been saved to disk.
+   */
   record(step: StepName, outcome: StepOutcome): Promise<void> {
     this.#outcomes = { ...this.#outcomes, [step]: outcome };
     // `prepare` is idempotent, so its success is not worth a disk write.

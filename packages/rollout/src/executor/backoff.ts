@@ -3,14 +3,14 @@ import { ContentUnavailableError, type StepError } from '../resource/resource.js
 const backoffMs = { first: 60_000, longest: 3_600_000 };
 
 /**
- * A short, fixed retry delay, because missing content does not mean that the version is bad, and a
- * member that has it may return at any time.
+ * Retry delay when no member has the content. It is short and fixed, because missing content does
+ * not mean that the version is bad, and a member that has the content may come back at any time.
  */
 const missingContentMs = 20_000;
 
 /**
- * A few misses are tolerated, because right after startup a node may not yet know the members that
- * have the content.
+ * Number of consecutive attempts that may find no content before an alert is raised. Right after
+ * startup, a node may not yet know the members that have the content.
  */
 const missesBeforeAlert = 3;
 
@@ -24,7 +24,10 @@ export interface Failure {
   /** When to retry, on the monotonic clock. */
   readonly retryAtMs: number;
   readonly error: StepError;
-  /** False for a step of a rollout, whose failure is reported by the coordinator instead. */
+  /**
+   * Whether the failure happened during reconciliation. False if it happened in a rollout step, in
+   * which case the coordinator reports it instead.
+   */
   readonly isFromReconciliation: boolean;
 }
 

@@ -6,8 +6,8 @@ import type { Integrity } from './integrity.js';
 import type { ResourceChanger } from './resource-changer.js';
 
 /**
- * How long to delay a reply to another member for a health check. The result of a slower check is
- * used in the next reply.
+ * How long a reply to another member may wait for a health check. If the check takes longer, its
+ * result is used in the next reply.
  */
 const checkWaitMs = 1_500;
 
@@ -52,16 +52,16 @@ export class Condition {
   }
 
   /**
-   * Whether the service is empty because of another resource, such as the app for these files
-   * having no release. No check can pass in that case.
+   * Whether the service has nothing to serve because another resource is empty, for example because
+   * the app that uses these files has no release yet. No health check can pass in that case.
    */
   get awaitsRelease(): boolean {
     return this.#resource?.isEmpty === undefined && this.availability === 'empty';
   }
 
   /**
-   * What this resource contributes to its service. See docs/internals/protocol/rollouts.md,
-   * "Availability".
+   * This resource's contribution to the state of its service. See
+   * docs/internals/protocol/rollouts.md, "Availability".
    */
   get service(): LocalService | undefined {
     const resource = this.#resource;
@@ -96,15 +96,15 @@ export class Condition {
     const resource = this.#resource;
     this.isEmpty = (await resource?.isEmpty?.().catch(() => this.isEmpty)) ?? false;
     if (!this.#changer.isUnhealthy || this.activity !== 'idle') return;
-    // After a failed rollback, the service stays drained until it recovers or the `down` tag takes
-    // over.
+    // After a failed rollback, keep the service drained until it either recovers or is marked with
+    // the `down` tag, which also keeps it out of rotation.
     if (this.availability === 'down') this.#changer.isUnhealthy = false;
     else void this.#runCheck();
   }
 
   /**
    * Describes how the installed version has drifted, or why its service is down. Takes at most 1.5
-   * seconds, plus the time for `difference`.
+   * seconds, plus however long the resource's `difference` hook takes.
    */
   async damage(): Promise<string | undefined> {
     const drift = await this.#drift();
@@ -163,8 +163,8 @@ export class Condition {
 }
 
 /**
- * Merges the contributions of resources that share a service. Resources that share `watch` are
- * checked once.
+ * Merges the contributions of resources that share a service. If several resources have the same
+ * `watch` settings object, only one of their checks is kept.
  */
 export function mergeServices(parts: readonly LocalService[]): LocalService[] {
   const byName = new Map<string, LocalService>();

@@ -64,9 +64,9 @@ export class Executor {
   readonly #changer: ResourceChanger;
   #admission: Admission | undefined;
   #task: Task | undefined;
-  /** The failures of the desired spec and of the last rollout. */
+  /** The latest failures for the desired spec and for the spec of the last rollout. */
   #failures: readonly Failure[] = [];
-  /** The last task, including its cleanup. */
+  /** Resolves when the most recent task has finished, including its cleanup. */
   #last: Promise<void> = Promise.resolve();
 
   constructor(name: string, parts: ExecutorParts) {
@@ -82,8 +82,8 @@ export class Executor {
   }
 
   /**
-   * Resumes a change that was interrupted by an agent restart. After an unclean shutdown, it then
-   * verifies the installed version.
+   * Resumes a change that was interrupted by an agent restart. If the shutdown was unclean, also
+   * verifies the installed version afterward.
    */
   start(): void {
     this.#recoverMigration();
@@ -157,8 +157,8 @@ export class Executor {
   }
 
   /**
-   * Whether this node has the version. It does not count if its files were deleted, or damaged by
-   * an unclean shutdown.
+   * Whether this node has the spec's version installed. False if the version's files were deleted,
+   * or were damaged by an unclean shutdown.
    */
   has(spec: Spec | undefined): boolean {
     const needsRepair = this.integrity.findingFor(this.actual)?.needsRepair ?? false;
@@ -183,7 +183,10 @@ export class Executor {
     await this.#admission.save();
   }
 
-  /** Finishes the admitted rollout on this node. A change in progress runs to completion. */
+  /**
+   * Marks the admitted rollout as finished on this node. A change that is already in progress still
+   * runs to completion.
+   */
   async finishRollout(): Promise<void> {
     if (this.#task?.attempt?.step !== undefined) this.#abortPreparation();
     await this.#admission?.finish();
@@ -212,8 +215,8 @@ export class Executor {
   }
 
   /**
-   * Runs a step toward a committed spec, and resolves to whether it succeeded. The executor must be
-   * idle.
+   * Runs one step of reconciling to a committed spec, and resolves to true if the step succeeded.
+   * The executor must be idle.
    */
   reconcile(spec: Spec, step: 'prepare' | 'apply'): Promise<boolean> {
     const options = { spec, attempt: this.#attempt(spec), isPreparing: step === 'prepare' };
@@ -221,8 +224,8 @@ export class Executor {
   }
 
   /**
-   * Reapplies the current spec because its result would now differ. Resolves to the error, if any.
-   * The executor must be idle.
+   * Reapplies the current spec when the resource is stale, meaning that applying the spec now would
+   * give a different result. Resolves to the error, if any. The executor must be idle.
    */
   async refresh(actual: Spec): Promise<StepError | undefined> {
     let error: StepError | undefined;
@@ -280,7 +283,7 @@ export class Executor {
         await throwIfRefused(change.resource, version);
         return change.resource.prepare(version, change);
       case 'migrate':
-        // The agent may have restarted since the `prepare` step.
+        // Prepare again, because the agent may have restarted since the `prepare` step.
         await this.#perform('prepare', spec, change);
         return migrate(spec, change, this.#parts.migrations);
       case 'apply':
@@ -306,7 +309,8 @@ export class Executor {
     const task: Task = { ...options, phase: undefined, aborter: new AbortController(), finished };
     this.#task = task;
     if (!task.isPreparing && !this.isMigrating) this.condition.activity = 'changing';
-    // The next task waits for the cleanup, because operations on a resource are serialized.
+    // Make the next task wait for the cleanup too, because operations on a resource must not
+    // overlap.
     this.#last = finished.then((isDone) => (isDone ? this.#prune() : undefined));
     return finished;
   }
@@ -330,7 +334,8 @@ export class Executor {
       error = stepError(cause);
     }
     host.signal.removeEventListener('abort', stop);
-    // The plugin resumes the change when it next starts, and the node stays drained until then.
+    // The plugin is stopping. It will resume the change when it next starts, and the node stays
+    // drained until then.
     if (host.signal.aborted) return false;
 
     if (!isSame(before, this.actual))
@@ -365,7 +370,10 @@ export class Executor {
     };
   }
 
-  /** Records a task's outcome for the coordinator, the backoff and the logs. */
+  /**
+   * Logs a task's outcome, updates the backoff, and records the outcome for the coordinator to
+   * poll.
+   */
   async #settle({ spec, attempt }: Task, error: StepError | undefined): Promise<void> {
     const { log } = this.#host;
     if (error !== undefined) {

@@ -49,8 +49,8 @@ export class Executors {
   }
 
   /**
-   * Resumes interrupted changes. Resolves once the services are declared, so that an empty one is
-   * drained before the node joins.
+   * Resumes interrupted changes. Resolves once the services have been declared, so that a service
+   * with nothing to serve is drained before the node joins the cluster.
    */
   async start(): Promise<void> {
     const saved = [...savedResources(this.#host), ...admittedResources(this.#host)];
@@ -61,7 +61,10 @@ export class Executors {
     await this.publish();
   }
 
-  /** Creates the executors for the resources that this node should have. Returns the new ones. */
+  /**
+   * Creates any missing executors for the resources that this node should have, and returns the
+   * newly created executors.
+   */
   openExpected(): Executor[] {
     const host = this.#host;
     const isExpected = (resource: string) =>
@@ -73,7 +76,7 @@ export class Executors {
     return [...new Set([...others, ...desired])].map((name) => this.open(name));
   }
 
-  /** Never rejects. */
+  /** Declares this plugin's services to the agent. Never rejects. */
   async publish(): Promise<void> {
     const services = mergeServices(this.all.flatMap(({ condition }) => condition.service ?? []));
     await this.#host
@@ -82,7 +85,8 @@ export class Executors {
   }
 
   /**
-   * Resolves to undefined if this node does not have the resource, or if it is no longer managed.
+   * Returns a resource's state on this node, or undefined if this node does not have the resource
+   * or the resource is no longer managed.
    */
   async stateOf(name: string): Promise<ResourceState | undefined> {
     const host = this.#host;
@@ -143,7 +147,10 @@ export class Executors {
     return rejection && `new nodes will not get it until it is signed again: ${rejection.message}`;
   }
 
-  /** How the desired version has drifted, or why the node does not have it yet. */
+  /**
+   * Describes how the installed version has drifted, or why the node does not have the desired
+   * version yet.
+   */
   async #problemOf(executor: Executor, isCurrent: boolean): Promise<string | undefined> {
     if (isCurrent) return executor.condition.damage();
     const { failure, integrity, actual } = executor;
@@ -164,8 +171,8 @@ export class Executors {
 }
 
 /**
- * Explains a spec whose signer has expired. It may be a forgery, so the operator must not re-sign
- * it blindly.
+ * Returns the message for a spec whose signer has expired. The spec may be a forgery, so the
+ * message warns the operator against re-signing it blindly.
  */
 function expiredText({ spec, message }: ExpiredSpec): string {
   const what = spec.content === undefined ? '"forget"' : spec.version;

@@ -23,7 +23,8 @@ const recordSchema = z.object({
 });
 
 /**
- * Number of verification requests remembered, so that several clients can each poll for their own.
+ * Number of verification requests to remember, so that several clients can each poll for the result
+ * of their own request.
  */
 const requestsLimit = 20;
 
@@ -42,8 +43,8 @@ export class Integrity {
   readonly #requests = new Map<string, Promise<void>>();
   #running: Promise<void> = Promise.resolve();
   /**
-   * The verification that will start after the running one. Requests that arrive in the meantime
-   * are coalesced into it.
+   * The verification that will start once the current verification finishes. Requests that arrive
+   * in the meantime are coalesced into it.
    */
   #queued: Promise<void> | undefined;
   /** Counts changes, so that a verification that overlapped with one can be discarded. */

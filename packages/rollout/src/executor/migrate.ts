@@ -32,7 +32,8 @@ export async function migrate(
 }
 
 /**
- * After an agent restart, returns the outcome of the spec's migration if this node had started it.
+ * Determines the outcome of the spec's migration after an agent restart. Returns undefined if this
+ * node had not started the migration.
  */
 export function recoveredOutcome(spec: Spec, migrations: Migrations): StepOutcome | undefined {
   if (migrations.of(spec.resource).last?.rollout !== spec.id) return undefined;

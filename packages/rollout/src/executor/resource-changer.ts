@@ -29,7 +29,10 @@ const pendingChangeSchema = z.object({
   /** The number of times that this phase has started. */
   times: z.int(),
   isRollingBack: z.boolean(),
-  /** Whether the failed change had the same version, as in a restart. */
+  /**
+   * Whether the change being rolled back was to the version that was already installed, as in a
+   * restart.
+   */
   keepsVersion: z.boolean().optional(),
   attempt: attemptSchema.optional(),
   /** The failure that triggered an automatic rollback. */
@@ -59,7 +62,8 @@ export interface ChangeContext extends EngineStep {
   readonly resource: ManagedResource;
   readonly attempt?: Attempt | undefined;
   /**
-   * The service has no release yet, so its health is not checked. See `Condition.awaitsRelease`.
+   * Whether the service has no release yet, in which case its health is not checked. See
+   * `Condition.awaitsRelease`.
    */
   readonly awaitsRelease: boolean;
   /**
@@ -145,7 +149,8 @@ export class ResourceChanger {
 
   async apply(spec: Spec, change: ChangeContext): Promise<void> {
     await change.resource.prepare(spec, change);
-    // Fail early if the disk is full. Failing later would restart the service needlessly.
+    // Write the record once up front, to fail early if the disk is full. Failing later would
+    // restart the service needlessly.
     await this.#host.write(savedName(this.#name), this.#record);
     await this.#change(firstTry(spec), change);
   }
@@ -172,8 +177,9 @@ export class ResourceChanger {
   }
 
   /**
-   * Resumes after a crash. An interrupted command is retried at most once. It is not retried after
-   * a graceful agent shutdown, which the command itself may have caused.
+   * Resumes a change after a crash. An interrupted command is retried at most once. It is not
+   * retried at all after a graceful agent shutdown, because the command itself may have stopped the
+   * agent.
    */
   async resume(change: ChangeContext): Promise<void> {
     const pending = this.#pending;
@@ -229,16 +235,16 @@ export class ResourceChanger {
       try {
         await resource.start(version, step);
       } catch (error) {
-        // A service without a release may have nothing to reload, and its first release waits for
-        // this change.
+        // Ignore the failure if the service has no release yet. There may be nothing to reload, and
+        // failing would block the first release, which waits for this change.
         if (!change.awaitsRelease || this.#host.signal.aborted) throw error;
         const { message } = stepError(error);
         this.#host.log.warn(
           `${this.#name}: ${message} (ignored until ${resource.service} has a release)`,
         );
       } finally {
-        // A command that stops the agent, such as 'tserf unit restart tserf', has completed and
-        // must not be retried.
+        // If the agent is stopping, assume that the command stopped it (as 'tserf unit restart
+        // tserf' does), and record the command as completed so that it is not retried.
         if (this.#host.signal.aborted) await enter('check', 0);
       }
     }
@@ -285,7 +291,10 @@ export class ResourceChanger {
     }
   }
 
-  /** Rolls back and returns the error to report, which states what is running now. */
+  /**
+   * Rolls back and returns the error to report. The error message says which version is running
+   * now.
+   */
   async #rollBack(back: PendingChange, cause: unknown, change: ChangeContext): Promise<StepError> {
     const { spec, keepsVersion } = back;
     const failure = stepError(cause);
@@ -332,8 +341,8 @@ export class ResourceChanger {
   }
 
   /**
-   * Saves the record. A new version is never tried unless this succeeded, because it could not be
-   * rolled back after a crash.
+   * Saves the record. If the write fails before a new version is tried, rejects, because that
+   * version could not be rolled back after a crash. Other write failures are only logged.
    */
   #save(): Promise<void> {
     const name = savedName(this.#name);

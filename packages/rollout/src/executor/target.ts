@@ -30,13 +30,17 @@ export interface TargetParts {
   readonly executors: Executors;
 }
 
-/** How long to delay the reply to `admit` for a verification or for other plugins. */
+/**
+ * How long the reply to `admit` may wait for a verification to finish, or for other plugins to
+ * report their prerequisites.
+ */
 const verifyWaitMs = 1_000;
 
 const unknownRollout = rejected('unknown-rollout', 'this node has not admitted the rollout');
 
 /**
- * A node's side of rollouts that others coordinate. Every message is untrusted; see `authorize`.
+ * Handles this node's part in a rollout, as directed by the coordinator. Every message is
+ * untrusted; see `authorize`.
  */
 export class Target {
   readonly #parts: TargetParts;
@@ -82,8 +86,8 @@ export class Target {
     if (refusal !== undefined) return rejected('refused', refusal);
     if (spec.isRestart) return { status: 'admitted', holds: 'other' };
 
-    // The node cannot fetch a missing prerequisite while this rollout holds its lease, so it is
-    // excluded and reconciles afterward.
+    // Reject the spec if a prerequisite is missing. The node cannot fetch the prerequisite while
+    // this rollout holds its lease, so it sits out the rollout and reconciles afterward.
     const asked = executor.condition.missingPrerequisite().then((missing) => ({ missing }));
     const prerequisite = await orTimeout(this.#parts.host, verifyWaitMs, asked);
     if (prerequisite === undefined) return { status: 'verifying' };
@@ -95,7 +99,8 @@ export class Target {
         return { status: 'verifying' };
     }
     const damage = executor.has(spec) ? await executor.condition.damage() : undefined;
-    // A running change may be switching to another version.
+    // Don't report the version as installed while a change is running, since that change may be
+    // switching to another version.
     if (!executor.has(spec) || executor.condition.activity !== 'idle')
       return { status: 'admitted', holds: 'other' };
     return { status: 'admitted', holds: damage === undefined ? 'intact' : 'damaged' };
@@ -178,8 +183,8 @@ export class Target {
   }
 
   /**
-   * Returns a rejection if a reload has moved the resource to another service, whose availability
-   * the coordinator is not tracking.
+   * Returns a rejection if a reload has moved the resource to a different service, because the
+   * coordinator is not tracking that service's availability.
    */
   #unleasedService(message: MessageInput<'step'>): Rejection | undefined {
     const { resource: name, step, fencingToken } = message;
@@ -193,8 +198,8 @@ export class Target {
   }
 
   /**
-   * Returns the resource's last rollout. One whose coordinator died leaves no history entry, so it
-   * is reported as interrupted unless it was committed.
+   * Returns the resource's last rollout. A rollout whose coordinator died leaves no history entry,
+   * so it is reported as interrupted unless it was committed.
    */
   #lastRollout(resource: string): HistoryEntry | undefined {
     const { store, history, executors } = this.#parts;
@@ -262,7 +267,10 @@ export class Target {
     );
   }
 
-  /** Returns undefined unless this is the last rollout that the node admitted for the resource. */
+  /**
+   * Returns the resource's executor, but only if the given rollout is the last one that this node
+   * admitted for the resource.
+   */
   #executorOf(name: { readonly resource: string; readonly rollout: string }): Executor | undefined {
     const executor = this.#parts.executors.find(name.resource);
     return executor?.admission?.spec.id === name.rollout ? executor : undefined;

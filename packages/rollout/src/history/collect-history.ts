@@ -6,8 +6,8 @@ import { type AskForHistory, distinctLogs, fetchEntries } from './fetch-entries.
 const resultLimit = 3_000;
 
 /**
- * Merges the histories of all live members, oldest first. Members send only a digest, unless their
- * entries are needed.
+ * Merges the histories of all live members, oldest first. Each member first sends only a digest of
+ * its history, and entries are then fetched as needed.
  */
 export async function collectHistory(
   host: RolloutHost,

@@ -6,7 +6,10 @@ import {
 } from '../protocol/history.js';
 import { type MessageInput, type MessageReply, pageSizes } from '../protocol/messages.js';
 
-/** Bounds the memory that members can consume by sending fabricated histories. */
+/**
+ * Maximum number of entries to fetch. This limits the memory that members can make this node use by
+ * sending fabricated histories.
+ */
 const fetchedLimit = 50_000;
 
 /** Maximum number of members to try for each distinct log. */

@@ -51,8 +51,8 @@ export interface RolloutHost {
   /** Returns the action that signed commands for a resource must specify. */
   action(resource: string): string;
   /**
-   * Whether a spec could grant someone access, and so must not outlive its signer. Its content has
-   * not been validated.
+   * Whether a spec could grant someone access, and so must not be accepted after its signer has
+   * expired. The spec's content has not been validated.
    */
   isSensitive(spec: Spec): boolean;
   /** Whether two resources are identical or can modify the same thing. */
@@ -66,9 +66,15 @@ export interface RolloutHost {
    * ephemeral ones.
    */
   stoppedMembers(): Promise<ReadonlySet<string>>;
-  /** Returns the resources listed in this node's configuration. There may be others. */
+  /**
+   * Returns the resources listed in this node's configuration. The node may also accept resources
+   * that are not listed.
+   */
   resources(): readonly string[];
-  /** Returns a resource, or the reason why this node has none by that name. */
+  /**
+   * Returns the resource with this name or, if this node has no such resource, a string explaining
+   * why.
+   */
   resource(name: string): ManagedResource | string;
   /**
    * Sends a message to the engine of a member, which may be this node. The host limits concurrency.

@@ -10,8 +10,8 @@ export type EngineStep = Omit<StepContext, 'fetchFiles'>;
  */
 export interface ManagedResource {
   /**
-   * Returns why this node rejects a spec. Its content is untrusted, because it comes from another
-   * member.
+   * Returns the reason that this node rejects a spec, if any. The spec's content is untrusted,
+   * because it comes from another member.
    */
   refuses(spec: Spec): Promise<string | undefined>;
   prepare(spec: Spec, step: EngineStep): Promise<void>;

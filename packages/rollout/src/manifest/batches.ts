@@ -18,8 +18,8 @@ export const batchLimitBytes = chunkBytes + 10_000;
 export type Batch = readonly number[];
 
 /**
- * At this quality, Brotli compresses source code better than gzip in less than half the time, and
- * skips already compressed data.
+ * At this quality level, Brotli compresses source code better than gzip in less than half the time,
+ * and it skips data that is already compressed.
  */
 export const brotliOptions: BrotliOptions = {
   chunkSize: batchLimitBytes,

@@ -5,7 +5,10 @@ import { type Entry, type LinkEntry, ManifestError } from './manifest.js';
 /** Linux fails with ELOOP after following this many links. Other systems have lower limits. */
 const followLimit = 40;
 
-/** A symbolic link that points outside the tree. Only the node can decide whether to allow it. */
+/**
+ * A symbolic link that points outside the tree. Whether such a link is allowed can only be decided
+ * by the node that installs it.
+ */
 export interface ExternalLink {
   readonly path: string;
   /** Absolute, or relative to the root of the tree. `..` occurs only at the start. */
@@ -73,8 +76,9 @@ function resolve(link: LinkEntry, start: Directory): string | undefined {
 }
 
 /**
- * Returns the remaining components, and refuses any `..` among them. After a name that is not a
- * directory in the manifest, `..` could lead anywhere, because that name may be or become a link.
+ * Returns the remaining components, or throws if any of them is `..`. After a name that is not a
+ * directory in the manifest, `..` could lead anywhere, because that name could be a link or later
+ * become one.
  */
 function descending({ path, target }: LinkEntry, names: readonly string[]): readonly string[] {
   if (!names.includes('..')) return names;

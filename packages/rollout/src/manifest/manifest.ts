@@ -4,13 +4,14 @@ import { hash } from 'node:crypto';
 
 /**
  * The size of the chunks in which files are hashed, stored and sent. A file's last chunk may be
- * shorter. It must fit in a query reply, which is limited to 1 MiB.
+ * shorter. A chunk must fit in a query reply, which is limited to 1 MiB.
  */
 export const chunkBytes = 1_000_000;
 
 /**
- * Only the agent gets write access, because it runs a release's scripts, and archives from Windows
- * mark all files as world-writable.
+ * Only the owner (the agent) gets write access. The agent runs a release's scripts, so other users
+ * must not be able to modify them, even though archives created on Windows mark all files as
+ * world-writable.
  */
 const allowedModes = 0o755;
 
@@ -23,8 +24,8 @@ export interface FileEntry {
   readonly mode: number;
   readonly size: number;
   /**
-   * The hex SHA-256 of each chunk. For a file of up to 1 MB, this is just the file's hash. An empty
-   * file has none.
+   * The hex SHA-256 of each chunk. For a file of up to 1 MB, this is just the file's hash. For an
+   * empty file, the list is empty.
    */
   readonly sha256: readonly string[];
 }

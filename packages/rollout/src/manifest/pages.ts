@@ -11,8 +11,8 @@ import {
 } from './manifest.js';
 
 /**
- * A page ends after each path whose hash is a multiple of this, so adding or removing a file leaves
- * the other pages unchanged.
+ * A page ends after each path whose hash is a multiple of this number. As a result, adding or
+ * removing a file leaves all other pages unchanged.
  */
 const averagePageEntries = 64;
 

@@ -132,8 +132,9 @@ function pathProblem(path: string): string | undefined {
 }
 
 /**
- * Whether a name fits the limit and can be stored unambiguously. Unpaired surrogates are all
- * written as U+FFFD, and invalid UTF-8 is also read as U+FFFD.
+ * Whether a name fits the limit and can be stored unambiguously. U+FFFD and unpaired surrogates are
+ * rejected, because every unpaired surrogate is written as U+FFFD and invalid UTF-8 is read as
+ * U+FFFD.
  */
 function isStorable(text: string, limitBytes: number): boolean {
   return Buffer.byteLength(text) <= limitBytes && !/[\0\ufffd\p{Surrogate}]/u.test(text);

@@ -34,8 +34,8 @@ export async function openHost(
   const state = await StateFiles.open(dir);
   const services = new DeclaredServices(context.services);
 
-  // A reload that removes the setting must not leave this node unprotected while the plugin is
-  // still running.
+  // Remember the `operators` setting, so that a reload that removes it does not leave this node
+  // unprotected while the plugin is still running.
   let operators = context.operators;
   function currentOperators() {
     operators ??= context.operators;

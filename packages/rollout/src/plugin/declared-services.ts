@@ -2,7 +2,7 @@ import { type CheckResult, checkResultOf, type Services } from '@tserf/agent/plu
 import type { LocalService } from '../host/host.js';
 import type { ResourceHealth } from '../resource/resource.js';
 
-/** A fallback limit. Each check has its own timeout. */
+/** A generous overall timeout that only serves as a fallback. Each check has its own timeout. */
 const checkLimitMs = 3_600_000;
 
 /**
@@ -13,8 +13,9 @@ export class DeclaredServices {
   readonly #services: Services;
   #watched: ReadonlySet<string> = new Set();
   /**
-   * A freshly installed version has just passed its check, so it is assumed to be up. After an
-   * agent restart, the first check decides.
+   * Whether a newly watched service is assumed to be up. This is true for a freshly installed
+   * version, which has just passed its check. It is false right after an agent restart, when the
+   * first check decides.
    */
   #assumesUp = false;
 

@@ -31,8 +31,8 @@ import { findContent, requestFunctions } from './requests.js';
 import { withUnsigned } from './validate.js';
 
 /**
- * The argument of {@link defineRolloutPlugin}. A stateless plugin defines its functions next to
- * `kind`. A stateful one returns them from `setup`.
+ * The argument of {@link defineRolloutPlugin}. A stateless plugin defines its functions directly on
+ * this object. A stateful plugin returns them from `setup`.
  */
 export type RolloutPluginDefinition<
   Options,
@@ -104,8 +104,8 @@ export function defineRolloutPlugin<
   Options extends object = Record<never, never>,
   Own extends Protocol = NoProtocol,
 >(definition: RolloutPluginDefinition<Options, C, Own>): RolloutPlugin {
-  // The type parameters only help the author. The engine validates content at run time and treats
-  // all kinds alike.
+  // The type parameters only exist to help plugin authors. The engine validates content at run time
+  // and treats all kinds alike.
   const untyped = definition as unknown as RolloutPluginDefinition<object, Content, Protocol>;
   const { kind, options = z.strictObject({}) } = untyped;
   const auxiliaryRoles = kind.auxiliaries ? [`${kind.auxiliaries.command}.*/*`] : [];
@@ -130,7 +130,7 @@ async function start(
 ) {
   const { kind, files } = definition;
   const limits = () => (typeof files === 'function' ? files(context.options) : files);
-  // Register this first, because other plugins do not wait for this one to start.
+  // Register the prerequisite check first, because other plugins do not wait for this one to start.
   let started: Engine | undefined;
   context.leases?.prerequisites.add(async (service) => {
     if (!definition.neededBy?.(context.options).includes(service)) return undefined;
@@ -143,8 +143,8 @@ async function start(
         const resource = functions.resource(name, context);
         return typeof resource === 'string' ? resource : manageResource(resource, kind, content);
       } catch (error) {
-        // The engine also calls this during bookkeeping, where an exception would halt steps and
-        // reconciliation for every resource.
+        // Return the error instead of throwing it. The engine also looks up resources during
+        // bookkeeping, where an exception would halt steps and reconciliation for every resource.
         return reasonOf(error);
       }
     },
@@ -255,20 +255,20 @@ function neededSpecs({ parts }: Engine): Spec[] {
   return [...store.all, ...installed, ...running, ...previews.specs, ...dryRuns.specs];
 }
 
-/** The specs whose targets may fetch files from this node. */
+/** Returns the specs whose targets may fetch files from this node. */
 function announcedSpecs(engine: Engine): Spec[] {
   return [...engine.specs, ...engine.parts.dryRuns.specs];
 }
 
-/** The manifests that these specs, or their rollbacks, need. */
+/** Returns the manifests that are needed to apply these specs or to roll them back. */
 function manifestsOf(specs: readonly Spec[]): string[] {
   const versions = specs.flatMap((spec) => [spec, spec.before]);
   return versions.flatMap((version) => manifestOf(version) ?? []);
 }
 
 /**
- * A member may read files only if it is a target of a spec that references them, as its version or
- * as the previous one.
+ * Whether a member may read a manifest's files. It may only if it is a target of a spec that
+ * references the manifest, as either the new version or the previous version.
  */
 async function isTargetOf(specs: readonly Spec[], manifest: string, member: SerfMember) {
   for (const spec of specs)

@@ -34,8 +34,8 @@ export interface ProposedUpdate {
  */
 export interface Rollouts {
   /**
-   * Returns a manifest's files, for use outside a step. They are deleted once no spec references
-   * them; see `keptManifests`.
+   * Returns a manifest's files, for use outside a step. The files are deleted once no spec
+   * references them; see `keptManifests`.
    */
   files(manifest: string): Files;
   /**
@@ -44,12 +44,12 @@ export interface Rollouts {
    */
   specs(): readonly Spec[];
   /**
-   * Returns the newest committed spec that selects this node, for each resource. Its signer may
-   * have since expired or been removed.
+   * For each resource, returns the newest committed spec that selects this node. The spec's signer
+   * may have expired or been removed since.
    */
   desired(): readonly Spec[];
   /**
-   * Queries all members for the content of a version that they have retained. See
+   * Queries all members for the content of a version, in case any of them has retained it. See
    * {@link Resource.find}.
    */
   find(resource: string, version: string): Promise<Content | undefined>;
@@ -58,9 +58,10 @@ export interface Rollouts {
   /** Reapplies the current spec of each resource whose `isStale` returns true. */
   refresh(): void;
   /**
-   * Removes a resource from this node after `forget`. Waits for running rollouts of its service,
-   * drains it, and calls `work`, which should stop and delete it. No steps run in the meantime. The
-   * caller must already have verified the operator's command.
+   * Removes a resource from this node after `forget`. Waits for running rollouts of the resource's
+   * service, drains the service, and calls `work`, which should stop the service and delete the
+   * resource. No steps run in the meantime. The caller must already have verified the operator's
+   * command.
    *
    * @throws {Error} If the resource is still managed, if it stays busy for a minute, or if `work`
    *   rejects.
@@ -71,9 +72,9 @@ export interface Rollouts {
 /** The functions that a rollout plugin implements. Only `resource` is required. */
 export interface RolloutFunctions<Options = unknown, C extends Content = Content> {
   /**
-   * Returns the resource with this name, or the reason why this node has none. It is called often,
-   * so keep it cheap. Any member can choose the name, so validate it before using it in a path or
-   * command.
+   * Returns the resource with this name or, if this node has no such resource, a string explaining
+   * why. This function is called often, so keep it cheap. The name can come from any member, so
+   * validate it before using it in a path or command.
    */
   resource(name: string, context: RolloutContext<Options>): Resource<C> | string;
   /**
@@ -89,13 +90,14 @@ export interface RolloutFunctions<Options = unknown, C extends Content = Content
   /**
    * Whether a spec could grant someone access, for example by changing the operators. A node never
    * accepts such a spec after its signer has expired. The content has not been validated, and is
-   * absent for `forget`. An exception counts as true. Default: false.
+   * absent for `forget`. If this function throws, the spec is treated as sensitive. Default: false.
    */
   isSensitive?(spec: Spec): boolean;
   /**
    * Whether two different resources can modify the same thing, such as a directory and a file
-   * inside it. A spec for either one then prevents an expired signer from claiming that the other
-   * is new. The names have not been validated. Default: false.
+   * inside it. A node accepts its first spec for a resource even if the signer has expired, but not
+   * if it already has a spec for an overlapping resource. The names have not been validated.
+   * Default: false.
    */
   overlaps?(one: string, other: string): boolean;
   /**
@@ -104,13 +106,14 @@ export interface RolloutFunctions<Options = unknown, C extends Content = Content
    */
   admit?(update: ProposedUpdate): MaybePromise<void>;
   /**
-   * Runs on the coordinator, and returns the spec's content if the command cannot know it, as with
-   * a retained version. The command must define a matching `signedContent`.
+   * Runs on the coordinator and returns the spec's content. Use it when the command cannot know the
+   * content, for example when rolling out a retained version again. The command must define a
+   * matching `signedContent`.
    */
   resolveContent?(update: ProposedUpdate): MaybePromise<Content>;
   /**
-   * Returns manifests whose files should be retained even if no spec references them. If it
-   * rejects, no files are deleted.
+   * Returns manifests whose files should be retained even if no spec references them. If the
+   * promise rejects, no files are deleted.
    */
   keptManifests?(): Promise<readonly string[]>;
   /** Called once, as soon as {@link Rollouts} can be used. */
@@ -144,9 +147,10 @@ export interface RolloutPluginSettings<Options, C extends Content> {
    */
   readonly otherRoles?: readonly string[];
   /**
-   * Returns the services that must not start on a node until it has this plugin's resources for
-   * them, such as an app that needs its configuration files. This only delays another plugin's
-   * resource while it `isEmpty`. Default: none.
+   * Returns the services that must not start on a node until this plugin has installed their
+   * resources there, such as an app that needs its configuration files. This only delays the
+   * service's first release, that is, while the other plugin's `isEmpty` returns true. Default:
+   * none.
    */
   neededBy?(options: NoInfer<Options>): readonly string[];
   /** The platforms that the plugin supports, as in `defineHandler`. Default: all. */

@@ -10,11 +10,12 @@ import type { Answer, Member, RolloutHost } from '../host/host.js';
 import type { RolloutProtocol } from '../protocol/kind.js';
 import { protocolVersion } from '../protocol/messages.js';
 
-/** Reply timeout. Members that run Serf never reply. */
+/** How long to wait for a reply. Members that run Serf instead of tserf never reply. */
 const replyLimitMs = 3_000;
 
 /**
- * Maximum number of concurrent queries. With a thousand simultaneous replies, some would be lost.
+ * Maximum number of concurrent queries. If a thousand replies arrived at once, some of them would
+ * be lost.
  */
 const parallelLimit = 100;
 
@@ -50,7 +51,8 @@ export class Network {
 
   readonly ask: RolloutHost['ask'] = (member, name, input) => {
     const send = () => this.#send(member, this.#queries[name], input);
-    // A client following a rollout must not queue behind the messages to its thousands of targets.
+    // Messages to this node bypass the limit, so that a client following a rollout does not have to
+    // wait behind the messages to thousands of targets.
     if (member === this.#context.self.name) return send();
     return this.#limits[name === 'poll' ? 'poll' : 'plugin'](send);
   };
@@ -68,7 +70,8 @@ export class Network {
       for await (const reply of ask(query as never, message as never, options))
         return this.#answerOf(query, reply as Reply<never>);
     } catch (error) {
-      // A rollout must finish even if a message cannot be sent.
+      // Treat a send error as a timeout, because the rollout must be able to finish even if a
+      // message cannot be sent.
       if (!signal.aborted) log.warn(`cannot query ${member}: ${reasonOf(error)}`);
     }
     signal.throwIfAborted();

@@ -2,9 +2,9 @@ import { after } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 
 /**
- * Implements the host's `pause` with real timers. A large rollout has thousands of them, so they
- * share one abort listener. Adding or removing a listener takes time linear in the number of
- * listeners.
+ * Implements the host's `pause` with real timers. A large rollout has thousands of timers, so they
+ * all share one abort listener, because adding or removing a listener takes time linear in the
+ * number of listeners.
  */
 export function pausesUntil(signal: AbortSignal): RolloutHost['pause'] {
   const pending = new Set<() => void>();

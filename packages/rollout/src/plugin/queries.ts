@@ -6,7 +6,7 @@ import type { RolloutKind, RolloutProtocol } from '../protocol/kind.js';
 import { protocolVersion } from '../protocol/messages.js';
 import { viewOf } from './view.js';
 
-/** Timeout for `locate` queries. Members that run Serf never reply. */
+/** Timeout for `locate` queries. Members that run Serf instead of tserf never reply. */
 const locateLimitMs = 3_000;
 
 /** Creates the handlers for queries from other members. */

@@ -86,8 +86,8 @@ async function stage({ kind, engine, content, functions }: Parts, request: Stage
 }
 
 /**
- * Waits for other members to appear. A freshly started agent is alone, or still considers the
- * members in its snapshot failed.
+ * Waits for other members to appear. Right after startup, an agent either knows no other members or
+ * still considers the members in its snapshot to have failed.
  */
 async function awaitMembers({ members, signal }: HandlerContext, untilMs: number): Promise<void> {
   const isAlone = () => members().filter(({ status }) => status === 'alive').length < 2;

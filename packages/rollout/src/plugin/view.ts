@@ -9,10 +9,10 @@ import { type View, viewedNodesLimit, viewedResourcesLimit } from '../protocol/v
 
 type ResourceView = View['resources'][number];
 
-/** In a large rollout, nodes in these states are only counted. */
+/** In a large rollout, nodes in these states are counted but not listed individually. */
 const ordinaryStates: ReadonlySet<NodeState> = new Set(['queued', 'waiting', 'done', 'unchanged']);
 
-/** Builds this node's contribution to any agent's dashboard. */
+/** Builds this node's contribution to the dashboard, which may be served by any agent. */
 export async function viewOf(engine: Engine, kind: View['kind']): Promise<View> {
   const { host, store, executors, coordinator, history } = engine.parts;
   const rollouts = coordinator.rollouts;
@@ -43,7 +43,8 @@ function hereOf(
 ): ResourceView['here'] {
   const { version, desired, isCurrent, phase, leasedTo, problem, output } = resourceState;
   if ((version ?? desired ?? phase) === undefined) return undefined;
-  // During a rollout, the new version is not yet the desired one.
+  // Don't report a node as behind during a rollout, since the new version only becomes the desired
+  // version once it is committed.
   const isFine = isCurrent || leasedTo !== undefined;
   const state = phase !== undefined ? 'changing' : isFine ? 'current' : 'behind';
   const reconciliation = isCurrent ? undefined : reconciliationOf(executor);
@@ -56,8 +57,8 @@ function reconciliationOf(executor: Executor | undefined): 'failed' | 'waiting' 
 }
 
 /**
- * Caches verified signers, because the dashboard polls. A spec's `by` is only a claim; the
- * signature proves who issued it.
+ * Caches each spec's verified signer, so that the signature is not verified again on every
+ * dashboard poll. The spec's `by` field can't be used instead, because it is only a claim.
  */
 const signers = new WeakMap<Spec, string>();
 

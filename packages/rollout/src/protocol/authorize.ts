@@ -8,7 +8,7 @@ import { compare, type Spec } from './spec.js';
 /** A coordinator's statement as received by a node, which fills in its own name. */
 export type Claim = Statement & { readonly proof: string | undefined };
 
-/** The node's knowledge at the time of the decision. */
+/** What the node knows when it makes the decision. */
 export interface Facts {
   /** The spec that the message is about. */
   readonly spec: Spec;
@@ -29,7 +29,7 @@ export function authorize(claim: Claim, facts: Facts): Rejection | undefined {
   const { spec, verdict, isLeased, isFinished, desired } = facts;
   if (!isProven(spec, claim, claim.proof))
     return rejected('bad-proof', `the ${claim.type} is not signed by the rollout's coordinator`);
-  // Backing out of a version must work even if its operator's key has since been revoked.
+  // Allow aborting and undoing a rollout even if the operator's key has since been revoked.
   const isBackingOut = claim.type === 'abort' || claim.type === 'undo';
   if (verdict !== undefined && !isBackingOut) return verdict;
   if (['commit', 'abort', 'migrated'].includes(claim.type)) return undefined;

@@ -10,7 +10,7 @@ export type ChangeSummary = Pick<HistoryEntry, 'resource' | 'version' | 'action'
  */
 export interface Auxiliaries {
   /**
-   * The command that manages them, as in `tserf COMMAND`. It requires the role
+   * The command that manages the auxiliary resources, as in `tserf COMMAND`. It requires the role
    * `COMMAND.OWNER/NAME@tserf`, and its events are `COMMAND-succeeded` and `COMMAND-failed`.
    */
   readonly command: string;

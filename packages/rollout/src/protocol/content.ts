@@ -16,8 +16,9 @@ export const batchRequestSchema = z.object({ manifest: sha256Schema, batch: batc
 export type BatchRequest = Readonly<z.output<typeof batchRequestSchema>>;
 
 /**
- * `sent` means that the batch is attached, `later` that the member is still fetching it, and
- * `missing` that the member lacks it or the requester may not read it.
+ * - `sent`: the batch is attached.
+ * - `later`: the member is still fetching the batch.
+ * - `missing`: the member does not have the batch, or the requester is not allowed to read it.
  */
 export const batchReplySchema = z.enum(['sent', 'later', 'missing']);
 

@@ -10,11 +10,13 @@ import {
   versionNameSchema,
 } from './limits.js';
 
-/** Limits on a dry run's report. Anything beyond them is only counted. */
+/**
+ * Limits on the size of a dry run's report. Items beyond these limits are counted but not listed.
+ */
 export const dryRunLimits = {
   changes: 100,
   pathCharacters: 300,
-  /** The total for all files on one node. */
+  /** The total size of the diffs for all files on one node. */
   diffCharacters: 60_000,
   batches: 50,
 };
@@ -31,7 +33,7 @@ export const previewSchema = z.object({
         type: changeCountsSchema.keyof(),
         /** The changed lines, as hunks of a unified diff. */
         diff: z.string().max(dryRunLimits.diffCharacters).optional(),
-        /** For example, why there is no diff. */
+        /** A short remark, such as why there is no diff. */
         note: reasonSchema.optional(),
       }),
     )
@@ -68,11 +70,13 @@ export const dryRunSchema = z.object({
   batches: z.array(z.object({ nodes: nodeSampleSchema, isCanary: z.boolean() })),
   /** The number of targets that would change after those batches. */
   laterCount: z.int().nonnegative(),
-  /** Set if the rollout would stop because this is the last node serving its service. */
+  /**
+   * The last node serving its service, if the rollout would stop to avoid taking that node down.
+   */
   lastServingNode: nameSchema.optional(),
   /**
-   * Undefined if no target has a migration. `done` means that this version needs none, and
-   * `blocked` that the rollout would stop before it.
+   * Undefined if no target has a migration. `done` means that this version does not need to be
+   * migrated. `blocked` means that the rollout would stop before reaching the migration.
    */
   migration: z.enum(['due', 'done', 'blocked']).optional(),
   /** The rollout that this one would have to wait for. */

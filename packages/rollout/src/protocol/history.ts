@@ -44,8 +44,8 @@ export const historyEntrySchema = z.object({
 export type HistoryEntry = Readonly<z.output<typeof historyEntrySchema>>;
 
 /**
- * The two logs are compared separately, because all targets store the same rollout entries, whereas
- * each node has its own reconciliations.
+ * The history is split into two logs that are compared separately, because all targets store the
+ * same rollout entries, whereas reconciliation entries differ on each node.
  */
 export const historyLogSchema = z.enum(['rollouts', 'reconciliations']);
 
@@ -61,15 +61,16 @@ export function logOf({ action }: HistoryEntry): HistoryLog {
 }
 
 /**
- * The command that manages the entry's resource. The events that announce the entry are named after
- * it.
+ * Returns the command that manages the entry's resource. The events that announce the entry are
+ * named after this command.
  */
 export function commandOf({ title }: HistoryEntry, kind: { readonly command: string }): string {
   return title?.split(' ')[0] ?? kind.command;
 }
 
 /**
- * Returns the reason without its node name prefix, for a line that already says "failed on web-1".
+ * Returns the reason without its node name prefix, for use in a line that already names the node,
+ * such as "failed on web-1".
  */
 export function briefReason({ reason, nodes }: HistoryEntry): string | undefined {
   const prefix = `${nodes.names[0]}: `;

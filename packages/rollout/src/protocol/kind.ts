@@ -60,8 +60,8 @@ export interface RolloutKindDefinition<C extends Content> {
    */
   readonly canRestart?: boolean;
   /**
-   * If `tserf LOGS_COMMAND RESOURCE -to name=NODE` prints the output of a resource, the dashboard
-   * suggests it.
+   * The command that prints a resource's output, as in `tserf LOGS_COMMAND RESOURCE -to name=NODE`.
+   * If set, the dashboard suggests this command.
    */
   readonly logsCommand?: string;
   /**
@@ -82,7 +82,10 @@ export interface RolloutKindDefinition<C extends Content> {
   readonly auxiliaries?: Auxiliaries;
 }
 
-/** These actions grant unrelated permissions, so a kind must not use them as its default action. */
+/**
+ * These actions grant unrelated permissions, so a kind must not use any of them as its default
+ * action.
+ */
 const reservedActions = ['admin', 'event', 'query'];
 
 /**

@@ -27,7 +27,7 @@ export const reasonSchema = z.string().max(reasonLimit);
 /** The last lines that a command or a service printed. */
 export const outputSchema = z.string().max(outputLimit);
 
-/** Summarizes a list of nodes of any length in constant space. */
+/** Summarizes a list of nodes as a count and the first few names, so that its size is bounded. */
 export const nodeSampleSchema = z.object({
   count: z.int().nonnegative(),
   /** The first ten names. */
@@ -41,8 +41,8 @@ export function sampleOf(names: readonly string[]): NodeSample {
 }
 
 /**
- * Truncates text to fit `reasonSchema`. Both ends are kept, because the start says what failed and
- * the end says what is running now.
+ * Truncates text to fit `reasonSchema` by cutting out the middle. Both ends are kept, because the
+ * start says what failed and the end says what is running now.
  */
 export function clipReason(text: string): string {
   const line = printable(text);
@@ -51,7 +51,9 @@ export function clipReason(text: string): string {
   return `${line.slice(0, reasonLimit - tailLength - 1)}…${line.slice(-tailLength)}`;
 }
 
-/** Keeps the end of the text, so that it fits `outputSchema`. Returns undefined if it is empty. */
+/**
+ * Truncates text to fit `outputSchema`, keeping the end. Returns undefined if the text is empty.
+ */
 export function clipOutput(text: string): string | undefined {
   return text.slice(-outputLimit) || undefined;
 }

@@ -44,7 +44,8 @@ import { viewSchema } from './view.js';
 export const protocolVersion = 1;
 
 /**
- * Maximum number of sources in a step. Nodes that are not in the list fetch from those that are.
+ * Maximum number of sources listed in a step. Nodes that are not listed fetch the content from the
+ * listed nodes.
  */
 export const sourcesLimit = 200;
 
@@ -114,7 +115,7 @@ const rolloutShape = { resource: resourceSchema, rollout: idSchema };
 
 const stepShape = { ...rolloutShape, step: z.enum(stepNames) };
 
-/** Members that have the content or are fetching it. It is only a hint. */
+/** Members that have the content or are fetching it. The list is only a hint. */
 const sourcesSchema = z.array(nameSchema).max(sourcesLimit);
 
 const only = <Status extends string>(status: Status) => z.object({ status: z.literal(status) });
@@ -139,7 +140,10 @@ export const engineMessages = {
   inspect: message(
     {
       resource: resourceSchema,
-      /** Restricts `migrated` to this version, and includes it even if a spec already lists it. */
+      /**
+       * If set, the reply's `migrated` covers only this version, and includes it even if a spec
+       * already lists it.
+       */
       versionKey: versionKeySchema.optional(),
     },
     z.discriminatedUnion('status', [
@@ -152,8 +156,8 @@ export const engineMessages = {
         /** The resource's most recent update or rollback in the member's history. */
         last: historyEntrySchema.optional(),
         /**
-         * Undefined if the resource has no migration on this member. `interrupted` means that its
-         * last one never finished.
+         * Undefined if the resource has no migration on this member. `interrupted` means that the
+         * last migration started on this member never finished.
          */
         migration: z.enum(['idle', 'running', 'interrupted']).optional(),
         /**
@@ -177,12 +181,17 @@ export const engineMessages = {
       z.object({
         status: z.literal('admitted'),
         /**
-         * `intact` means that the node has the version, `damaged` that it has the version but with
-         * drift or a failing check, and `nothing` that there is nothing to restart.
+         * - `intact`: the node has the version.
+         * - `damaged`: the node has the version, but it has drifted or is failing its check.
+         * - `other`: the node has a different version, or needs to be changed for another reason.
+         * - `nothing`: the node has no version to restart.
          */
         holds: z.enum(['intact', 'damaged', 'other', 'nothing']),
       }),
-      /** The node has admitted the spec, but is still checking its installed version. Retry. */
+      /**
+       * The node has admitted the spec, but is still checking its installed version. The
+       * coordinator should send the message again.
+       */
       only('verifying'),
       rejectionSchema,
     ]),
@@ -215,8 +224,8 @@ export const engineMessages = {
     acknowledgmentSchema,
   ),
   /**
-   * Finishes a rollout whose spec does not become the desired state, either because it did not
-   * succeed or because it is a restart.
+   * Finishes a rollout whose spec does not become the desired state, either because the rollout did
+   * not succeed or because it is a restart.
    */
   abort: message(
     { ...rolloutShape, proof: proofSchema, entry: historyEntrySchema },
@@ -241,7 +250,8 @@ export const engineMessages = {
   ),
 
   /**
-   * Asks a coordinator for a page of a rollout's progress. Null if it does not know the rollout.
+   * Asks a coordinator for a page of a rollout's progress. The reply is null if the coordinator
+   * does not know the rollout.
    */
   progress: message({ rollout: idSchema, offset: offsetSchema }, progressSchema.nullable()),
   /** Tells a coordinator to resume a paused rollout. */
@@ -260,8 +270,8 @@ export const engineMessages = {
     z.array(envelopeSchema).max(pageSizes.specs),
   ),
   /**
-   * Asks for the content of a version that the member has retained, and for the specs that signed
-   * it.
+   * Asks for the content of a version that the member has retained, and for the signed specs that
+   * vouch for that content.
    */
   find: message(
     { resource: resourceSchema, version: versionNameSchema },

@@ -9,7 +9,7 @@ import { envelopeSchema, specSchema } from './spec.js';
  * target".
  */
 export const nodeStates = [
-  /** Has admitted the spec, but has not been told to fetch it yet. */
+  /** The node has admitted the spec, but has not been told to fetch the content yet. */
   'queued',
   'preparing',
   /** Prepared and waiting for its turn. */
@@ -25,21 +25,21 @@ export const nodeStates = [
   /** The change failed, and the node was rolled back to its previous version. */
   'failed',
   /**
-   * Was already unhealthy, and the new version did not fix it. This does not count against the
-   * version.
+   * The node was already unhealthy, and the new version did not fix it. This is not treated as a
+   * failure of the new version.
    */
   'still-down',
   'undoing',
   'undone',
   'undo-failed',
   /**
-   * Failed or left before its turn, and will reconcile when it returns. A restart also skips nodes
-   * without a version.
+   * The node failed or left before its turn, and will reconcile when it returns. A restart also
+   * skips nodes that have no version.
    */
   'skipped',
-  /** Alive but unresponsive. It will reconcile when it can. */
+  /** The node is alive but unresponsive. It will reconcile once it is able to. */
   'unreachable',
-  /** Does not accept the spec, and will not reconcile. */
+  /** The node rejected the spec, and will not reconcile to it. */
   'rejected',
 ] as const;
 
@@ -50,8 +50,8 @@ export type NodeState = (typeof nodeStates)[number];
 export const progressPageSize = 250;
 
 /**
- * Maximum number of nodes whose output is included in a list. Nodes usually fail for the same
- * reason.
+ * Maximum number of nodes whose output is included in a list. A few are enough, because nodes
+ * usually fail for the same reason.
  */
 export const outputsLimit = 3;
 
@@ -110,8 +110,8 @@ export const progressSchema = historyEntrySchema
      */
     nodes: z.array(nodeProgressSchema).max(progressPageSize),
     /**
-     * Members that are down or unresponsive and might be targets. Without `to`, only the member
-     * itself knows whether it is one.
+     * Members that are down or unresponsive and might be targets. If the spec has no `to` patterns,
+     * only the member itself knows whether it is a target.
      */
     unknown: nodeSampleSchema,
     migration: migrationSchema.optional(),

@@ -31,7 +31,8 @@ const stageSchema = z.object({
   /** The spec's content. If it has a `manifest`, the files must already have been uploaded. */
   content,
   /**
-   * Parameters for the plugin's `admit` and `resolveContent`. They are neither signed nor stored.
+   * Parameters for the plugin's `admit` and `resolveContent` hooks. The parameters are neither
+   * signed nor stored.
    */
   params: z.record(z.string(), z.unknown()).optional(),
 });
@@ -46,8 +47,8 @@ const changeSchema = z.discriminatedUnion('type', [
     content,
     to,
     /**
-     * Set if the operator does not have the content, so the spec must be backed by an earlier
-     * signed one.
+     * Set if the operator does not have the content, in which case the spec must be backed by an
+     * earlier signed spec for the same version.
      */
     isKept: z.boolean().optional(),
   }),
@@ -55,8 +56,8 @@ const changeSchema = z.discriminatedUnion('type', [
     type: z.literal('rollback'),
     resource,
     /**
-     * The version that the operator expects. If given, the rollback is allowed even right after a
-     * failed rollout.
+     * The version that the operator expects the rollback to restore. If given, the rollback is
+     * allowed even right after a failed rollout.
      */
     version: version.optional(),
   }),
@@ -71,7 +72,7 @@ const draftSchema = versionSchema.extend({
   to,
   before,
   migrated,
-  /** The earliest `atMs` that makes the spec newer than all known ones. */
+  /** The earliest `atMs` that makes the spec newer than all known specs. */
   earliestMs: z.number(),
   /** The earlier specs to include in the envelope. */
   evidence: envelopeSchema.pick({ original: true, undoes: true, previous: true }),
@@ -97,7 +98,7 @@ export type Turn = Readonly<z.output<typeof turnSchema>>;
 
 const startReplySchema = z.discriminatedUnion('status', [
   rolloutRefSchema.extend({ status: z.literal('started') }),
-  /** Another rollout got there first. Nothing has changed; request another turn. */
+  /** Another rollout acquired the leases first. Nothing has changed; request another turn. */
   waitingSchema,
   /**
    * Another rollout has succeeded since the draft was made. Nothing has changed; request a new
@@ -143,8 +144,8 @@ export const engineRequests = {
     output: signingRuleSchema.nullable(),
   },
   /**
-   * Drafts the spec for a change, unless another rollout is ahead. With a `ticket`, the client is
-   * queued until then. Does not start the rollout.
+   * Drafts the spec for a change, unless another rollout is ahead. In that case, a client with a
+   * `ticket` is queued until it is its turn. Does not start the rollout.
    */
   turn: {
     permission: 'plugin',
@@ -168,8 +169,8 @@ export const engineRequests = {
     output: dryRunSchema,
   },
   /**
-   * Asks all members to verify their files, and returns those that have not finished. Poll with the
-   * same ID until none remain.
+   * Asks all members to verify their files, and returns the members that have not finished. Poll
+   * with the same ID until none remain.
    */
   verify: {
     permission: 'plugin',
@@ -177,8 +178,9 @@ export const engineRequests = {
     output: z.object({ running: nodeSampleSchema, silent: nodeSampleSchema }),
   },
   /**
-   * Returns a page of a rollout's progress from any coordinator, or null if it no longer knows the
-   * rollout. Not available to read-only clients, because it includes output.
+   * Returns a page of a rollout's progress from any coordinator, or null if that coordinator no
+   * longer knows the rollout. Not available to read-only clients, because the progress includes
+   * command output.
    */
   progress: {
     permission: 'plugin',
@@ -231,8 +233,9 @@ export const rolloutRequests = {
   /** Returns this agent's limits on a version's files, or null if the plugin accepts none. */
   limits: { permission: 'plugin', input: z.object({}), output: manifestLimitsSchema.nullable() },
   /**
-   * Returns the next batches to upload for a manifest, or none if it is complete. `remaining` is
-   * the total, once the agent has the file list.
+   * Returns the next batches to upload for a manifest, or an empty list if the upload is complete.
+   * `remaining` is the total number of missing batches, which is known once the agent has the file
+   * list.
    */
   missing: {
     permission: 'plugin',
@@ -251,8 +254,8 @@ export const rolloutRequests = {
     output: z.object({ content, changes: changeCountsSchema.optional() }),
   },
   /**
-   * Returns the newest entries from all members that finished since `sinceMs` (milliseconds since
-   * the epoch), oldest first.
+   * Returns the most recent history entries from all members, oldest first. Only entries that
+   * finished since `sinceMs` (milliseconds since the epoch) are included.
    */
   history: {
     permission: 'read',

@@ -8,8 +8,8 @@ export function similarResourceHint(name: string, resources: readonly string[]):
 }
 
 /**
- * Whether a name is a likely mistake for a resource. Users tend to forget a directory's trailing
- * slash, or to name just one of several files.
+ * Whether the user probably meant `resource` when typing `name`. Users tend to forget a directory's
+ * trailing slash, or to name just one of several files.
  */
 function isRelated(name: string, resource: string): boolean {
   const [, dir, names] = /^(.*\/)\{(.*)\}$/.exec(resource) ?? [];

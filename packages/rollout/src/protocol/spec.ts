@@ -78,13 +78,13 @@ export const specSchema = versionSchema.extend({
   by: nameSchema,
   plan: planSchema,
   /**
-   * The version that a rollback restores. A rollback's own spec has none, which makes rollbacks
-   * idempotent.
+   * The version that rolling back this spec would restore. It is not set in the spec of a rollback,
+   * which makes rollbacks idempotent.
    */
   before: versionSchema.optional(),
   /**
-   * Earlier versions that were committed or migrated. Each spec carries the list forward, so it
-   * outlives the nodes that saw them.
+   * Earlier versions that were committed or migrated. Each spec carries the list forward, so that
+   * it survives even if all the nodes that saw those versions are replaced.
    */
   migrated: migratedSchema.optional(),
   isRollback: z.boolean().optional(),
@@ -93,7 +93,7 @@ export const specSchema = versionSchema.extend({
    * state, and cannot serve as evidence.
    */
   isRestart: z.boolean().optional(),
-  /** The signer did not have the content, and took its hash from the cluster. */
+  /** Set if the signer did not have the content and obtained its hash from the cluster instead. */
   isKept: z.boolean().optional(),
   /** Marks a preview. `readSpec` rejects such a spec, so it can never be rolled out. */
   isDryRun: z.boolean().optional(),
@@ -125,9 +125,12 @@ export const proofSchema = z.string().max(86);
 
 export const envelopeSchema = z.object({
   spec: signedSchema,
-  /** For a spec with `isKept`, a spec of the same version whose signer had the content. */
+  /**
+   * For a spec with `isKept`, an earlier spec for the same version whose signer did have the
+   * content.
+   */
   original: signedSchema.optional(),
-  /** For a rollback, the spec that it undoes, which confirms its targets. */
+  /** For a rollback, the spec being undone. It proves that an operator chose these targets. */
   undoes: signedSchema.optional(),
   /** The `original` that a rollback from this spec will need. */
   previous: signedSchema.optional(),
@@ -195,8 +198,8 @@ export function isSame(one: Version | undefined, other: Version | undefined): bo
 }
 
 /**
- * Returns the version that a rollback from `next` would restore, given its targets' newest spec.
- * Rolling out the same version again does not change it.
+ * Returns the version that a rollback from `next` would restore, given the newest spec for the same
+ * targets. Rolling out the same version again does not change which version a rollback restores.
  */
 export function versionBefore(next: Version, newest: Spec | undefined): Version | undefined {
   if (newest?.content === undefined) return undefined;

@@ -31,8 +31,8 @@ const stateSchema = z.object({
   /** Why the node lacks the desired version, how it has drifted, or why its service is down. */
   problem: reasonSchema.optional(),
   /**
-   * Something that needs attention, but does not affect the version, such as an old one that cannot
-   * be deleted.
+   * Something that needs attention but does not affect the installed version, such as an old
+   * version that cannot be deleted.
    */
   warning: reasonSchema.optional(),
   /** The output of the failed attempt to apply the desired version on this node. */

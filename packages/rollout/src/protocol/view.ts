@@ -21,7 +21,8 @@ export const viewedResourcesLimit = 1_000;
 export const viewedNodesLimit = 200;
 
 /**
- * A kind's display names: `tserf COMMAND` manages its resources, each of which is called a NOUN.
+ * The names used to display a kind: `command` as in `tserf COMMAND`, and `noun` as the word for one
+ * of its resources.
  */
 export const kindNamesSchema = z.object({
   command: z.string().max(64),

@@ -21,8 +21,8 @@ import { batchSize, type Spec } from '../protocol/spec.js';
 import { searchWidth } from './introduce.js';
 
 /**
- * Maximum number of other nodes to lease. Beyond this, a very small batch size is no longer
- * enforced exactly.
+ * Maximum number of other nodes to lease. If a very small batch size would require more escorts
+ * than this, the batch size is only enforced approximately.
  */
 const escortsLimit = 16;
 
@@ -43,11 +43,11 @@ interface Escort {
 }
 
 /**
- * The leases under which a node reconciles itself. A node that is not serving needs only its own
- * lease. A serving node also leases a few others (escorts), which cannot change in the meantime.
- * With three escorts each, at most a quarter of the nodes change at a time, and because one escort
- * must be serving, the service stays up. This takes a constant number of messages, no matter how
- * many nodes are behind.
+ * The leases that a node holds while it reconciles itself. A node that is not serving needs only
+ * its own lease. A serving node also leases a few other nodes (escorts), which cannot change in the
+ * meantime. For example, if each node takes three escorts, at most a quarter of the nodes change at
+ * a time. At least one escort must be serving, so the service stays up. This takes a constant
+ * number of messages, no matter how many nodes are behind.
  */
 export class Clearance {
   readonly #host: RolloutHost;
@@ -87,11 +87,11 @@ export class Clearance {
   }
 
   /**
-   * Runs `change` while holding the leases, or resolves to the reason why they are currently
-   * unavailable.
+   * Runs `change` while holding the leases. If the leases cannot be acquired right now, resolves to
+   * the reason instead.
    *
-   * @param first Runs while holding only this node's lease. Slow work belongs here, so that the
-   *   escorts' reports stay fresh.
+   * @param first Runs before the escorts are leased, while holding only this node's lease. Put slow
+   *   work here, so that the escorts' reports are still fresh when `change` runs.
    */
   async run(
     change: () => Promise<void>,

@@ -12,8 +12,8 @@ interface Parts {
 }
 
 /**
- * Describes what this plugin must still provide on this node before another plugin can first start
- * the service.
+ * Describes anything that this plugin still has to install on this node before another plugin can
+ * start the service for the first time.
  */
 export async function missingFor(parts: Parts, service: string): Promise<string | undefined> {
   const { host, antiEntropy } = parts;

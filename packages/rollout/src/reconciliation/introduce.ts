@@ -7,9 +7,9 @@ import { peersLimit } from '../protocol/limits.js';
 export const searchWidth = 32;
 
 /**
- * Announces to a service's other nodes that this node now runs it, and learns who they are. A node
- * that reconciled on its own was not part of a rollout, so without this, neither side would notice
- * the other's absence after a crash.
+ * Tells a service's other nodes that this node now runs the service, and finds out which nodes they
+ * are. A node that reconciled on its own never took part in a rollout, so without this exchange, it
+ * and its peers would not notice each other's absence after a crash.
  *
  * @param isTarget Selects members that probably run the service, which are asked first.
  */
@@ -38,7 +38,8 @@ export async function introduce(
     await Promise.all(introductions);
   }
 
-  // The only way to learn about a node that is down is from those that remember it.
+  // Also include the peers that other nodes remember, since that is the only way to learn about a
+  // node that is down.
   const absent = remembered.filter(
     (name) => !answered.has(name) && host.member(name)?.status !== 'left',
   );

@@ -17,7 +17,10 @@ import { compare, type Spec } from '../protocol/spec.js';
 import { Clearance } from './clearance.js';
 import { introduce } from './introduce.js';
 
-/** Startup delay, because a freshly started node knows neither the members nor the newest specs. */
+/**
+ * Delay before the first reconciliation, because a freshly started node does not yet know the other
+ * members or the newest specs.
+ */
 export const startMs = 5_000;
 
 /** Average interval between comparisons of the actual and desired state. */
@@ -29,7 +32,7 @@ const inspectMs = 10_000;
 /** Exponential backoff while other nodes prevent this one from changing. */
 const waitMs = { first: 2_000, longest: 30_000 };
 
-/** Retry interval for fetching a previous version that no member has. */
+/** Retry interval for prefetching the previous version when no member currently has it. */
 const prefetchRetryMs = 60_000;
 
 /** Maximum number of resources that converge concurrently. */
@@ -55,8 +58,8 @@ interface SpecProgress {
   notBeforeMs: number;
   prefetchAtMs: number;
   /**
-   * The number of consecutive failures of a disruptive refresh, and the earliest time for the next
-   * one.
+   * The number of consecutive failures of a refresh that interrupts the service, and the earliest
+   * time for the next attempt.
    */
   refreshFailures: number;
   refreshAtMs: number;
@@ -162,8 +165,8 @@ export class Reconciler {
     const isStillDue = () => executor.desired === spec && isFree(executor) && !executor.has(spec);
     if (await this.#mustWait(executor)) return;
     if (!progress.isPrepared) {
-      // A node that missed a commit or was offline must not restart its service for an outdated
-      // spec.
+      // Sync first, so that a node that missed a commit or was offline does not restart its service
+      // for an outdated spec.
       await antiEntropy.sync();
       // The sync may have revealed another prerequisite, such as a secret.
       if (await this.#mustWait(executor)) return;
@@ -188,8 +191,8 @@ export class Reconciler {
   }
 
   /**
-   * Whether the node rejects the desired spec or lacks a prerequisite for its first release.
-   * Neither counts as a failure, so there is no backoff.
+   * Whether reconciliation has to wait, because the node rejects the desired spec or lacks a
+   * prerequisite for its first release. Neither case counts as a failure, so there is no backoff.
    */
   async #mustWait(executor: Executor): Promise<boolean> {
     if ((await this.#parts.executors.refusal(executor)) !== undefined) return true;
@@ -207,7 +210,8 @@ export class Reconciler {
     const { host, store } = this.#parts;
     const resource = host.resource(name);
     if (typeof resource === 'string' || resource.service === undefined) return;
-    // A file may arrive before the first release of its service.
+    // Skip the introduction if the service isn't running here yet. A file may arrive before the
+    // first release of its service.
     if (host.leases.availability(resource.service)?.availability === 'empty') return;
     const isTarget = (member: Member) => store.desiredFor(member, name)?.content !== undefined;
     await introduce(host, resource.service, isTarget);
@@ -218,8 +222,8 @@ export class Reconciler {
     if (typeof resource === 'string' || !(await resource.isStale?.(actual))) return;
     this.#maybeStale.add(executor);
     if ((await resource.refuses(actual).catch(reasonOf)) !== undefined) return;
-    // A file without a drain is only reloaded, which interrupts nothing. Delaying that could leave
-    // a load balancer pointing at dead servers.
+    // A file without a drain period only triggers a reload, which interrupts nothing, so don't wait
+    // for other nodes. Delaying the reload could leave a load balancer pointing at dead servers.
     const isLocal = resource.drainMs === undefined && resource.isEmpty === undefined;
     const clearance = new Clearance(this.#host, this.#parts.store, actual, { isLocal });
     await this.#whenCleared(executor, clearance, progress, async () => {
@@ -235,7 +239,10 @@ export class Reconciler {
     });
   }
 
-  /** Runs `change` if the node may change now. Otherwise, records the reason and backs off. */
+  /**
+   * Runs `change` if changes to this node are currently allowed. Otherwise, records the reason and
+   * backs off.
+   */
   async #whenCleared(
     executor: Executor,
     clearance: Clearance,
@@ -251,7 +258,8 @@ export class Reconciler {
     }, first);
     if (obstacle === undefined) return;
     this.#noteWait(executor, obstacle.reason);
-    // Retrying is cheap if a lease is merely held. Otherwise it may query all members, so back off.
+    // Only increase the backoff if this is the last serving node, because each retry may then query
+    // all members. Retrying is cheap if a lease is merely held by another node.
     if (obstacle.code === 'last-serving-node') progress.waits += 1;
     const backoffMs = Math.min(waitMs.longest, waitMs.first * 2 ** progress.waits);
     progress.notBeforeMs = host.nowMs() + backoffMs * host.random();

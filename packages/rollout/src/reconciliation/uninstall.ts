@@ -24,7 +24,7 @@ export async function uninstall(
   if (typeof resource === 'string') throw new Error(resource);
   const executor = executors.open(name);
   const { keys } = scopeOf(host, name, resource.service === undefined ? [] : [resource.service]);
-  // This node may have missed the `forget`, or a later rollout.
+  // Sync first, since this node may have missed the `forget` or a later rollout.
   await antiEntropy.sync();
   for (const untilMs = host.nowMs() + waitLimitMs; ; await host.pause(pollMs)) {
     const { desired } = executor;

@@ -4,9 +4,9 @@ import type { StoredEntry } from '../store/jobs.js';
 import type { Difference } from '../store/tree-reader.js';
 
 /**
- * The files of one manifest in this node's store. All work happens in job threads. The other
- * methods reject unless `fetch` has retrieved what they need. `summary`, `changesSince` and
- * `verify` need only the file list.
+ * The files of one manifest in this node's store. All work happens in job threads. Call `fetch`
+ * first, because the other methods reject if the data they need is missing. `summary`,
+ * `changesSince` and `verify` need only the file list.
  */
 export interface Files {
   /** The SHA-256 that identifies the manifest. */
@@ -26,7 +26,7 @@ export interface Files {
   read(): Promise<readonly StoredEntry[]>;
   /**
    * Lists the changes since another manifest, or resolves to undefined if this node does not have
-   * it. If `manifest` is undefined, all files count as added.
+   * that manifest. If `manifest` is undefined, all files count as added.
    */
   changesSince(manifest: string | undefined): Promise<readonly FileChange[] | undefined>;
   /**
@@ -43,9 +43,10 @@ export interface Files {
 /** Options for {@link Files.fetch}. */
 export interface FetchOptions {
   /**
-   * The members that have the content or are currently fetching it. If all of them use the same
-   * order, they form a distribution tree, and the first one, which should have the content, sends
-   * it only twice. If none of them delivers, any other member that has it is used.
+   * The members that have the content or are currently fetching it. If all nodes list them in the
+   * same order, they form a distribution tree, so the first member, which should have the content,
+   * only has to send it twice. If none of the listed members delivers, the content is fetched from
+   * any other member that has it.
    */
   readonly from: readonly string[];
   /** Aborts the fetch. A later fetch resumes where it stopped. */
@@ -60,7 +61,7 @@ export interface FetchOptions {
 export interface InstallOptions {
   /**
    * The modification time of all files, in milliseconds since the epoch. Pass the spec's `atMs`, so
-   * that all nodes agree.
+   * that the time is the same on all nodes.
    */
   readonly modifiedMs: number;
   /**
@@ -76,8 +77,8 @@ export interface InstallOptions {
 /** Options for {@link Files.repair}. */
 export interface RepairOptions extends Pick<InstallOptions, 'modifiedMs' | 'signal'> {
   /**
-   * Replaced files are moved here, because they may contain someone's data. The directory must be
-   * on the same file system, but need not exist.
+   * The directory that replaced files are moved to. They are not deleted, because they may contain
+   * someone's data. The directory must be on the same file system, but need not exist.
    */
   readonly asideDir: string;
 }

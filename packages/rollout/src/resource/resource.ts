@@ -20,24 +20,24 @@ export type AcceptedSpec<C extends Content = Content> = Omit<Spec, 'content'> & 
  */
 export interface Resource<C extends Content = Content> {
   /**
-   * Returns the reason why this node rejects a spec, or undefined to accept it. A rejecting node is
-   * excluded, and the command exits with 1.
+   * Returns the reason why this node rejects a spec, or undefined to accept it. A node that rejects
+   * the spec is excluded from the rollout, and the command exits with 1.
    */
   refuses?(spec: AcceptedSpec<C>): MaybePromise<string | undefined>;
   /**
    * Fetches, validates and installs a version without changing anything that is in use. It runs on
-   * all targets before the first one is activated, and again right before `activate`. By default,
-   * it fetches the files of `content.manifest`, if there is one.
+   * all targets before the version is activated on any of them, and again on each target right
+   * before `activate`. By default, it fetches the files of `content.manifest`, if there is one.
    */
   prepare?(spec: AcceptedSpec<C>, step: StepContext): MaybePromise<void>;
   /**
    * Changes state that all nodes share, such as a database schema. Leave it undefined if there is
    * nothing to migrate.
    *
-   * It runs on one target, after all have prepared and before any is activated, and only for a
-   * version that has not yet been migrated successfully. It never runs for a rollback, restart,
-   * repair or reconciliation. Unlike the other steps, it is not retried after a crash and is never
-   * undone.
+   * It runs on one target, after all targets have prepared the version and before any of them
+   * activates it, and only if the version has not yet been migrated successfully. It never runs for
+   * a rollback, restart, repair or reconciliation. Unlike the other steps, it is not retried after
+   * a crash and is never undone.
    *
    * A failure stops the rollout. Throw an {@link InterruptedStepError} if the outcome is unknown,
    * as {@link stepError} does for a command that timed out.
@@ -49,14 +49,14 @@ export interface Resource<C extends Content = Content> {
    */
   activate(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<void>;
   /**
-   * Starts or reloads the service after `activate`. If the agent crashes during this step, it is
-   * retried at most once.
+   * Starts or reloads the service after `activate`. If the agent crashes during this step, the step
+   * is retried at most once.
    */
   start?(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<void>;
   /**
    * The service that a change interrupts, such as `shop`. Rollouts for the same service are queued,
-   * even across plugins, and never take down its last serving node. By default there is none, so
-   * the resource is neither drained nor monitored between rollouts.
+   * even across plugins, and never take down the service's last serving node. By default there is
+   * no service, so the resource is neither drained nor monitored between rollouts.
    */
   readonly service?: string | undefined;
   /**
@@ -91,13 +91,13 @@ export interface Resource<C extends Content = Content> {
   difference?(spec: AcceptedSpec<C>): MaybePromise<string | undefined>;
   /**
    * A thorough version of `difference` that may take minutes. It runs for `status -verify`, when
-   * the same version is rolled out again, and after an unclean shutdown. In the last two cases,
-   * `prepare` and `activate` then run again and must repair any damage that it found.
+   * the same version is rolled out again, and after an unclean shutdown. If it finds damage in
+   * either of the last two cases, `prepare` and `activate` run again and must repair the damage.
    */
   verify?(spec: AcceptedSpec<C>, step: StepContext): MaybePromise<string | undefined>;
   /**
-   * Returns a warning for `status` that does not affect the current version, for example that an
-   * old one cannot be deleted.
+   * Returns a warning for `status` about a problem that does not affect the current version, such
+   * as an old version that cannot be deleted.
    */
   warning?(): MaybePromise<string | undefined>;
   /**
@@ -106,8 +106,8 @@ export interface Resource<C extends Content = Content> {
    */
   preview?(spec: AcceptedSpec<C>, step: StepContext): MaybePromise<Preview>;
   /**
-   * Whether the same spec would now produce a different result, and so must be reapplied. See
-   * {@link Rollouts.refresh}.
+   * Whether applying the same spec now would produce a different result, in which case the spec
+   * must be reapplied. See {@link Rollouts.refresh}.
    */
   isStale?(spec: AcceptedSpec<C>): MaybePromise<boolean>;
 }
@@ -134,7 +134,9 @@ export interface Preview {
 export interface StepContext {
   /** Aborted when the plugin stops or, during `prepare`, when the version is no longer needed. */
   readonly signal: AbortSignal;
-  /** Members that have the content or are fetching it. It is only a hint, and may be empty. */
+  /**
+   * Members that have the content or are fetching it. The list is only a hint, and may be empty.
+   */
   readonly sources: readonly string[];
   /**
    * Set if the last change failed, in which case `activate` and `start` receive the previous spec.
@@ -193,7 +195,7 @@ export class ContentUnavailableError extends StepError {
 export interface ResourceHealth {
   /** How long the service may take to pass its first check. */
   readonly timeoutMs: number;
-  /** How long it must then stay healthy. */
+  /** How long the service must stay healthy after passing its first check. */
   readonly healthyForMs: number;
   /**
    * How the service is monitored between rollouts. `every` is in milliseconds. Resources that share

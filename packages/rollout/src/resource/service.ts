@@ -78,8 +78,8 @@ export function healthOf(
         return await runCheck(health, { ...options, signal });
       } catch (error) {
         if (error instanceof ShellCommandError) throw stepError(error);
-        // Omit the URL's credentials and query string, because reasons end up in chat messages and
-        // on phones.
+        // Omit the URL's credentials and query string, because failure reasons end up in chat
+        // messages and push notifications.
         const { protocol, host, pathname } = new URL(health.http ?? health.tcp ?? '');
         throw new StepError(`${protocol}//${host}${pathname}: ${reasonOf(error)}`);
       }
@@ -92,8 +92,8 @@ export function healthOf(
 }
 
 /**
- * Runs the command in the `log` option and returns its last lines, or a hint to set that option.
- * Never rejects.
+ * Runs the command in the `log` option and returns the last lines of its output. If the option is
+ * not set, returns a hint to set it. Never rejects.
  */
 export async function serviceLog(
   { log, command_timeout: timeoutMs }: Pick<ServiceSettings, 'log' | 'command_timeout'>,
@@ -106,8 +106,8 @@ export async function serviceLog(
 }
 
 /**
- * Converts any error to a {@link StepError}. For a failed command, it includes the last lines of
- * output.
+ * Converts any error to a {@link StepError}. For a failed command, the result includes the last
+ * lines of the command's output.
  */
 export function stepError(error: unknown): StepError {
   if (error instanceof StepError) return error;

@@ -99,7 +99,8 @@ function withParents(entries: readonly Entry[]): Entry[] {
   const all = [...entries];
   const known = new Set(entries.map(({ path }) => path));
   for (const { path } of entries) {
-    // The validator should report the entry that escapes the tree, not one of its parents.
+    // Don't add parents for a path that escapes the tree, so that the validator reports the entry
+    // itself rather than one of its parents.
     if (path.startsWith('/') || path.split('/').includes('..')) continue;
     for (let parent = parentOf(path); parent && !known.has(parent); parent = parentOf(parent)) {
       known.add(parent);

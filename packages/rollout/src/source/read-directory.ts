@@ -120,7 +120,8 @@ function rulesInside(directory: string, rules: IgnoreRules): IgnoreRules {
   const { prefix, patterns } = rules;
   const relative = directory.slice(prefix.length);
   if (!patterns.ignores(relative)) return rules;
-  // Wildcards need no escaping, and the result is used only for this directory.
+  // Replace each path component with a wildcard, which avoids having to escape the names. This is
+  // safe because the resulting rules are used only inside this directory.
   const negation = `!/${relative.replace(/[^/]+/g, '*')}`;
   return { prefix, patterns: ignore(ignoreOptions).add(patterns).add(negation) };
 }

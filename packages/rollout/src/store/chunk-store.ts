@@ -14,8 +14,8 @@ import {
 } from './pack.js';
 
 /**
- * Number of decompressed packs cached in memory. A release's chunks are interleaved across the
- * packs of several earlier releases.
+ * Number of decompressed packs cached in memory. More than one is needed, because a release's
+ * chunks are interleaved across the packs of several earlier releases.
  */
 const openPacksLimit = 8;
 
@@ -23,8 +23,8 @@ const openPacksLimit = 8;
 const minimumUsage = 0.5;
 
 /**
- * Thrown when the store lacks a chunk. If its pack was corrupt, the pack has been deleted, so the
- * next fetch replaces it.
+ * Thrown when the store lacks a chunk. If the chunk was in a corrupt pack, that pack has been
+ * deleted, so the next fetch downloads the chunk again.
  */
 export class MissingChunkError extends Error {
   override readonly name = 'MissingChunkError';
@@ -40,7 +40,7 @@ const stores = new Map<string, ChunkStore>();
 /**
  * Stores the chunks of all of a plugin's manifests in a directory of packs. Packs are immutable, so
  * each thread keeps its own index and updates it by listing the directory. All methods are
- * synchronous, so use it only in jobs.
+ * synchronous, so use this class only in job threads.
  */
 export class ChunkStore {
   readonly #dir: string;
@@ -120,7 +120,9 @@ export class ChunkStore {
     syncDirSync(this.#dir);
   }
 
-  /** Deletes all other chunks. No other thread may use the store in the meantime. */
+  /**
+   * Deletes all chunks that are not in `needed`. No other thread may use the store in the meantime.
+   */
   keepOnly(needed: ReadonlySet<string>): void {
     for (const name of readdirSync(this.#dir))
       if (!this.#packs.has(name)) rmSync(join(this.#dir, name), { force: true });
@@ -130,7 +132,7 @@ export class ChunkStore {
         ({ sha256 }) => needed.has(sha256) && this.#packByChunk.get(sha256) === pack,
       ),
     }));
-    // Delete first, because compaction needs free space.
+    // Delete unused packs first, because compaction needs free space.
     this.#delete(usage.filter(({ used }) => used.length === 0).map(({ pack }) => pack));
     const sparse = usage.filter(
       ({ pack, used }) => used.length > 0 && sizeOf(used) < minimumUsage * sizeOf(pack.chunks),
@@ -217,8 +219,8 @@ function sizeOf(chunks: readonly Chunk[]): number {
 }
 
 /**
- * Returns undefined if the file is gone. Another thread may have deleted a damaged pack, or a
- * failing disk may have lost it.
+ * Calls `read`, and returns undefined if the file is gone. Another thread may have deleted a
+ * damaged pack, or a failing disk may have lost it.
  */
 function unlessGone<Result>(read: () => Result): Result | undefined {
   try {

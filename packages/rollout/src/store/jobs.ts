@@ -38,7 +38,7 @@ export interface Missing {
 /** A manifest entry with the file's contents. `bytes` is empty for directories and links. */
 export type StoredEntry = Entry & { readonly bytes: Uint8Array };
 
-/** The progress after a slice. `next` equals `total` after the last one. */
+/** The progress after a slice. `next` equals `total` after the last slice. */
 export interface SliceEnd {
   readonly next: number;
   readonly total: number;
@@ -56,7 +56,7 @@ export function findMissing(
   const wanted = input.withFiles ? chunks : chunks.slice(0, ownChunks);
   if (input.scrubs && manifest !== undefined) store.scrub(wanted);
   const isMissing = ({ sha256 }: Chunk) => !store.has(sha256);
-  // The root is sent alone, because its size is not known in advance.
+  // The root chunk is sent in a batch of its own, because its size is not known in advance.
   const batches = store.has(input.manifest) ? batchesOf(wanted, isMissing) : [[0]];
   if (batches.length === 0) store.sync();
   return { batches: batches.slice(0, batchesLimit), remaining: manifest && batches.length };
@@ -97,8 +97,8 @@ export function summarize(input: JobInput): ManifestSummary {
 }
 
 /**
- * Lists the changes from the `since` manifest, or returns undefined if the store lacks it. If
- * `since` is undefined, all files count as added.
+ * Lists the changes since the `since` manifest, or returns undefined if the store lacks that
+ * manifest. If `since` is undefined, all files count as added.
  */
 export function listChanges(
   input: JobInput & { readonly since: string | undefined },
@@ -197,7 +197,7 @@ export function repair(input: RepairInput): void {
 
 /**
  * Throws if the path goes through a symlink. An app with write access to its release could have
- * planted one since the verification, in order to reach the agent's files.
+ * planted a symlink after the verification, in order to reach the agent's files.
  */
 function rejectSymlinks(path: string): void {
   if (realpathSync(path) !== path)
@@ -216,8 +216,8 @@ function chunksOfBatch(store: ChunkStore, input: JobInput & { readonly batch: Ba
 }
 
 /**
- * Maps each content hash to a file to copy from: one in the previous version, or else the first in
- * this version with that content.
+ * Maps each content hash to a file to copy from. A file in the previous version is preferred.
+ * Otherwise, the first file in this version with that content is used.
  */
 function twinsOf(
   store: ChunkStore,

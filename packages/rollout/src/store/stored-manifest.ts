@@ -34,7 +34,8 @@ export function loadManifest(
 ): StoredManifest {
   const key = `${id} ${limits.maxEntries} ${limits.maxBytes}`;
   const cached = cache.get(key);
-  // The cache is shared by the stores of all plugins, and is not invalidated by garbage collection.
+  // Check that a cached manifest is still in this store. The cache is shared by the stores of all
+  // plugins, and is not invalidated by garbage collection.
   const isHere = cached?.chunks.slice(0, cached.ownChunks).every(({ sha256 }) => store.has(sha256));
   const stored = cached !== undefined && isHere ? cached : decode(store, id, limits);
   if (stored.manifest === undefined) return stored;
@@ -45,8 +46,8 @@ export function loadManifest(
 }
 
 /**
- * Returns the hashes of all chunks that these manifests reference, as far as they are stored.
- * Shared pages are read only once.
+ * Returns the hashes of all chunks that these manifests reference, skipping any parts of the
+ * manifests that are not in the store. Shared pages are read only once.
  */
 export function neededChunks(store: ChunkStore, ids: readonly string[]): Set<string> {
   const pages = new Set(
@@ -81,7 +82,7 @@ export function differingEntries(
   );
 }
 
-/** Returns undefined if the store lacks a chunk that `read` needs. */
+/** Calls `read`, and returns undefined if the store lacks a chunk that it needs. */
 export function unlessMissing<Result>(read: () => Result): Result | undefined {
   try {
     return read();
@@ -91,7 +92,7 @@ export function unlessMissing<Result>(read: () => Result): Result | undefined {
   }
 }
 
-/** Returns undefined if a manifest is invalid. */
+/** Calls `read`, and returns undefined if it encounters an invalid manifest. */
 function unlessInvalid<Result>(read: () => Result): Result | undefined {
   try {
     return read();
@@ -112,7 +113,8 @@ function decode(store: ChunkStore, id: string, limits: ManifestLimits): StoredMa
     if (page === undefined) return incomplete;
     if (page.length !== size) throw new ManifestError('the manifest is malformed');
     for (const value of decodePage(page)) values.push(value);
-    // The validator reports the first entry beyond the limit.
+    // Stop decoding once the limit is exceeded. The validator will report the first entry beyond
+    // the limit.
     if (values.length > limits.maxEntries) break;
   }
   const manifest = validateManifest(values, limits);

@@ -23,8 +23,8 @@ import {
 export interface Difference {
   readonly path: string;
   /**
-   * `type` is, for example, a link where a directory should be. `content` also covers a changed
-   * link target and an unreadable file.
+   * `type` means that the path is the wrong kind of entry, such as a link where a directory should
+   * be. `content` also covers a changed link target and an unreadable file.
    */
   readonly kind: 'missing' | 'type' | 'content' | 'mode';
 }
@@ -41,7 +41,7 @@ export function differenceAt(path: string, entry: Entry): Difference['kind'] | u
   }
   if (entry.type === 'directory') {
     if (!stats.isDirectory()) return 'type';
-    // A directory may inherit the setgid bit.
+    // Ignore the special bits, since a directory may inherit the setgid bit from its parent.
     return (stats.mode & 0o777) === entry.mode ? undefined : 'mode';
   }
   if (!stats.isFile()) return 'type';
@@ -60,8 +60,9 @@ export function hasContent(path: string, entry: FileEntry): boolean {
 }
 
 /**
- * Calls `use` with the open file, or with undefined if the path is not a readable regular file. An
- * app could have replaced it with anything.
+ * Calls `use` with the open file, or with undefined if the path is not a readable regular file.
+ * This check is needed because an app could have replaced the file with something else, such as a
+ * symlink or a pipe.
  */
 export function withRegularFile<Result>(
   path: string,

@@ -19,8 +19,8 @@ import type { ChunkStore } from './chunk-store.js';
 import { hasContent, readChunk, withRegularFile } from './tree-reader.js';
 
 /**
- * Creates a manifest's entries on disk. It never uses hard links, because an app that writes to its
- * release would then modify all releases.
+ * Creates a manifest's entries on disk. It never uses hard links, because an app that writes to a
+ * file in its own release would then modify that file in all releases.
  */
 export class TreeWriter {
   readonly #store: ChunkStore;
@@ -77,8 +77,9 @@ export class TreeWriter {
   #clone(entry: FileEntry, path: string, twin: string): boolean {
     if (!this.#canClone) return false;
     try {
-      // Copying a named pipe would block forever. A clone starts with its twin's mode, and may
-      // inherit its owner.
+      // Only clone regular files, since copying a named pipe would block forever. Also require a
+      // matching mode and owner, because a clone starts out with its twin's mode and may inherit
+      // its owner.
       const stats = lstatSync(twin);
       const hasSameAccess =
         (stats.mode & 0o7777) === entry.mode && stats.uid === process.geteuid?.();

@@ -11,7 +11,7 @@ import {
 export interface Rules {
   readonly trust: Trust;
   readonly trustDomain: string | undefined;
-  /** Earlier records are skipped. */
+  /** Records older than this timestamp are skipped. */
   readonly sinceMs: number;
 }
 
@@ -75,7 +75,7 @@ function problemOf(record: AuditRecord, { trust, trustDomain }: Rules): string |
   const isRefused = record.result === 'refused';
   if (isRefused && record.signer === undefined) return undefined;
   if (record.result === 'tolerated') return `executed even though ${record.reason}`;
-  // Additional lines would not be covered by the signature.
+  // Reject multi-line commands, because the additional lines would not be covered by the signature.
   if (record.command.includes('\n')) return 'the command spans multiple lines';
   const { command, signer, key, refusal } = verifyCommand(
     `${record.command}\n${record.signature}`,
@@ -88,7 +88,8 @@ function problemOf(record: AuditRecord, { trust, trustDomain }: Rules): string |
     action: command.action,
     resource: recordedResource(command.resource),
   };
-  // The command may have been refused precisely because its action or resource did not match.
+  // For a refused command, don't compare the action and resource, since a mismatch in either may be
+  // the very reason it was refused.
   const fields = [
     'signer',
     'key',
