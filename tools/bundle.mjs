@@ -18,7 +18,8 @@ const outdir = './dist/bundle';
 const builtinModules = {
   name: 'builtin-modules',
   setup({ onResolve, onLoad }) {
-    // The suffix gives each importer its own copy. A shared one would become a chunk.
+    // The suffix gives each importer its own copy of the module. Otherwise, esbuild would emit the
+    // shared module as a separate chunk.
     onResolve({ filter: /^node:/ }, ({ path, kind, importer }) =>
       kind === 'import-statement'
         ? { path, namespace: 'builtin', suffix: `?${relative('.', importer)}` }

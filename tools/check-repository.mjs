@@ -46,7 +46,8 @@ for (const file of files) {
   }
   const urlProblem = projectUrlProblem(file, text);
   if (urlProblem !== undefined) problems.push(urlProblem);
-  // Until the project owns these names, they could resolve to a stranger's packages.
+  // Until the project owns these package names on npm, they could resolve to someone else's
+  // packages.
   if (/npm (install|i|add)( --?[\w-]+)* (@tserf\/|tserf(?![\w-]))/.test(text)) {
     problems.push(`${file} installs tserf from the npm registry; link to docs/guides/install.md`);
   }

@@ -114,8 +114,8 @@ export function dockerIsMissing() {
 }
 
 /**
- * The orchestrators run their own Docker Engines in namespaces. A running engine shows that this
- * machine supports that.
+ * The orchestrators run their own Docker Engines in namespaces. If a Docker Engine is already
+ * running, this machine is assumed to support that.
  */
 export function swarmIsMissing() {
   return (

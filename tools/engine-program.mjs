@@ -20,8 +20,9 @@ export async function engineProgramModule(entryPoint) {
   });
 
   // Node's compile cache covers modules but not a worker's eval'd source, so this loader compiles
-  // the bundle as a module. It avoids `require`, because some flags make Node evaluate it as an ES
-  // module. It flushes the cache immediately, because the agent may be killed.
+  // the bundle as a module. The loader avoids `require`, because some flags make Node evaluate the
+  // loader itself as an ES module. It flushes the cache immediately, because the agent may be
+  // killed.
   const starter = `
   const Module = process.getBuiltinModule('node:module');
   const { workerData } = process.getBuiltinModule('node:worker_threads');

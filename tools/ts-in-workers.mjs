@@ -2,7 +2,7 @@
 // threads.
 import Module from 'node:module';
 
-// Before Node.js 22.15, hooks need an extra thread.
+// Before Node.js 22.15, `registerHooks` doesn't exist, and hooks have to run in an extra thread.
 if (Module.registerHooks) Module.registerHooks(await import('./ts-hooks.mjs'));
 else Module.register('./ts-hooks.mjs', import.meta.url);
 

@@ -16,7 +16,8 @@ import { runCase, type Target } from './run-case.ts';
  */
 
 /**
- * Every result that Serf produced for one case. There are several if the output depends on timing.
+ * Every result that Serf produced for one case. There is more than one if the output depends on
+ * timing.
  */
 type Answers = readonly Finished[];
 type Recording = Record<string, Answers>;

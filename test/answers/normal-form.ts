@@ -78,8 +78,8 @@ function withoutDigits(output: string): string {
 }
 
 /**
- * Sorts the lines, and the tags of the one member that has two. Trims trailing spaces, because Serf
- * trims only the last line.
+ * Sorts the lines, as well as the tags of the only member that has two tags. Also trims trailing
+ * spaces, because Serf trims only the last line.
  */
 function sortedLines(output: string): string {
   return output

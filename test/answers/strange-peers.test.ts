@@ -96,8 +96,8 @@ const inRecords = (record: unknown): FaultyReplies => ({
 });
 
 /**
- * Cases that never finish (no members to wait for) or depend on timing (a record right before the
- * connection closes).
+ * Whether a case can't be tested, because it never finishes (there are no members to wait for) or
+ * depends on timing (a record arrives right before the connection closes).
  */
 const isUntestable = (request: string, args: readonly string[], what: string) =>
   (request === 'members' && / (an empty|nil for the) body$/.test(what)) ||

@@ -96,7 +96,7 @@ test("down removes everything with the cluster's tag, and nothing else", async (
     ImageId: 'ami-0a000000000000001',
     InstanceType: 't3.micro',
   });
-  // Its instances do not get the tag.
+  // Create an Auto Scaling group whose instances do not get the tag.
   await emulator.moto.call('autoscaling', {
     Action: 'CreateAutoScalingGroup',
     AutoScalingGroupName: 'lab',
@@ -238,7 +238,8 @@ test('rerunning the command resumes a killed launch, but not one that is still r
     expect(stderr).toMatch(/^continue i-\w+, i-\w+ /m);
   }
   expect(await living()).toHaveLength(4);
-  // Both launches have finished, so this is a new one.
+  // Both launches have finished, so repeating the command starts a new launch instead of resuming
+  // one.
   expect((await cli('launch', ...flags)).stdout).toMatch(/^lab-006 /m);
   expect(await living()).toHaveLength(6);
 });
@@ -284,7 +285,8 @@ test('ssh opens a shell on a new instance, and returns its exit code', async () 
   const dir = mkdtempSync(join(tmpdir(), 'tserf-sshd-'));
   try {
     const { port, key } = await startSshd(dir);
-    // The emulator hands out real addresses that belong to other people.
+    // Rewrite the instance addresses to loopback, because the emulator hands out real addresses
+    // that belong to other people.
     aws.faults = [
       {
         action: 'DescribeInstances',

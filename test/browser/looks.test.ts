@@ -98,8 +98,8 @@ async function findings(page: Page, options: axe.RunOptions): Promise<string[]> 
 }
 
 /**
- * Chromium versions render edges and form controls slightly differently. A shifted line of text
- * exceeds this tolerance.
+ * Number of pixels that may differ, because Chromium versions render edges and form controls
+ * slightly differently. A shifted line of text still exceeds this tolerance.
  */
 const toleratedPixels = 600;
 

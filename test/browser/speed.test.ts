@@ -83,8 +83,9 @@ test.each([
 );
 
 /**
- * At least one full attempt must stay below the limit. A busy machine causes occasional cache
- * misses, but slow code is slow on every attempt. `--reporter=verbose` shows the timings.
+ * Passes if at least one attempt stays below the limit. A busy machine slows down some attempts
+ * through cache misses, but slow code is slow on every attempt. `--reporter=verbose` shows the
+ * timings.
  */
 async function expectBelow(limitMs: number, measure: () => Promise<number>): Promise<void> {
   const timesMs: number[] = [];

@@ -21,13 +21,15 @@ vi.setConfig({ testTimeout: 900_000, hookTimeout: 900_000 });
 const agents: readonly Machine[] = ['balancer', ...webServers];
 const patiently = { withinMs: 300_000, everyMs: 1_000 };
 
-/** Long enough for a reboot on a busy machine. */
+/** The shutdown grace period, which must be long enough for a reboot on a busy machine. */
 const shutdownGraceMs = 60_000;
 
-/** Long enough for a second sender to take over. */
+/**
+ * How long to watch for a duplicate message. This is long enough for a second sender to take over.
+ */
 const duplicateMs = 35_000;
 
-/** Long enough for a problem that all agents see to be reported. */
+/** How long to wait for an alert about a problem that all agents can see. */
 const alertMs = 20_000;
 
 const messages: string[] = [];
@@ -57,7 +59,7 @@ beforeAll(async () => {
   await untilHealthy();
 }, 1_800_000);
 
-// A message that arrives after this fails the next test.
+// Check for unexpected messages. Any that arrive after this check will fail the next test.
 afterEach(async () => {
   await untilHealthy();
   expect(messages.splice(0)).toEqual([]);
@@ -130,7 +132,7 @@ test('work during maintenance causes no alert', async () => {
 });
 
 async function powerOff(machine: Machine): Promise<void> {
-  // The shutdown must not kill the command before it has exited.
+  // Delay the shutdown, so that it doesn't kill this command before the command has exited.
   await site.run(
     machine,
     'systemd-run --on-active=1 --timer-property=AccuracySec=1s systemctl poweroff',

@@ -19,7 +19,7 @@ const one = `debian-one-${process.pid}`;
 const other = `debian-other-${process.pid}`;
 
 beforeAll(async () => {
-  // A network left over from an interrupted run would have the same addresses.
+  // Remove any network left over from an interrupted run, since it would have the same addresses.
   docker('network', 'prune', '--force', '--filter=label=tserf-test');
   docker('network', 'create', '--label=tserf-test', '--subnet=10.0.0.0/24', network);
   await buildRelease(`${process.arch}.deb`);
@@ -78,7 +78,7 @@ test("the socket's directory remains while the agent is stopped", async () => {
 test('the agent starts when its address appears long after boot', async () => {
   inside(one, "echo 'bind: 10.9.9.9' > /etc/tserf/vpn.yaml; systemctl restart tserf");
   onTestFinished(() => void inside(one, 'rm /etc/tserf/vpn.yaml; systemctl restart tserf'));
-  // By default, systemd gives up after five starts.
+  // Wait for more than five restarts, which is when systemd would give up by default.
   const restarts = () => Number(inside(one, 'systemctl show -P NRestarts tserf'));
   await eventually(() => expect(restarts()).toBeGreaterThan(5), { withinMs: 60_000, everyMs: 500 });
 
@@ -234,7 +234,7 @@ test('purge leaves the cluster and deletes all files', async () => {
 
   const left = [`${one} alive`, `${other} left`];
   await eventually(() => expect(membersOf(one)).toEqual(left), { withinMs: 10_000 });
-  // The compile cache for a user's commands belongs to that user.
+  // Exclude /root, because the compile cache that a user's commands create belongs to that user.
   expect(inside(other, 'find / -xdev -name "*tserf*" -not -path "/root/*"')).toBe('');
 });
 

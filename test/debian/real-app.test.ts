@@ -192,7 +192,7 @@ function asCi(commands: string): string {
 
 async function reboot(machine: Machine): Promise<void> {
   const [step] = realAppSteps('Reboot') as [Step];
-  // Otherwise the shutdown could kill the command before it has exited.
+  // Use systemd-run, so that the shutdown doesn't kill this command before the command has exited.
   await site.run(machine, `systemd-run ${step.commands.replace(/^#.*\n/, '')}`);
   await powerOn(site.container(machine));
 }

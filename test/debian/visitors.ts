@@ -66,7 +66,7 @@ export class Visitors {
 
   async #visit(count: number): Promise<void> {
     // Five is coprime with the number of servers, so round robin sends both kinds of request to
-    // each.
+    // every server.
     if (count % 5 < 3) {
       this.pages.push(await this.#send('GET', '/'));
     } else {

@@ -67,7 +67,8 @@ test("tserf's image runs without root, reaps orphans, and leaves on stop", async
   expect(inside(one, 'touch /opt/x || echo refused')).toBe('refused');
   inside(one, '(sleep 0.1 &)');
   await eventually(() => expect(inside(one, 'ps -o stat,comm')).not.toMatch(/sleep/), generous);
-  // The test "docs/guides/docker.md works as printed" waits for the health status.
+  // Don't wait for the health status here. The test "docs/guides/docker.md works as printed" covers
+  // that.
   const { code, stdout } = await cli('cluster', 'status', name);
   expect(stdout.match(/ 2 of 2$/gm)).toHaveLength(3);
   expect(code).toBe(0);
@@ -259,7 +260,7 @@ test('the audit reports the rule that admits containers from another network', a
 
   execFileSync('iptables', ['-D', ...rule]);
   const { code, stdout } = await cli('firewall', 'audit', '-fail-on=high');
-  // Docker removes it together with the network.
+  // Restore the rule, because Docker expects to remove it along with the network.
   execFileSync('iptables', ['-I', ...rule]);
 
   expect(stdout).toMatch(
@@ -361,7 +362,7 @@ test.each(readings)('$page works as printed', async (reading) => {
   try {
     await play(reading, dir);
   } finally {
-    // Removed by the page itself, unless the test fails.
+    // The page's own commands remove these, but not if the test fails first.
     await run('docker', ['rm', '-f', '--volumes', 'guest']);
     await run('docker', ['network', 'rm', 'quiet']);
     for (const cluster of ['lab', 'greeters']) await cli('cluster', 'down', cluster, '-yes');

@@ -155,7 +155,8 @@ export function everyCommand(line: CommandLine): void {
 
     await client.updateTags({ set: { role: 'db' }, delete: ['old', 'absent'] });
 
-    // Right after a join, agents send only the join event, with the latest tags.
+    // Accept any member event, because right after a join, agents send only the join event, with
+    // the latest tags.
     await next(
       changes,
       (event) =>

@@ -8,9 +8,9 @@ import { type Block, blocksOf } from './pages.ts';
 const commandTimeoutMs = 300_000;
 
 /**
- * Follows an orchestrator's guide section by section in a single shell. Commands whose output the
- * guide shows are read-only, so they are retried until the output matches, ignoring order and
- * generated names and addresses.
+ * Follows an orchestrator's guide section by section in a single shell. If the guide shows a
+ * command's output, the command is assumed to be read-only and is retried until its output matches.
+ * The comparison ignores order, as well as generated names and addresses.
  */
 export class Guide {
   readonly #terminal: Terminal;

@@ -7,8 +7,8 @@ import { type Exchange, SimulatedMembers } from './simulated-members.ts';
 import { simulatedTarget } from './simulated-target.ts';
 
 /**
- * The number of different times at which members joined, which gives them different rollout
- * histories.
+ * Number of groups that the members are split into. Each group joined at a different time, and so
+ * has a different rollout history.
  */
 const generations = 20;
 

@@ -37,8 +37,8 @@ export async function startJoined(ofEach: number, flags: readonly string[]): Pro
 }
 
 /**
- * Gossip can miss a member, which then catches up at the next push/pull. Each node starts one every
- * 30s.
+ * How long to wait for gossip to arrive. Gossip can miss a member, which then catches up at the
+ * next push/pull. Each node starts a push/pull every 30s.
  */
 const missedGossipMs = 75_000;
 

@@ -137,7 +137,8 @@ class Player {
       before = await this.#open(line, here);
       opened++;
     }
-    // Several foreground commands in one block are alternatives.
+    // If a block has several foreground commands, they are alternatives, so don't leave the last
+    // one running.
     if (opened > 1 && before !== undefined) await this.#interrupt(before);
     await this.#type(typed, mayFail);
   }

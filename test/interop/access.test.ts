@@ -14,7 +14,8 @@ test("Serf's CLI reads without a token, shows denials, and uses a token", async 
 
   expect(await call(serf, 'members', address)).toMatchObject({ code: 0 });
   expect(await call(serf, 'event', address, token, 'restart')).toMatchObject({ code: 0 });
-  // Serf waits for the body of some replies even after an error.
+  // Try several commands, because for some of them Serf's CLI waits for a reply body even after an
+  // error.
   for (const line of ['event restart', 'keys -list', 'join a', 'query load', `info ${token}`]) {
     const [command = '', ...rest] = line.split(' ');
     const { code, stdout, stderr } = await call(serf, command, address, ...rest);

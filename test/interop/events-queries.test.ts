@@ -38,9 +38,9 @@ async function listenToAll(agents: readonly Agent[]): Promise<EventRecorder[]> {
 }
 
 /**
- * Gossip sends each message to a few random members at a time, and about one message in a hundred
- * misses a member. That member receives the event in the next push/pull: each node starts one every
- * 30 s.
+ * How long to wait for an event to arrive. Gossip sends each message to a few random members at a
+ * time, and about one message in a hundred misses a member. That member receives the event in the
+ * next push/pull, which each node starts every 30 s.
  */
 const eventArrivalMs = 75_000;
 
@@ -205,7 +205,8 @@ test('key changes from tserf and from Serf reach all agents and their keyring fi
   ] as const) {
     const { client } = all.find(({ agent }) => agent === initiator) as EventRecorder;
     /**
-     * Retries a key command until all members respond. It is a query, and gossip can miss a member.
+     * Retries a key command until all members respond. Key commands are sent as queries, and gossip
+     * can miss a member.
      */
     const untilAllRespond = (run: () => Promise<KeyReport>) =>
       eventually(

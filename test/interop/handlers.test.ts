@@ -197,8 +197,8 @@ class TestCluster {
 }
 
 /**
- * Splits a run for several members into one per member, and sorts the tags, which Serf lists in
- * random order.
+ * Splits a handler run that covers several members into one run per member, and sorts the tags,
+ * which Serf lists in random order.
  */
 function splitByMember(run: string): string[] {
   const at = run.indexOf('\0input=');
@@ -260,9 +260,10 @@ test('tserf passes handlers the same input and environment as Serf, for every ev
 test('handlers receive the same sequence of member events as with Serf', async () => {
   const clusters = [new TestCluster(serf), new TestCluster(tserf)];
   const both = <T>(work: (cluster: TestCluster) => Promise<T>) => Promise.all(clusters.map(work));
-  // Both agents reap members every 15 seconds. A member that left must remain until it rejoins, and
-  // a member's failure and removal must not be coalesced into one event, which can happen within 3
-  // seconds.
+  // Both agents reap members every 15 seconds. This timeout must be long enough that a member's
+  // failure and its removal are not coalesced into one event, which can happen if they are less
+  // than 3 seconds apart. It only applies to failed members, because a member that left must stay
+  // listed until it rejoins.
   const config = { reconnect_timeout: '5s' };
   await both((cluster) => cluster.start([cluster.sequence()], config));
   const events: string[] = [];
@@ -325,7 +326,8 @@ test('tserf logs the output and exit of handler scripts as Serf does', async () 
     );
   await outputs(1);
   for (const cluster of clusters) {
-    // Send two events with the same name. The second one's log lines must follow the first one's.
+    // Send two events with the same name. The log lines for the second event must come after those
+    // for the first.
     await cluster.runSerf('', 'event', '-coalesce=false', 'u', 'the payload');
     await cluster.runSerf('', 'event', '-coalesce=false', 'u');
   }

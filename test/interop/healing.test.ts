@@ -26,7 +26,8 @@ test('tserf finds a restarted Serf agent that it has already reaped', async () =
 
   await theirs.kill();
   await eventually(async () => expect(await ours.statuses()).toEqual({ ours: 'alive' }), limits);
-  // The restarted agent knows no other member, and Serf does not search for any.
+  // The restarted Serf agent knows no other members and does not search for any, so tserf has to
+  // find it.
   const again = await start();
 
   await eventually(async () => {

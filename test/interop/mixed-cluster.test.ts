@@ -21,10 +21,10 @@ const serf = serfUnderTest();
 afterEach(killAll);
 
 /**
- * If two Serf agents do a push/pull just before the leave intent of a third arrives, one of them
- * can drop the intent as outdated. It then lists the third agent as failed until a later push/pull
- * corrects this. tserf repeats its leave intent, so tests in which a tserf agent leaves do not need
- * this timeout.
+ * If two Serf agents do a push/pull just before a third agent's leave intent arrives, one of them
+ * can drop the intent as outdated. That agent then lists the third as failed until a later
+ * push/pull corrects it. tserf repeats its leave intent, so tests in which a tserf agent leaves do
+ * not need this timeout.
  */
 const leaveRepairMs = 90_000;
 

@@ -93,8 +93,8 @@ describe('streams', () => {
       const received: Received[] = await all((listener, type) =>
         listener.ask('stream', 50, { Type: type }, 1),
       );
-      // The agent delays member events to coalesce them, so its own join event may or may not reach
-      // the listeners.
+      // Wait and discard any early records. The agent delays member events to coalesce them, so its
+      // own join event may or may not reach the listeners.
       await sleep(1_500);
       await all((listener) => listener.takeUntilQuiet(1_000));
       const event = { Payload: bytes('abc'), Coalesce: false };
@@ -200,7 +200,7 @@ describe('queries', () => {
         await respond(2, bytes('again')),
         await queryResult(asker),
       );
-      // The responder's deadline is slightly later.
+      // Wait a little longer, because the responder's deadline is slightly later than the sender's.
       await sleep(streamDelayMs);
       received.push(await respond(1, bytes('late')), await respond(2, bytes('late')));
       return received;

@@ -40,7 +40,8 @@ describe.each(restarts)('$what', ({ before, after }) => {
     const again = await restart(after, node);
 
     await allAlive(peer, again);
-    // The peer replays older events, but their Lamport times are below the clock in the snapshot.
+    // The peer replays older events, but they are not delivered again, because their Lamport times
+    // are below the clock in the snapshot.
     const deliveries = (agent: Agent) => agent.process.stdout.match(/Received event: user/g) ?? [];
     await event(peer, 'four');
     await eventually(() => expect(deliveries(again)).toHaveLength(1), { withinMs: 60_000 });

@@ -18,7 +18,8 @@ let guide: Guide;
 beforeAll(async () => {
   dir = mkdtempSync(join(tmpdir(), 'tserf-kubernetes-'));
   machine = await Machine.start('node', dir);
-  // Docker only builds images here. Its firewall rules would drop the traffic between pods.
+  // Docker is only used to build images here. Disable its firewall rules, which would drop the
+  // traffic between pods.
   await machine.startDocker('--iptables=false');
   await machine.run(join(import.meta.dirname, 'start-cluster.sh'));
   guide = new Guide('examples/kubernetes/README.md', machine);
@@ -62,7 +63,8 @@ test('a wrong key stalls the update of the agents and of the service', async () 
       expect(names).toHaveLength(1);
       return names[0];
     }, patiently);
-    // After several attempts to join, the pod has had time to become ready.
+    // Wait for several failed join attempts, which gives the pod enough time to become ready if it
+    // were going to.
     await until(`logs ${added}`, /((Not connected to any other member|Join failed).*){3}/s);
     const status = '{.status.updatedReplicas} new, {.status.unavailableReplicas} unavailable';
     expect(await kubectl(`get deployment/${app} -o 'jsonpath=${status}'`)).toBe(

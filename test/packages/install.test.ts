@@ -109,8 +109,8 @@ test.each([
       source,
       `import { ${exported} } from '${name}';\nconsole.log(${exported}.name);\n`,
     );
-    // The repository's own compiler no longer has the module resolution that `commonjs` implies in
-    // version 5.
+    // Use the TypeScript 5 compiler that attw depends on. The repository's own compiler no longer
+    // supports the module resolution that `commonjs` implies in version 5.
     const attw = createRequire(tool('@arethetypeswrong/core/package.json'));
     const flags = ['--strict', '--module', 'commonjs', '--target', 'es2022', '--types', 'node'];
     const tsc = [attw.resolve('typescript/bin/tsc'), ...flags, '--typeRoots', tool('@types')];
@@ -181,8 +181,8 @@ async function runTyped(home: string, code: string): Promise<Finished> {
   );
   const compiled = await run(process.execPath, [tool('typescript/bin/tsc'), '-p', home]);
   if (compiled.code !== 0) return compiled;
-  // Readers also paste it into a JavaScript file, and the compiler would hide syntax that Node.js
-  // 20 lacks.
+  // Readers may also paste the example into a JavaScript file, so check for syntax that Node.js 20
+  // lacks. Compiling the example would hide such syntax.
   expect(code).not.toMatch(/^\s*(await )?using /m);
   // Otherwise, the AWS SDK would contact the instance metadata service when it finds no
   // credentials.

@@ -35,7 +35,8 @@ test('an agent exits soon after leaving, even if a file read hangs', async () =>
 
   agent.process.signal('SIGINT');
 
-  // On older versions of Node.js, the process can only be killed.
+  // Older versions of Node.js lack `process.execve`, so there the agent can only exit by killing
+  // itself.
   const execve = execFileSync(tserf.command, ['-p', 'typeof process.execve'], { encoding: 'utf8' });
   expect(await agent.process.exited).toBe(execve.includes('function') ? 0 : 137);
 });

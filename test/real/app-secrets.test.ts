@@ -72,7 +72,8 @@ test('secrets precede the first release, change with one restart, and appear in 
   const starts = ['swordfish-1 marlin-1', 'swordfish-2 marlin-2'];
   expect([startsOn('web-1'), startsOn('web-2')]).toEqual([starts, starts]);
 
-  // The canary accepts this value, so it must be restarted again.
+  // The canary accepts this value but web-2 doesn't, so the canary must be restarted again with the
+  // previous value.
   const broken = await set('TOKEN=swordfish-web-2');
   expect(broken, fleet.report(broken)).toMatchObject({ code: 1, result: { restored: true } });
   expect(JSON.stringify(broken.result.restart)).toContain('bad token ***');

@@ -103,7 +103,7 @@ export class BusySite extends Site {
       case 'fetching': {
         const store = join(this.dir, name, 'data', name, 'deploy', 'content');
         const known = readdirSync(store);
-        // The root and the pages of the manifest come first.
+        // Wait for the third new pack, because the first two contain the manifest's root and pages.
         return untilListed(store, (packs) => packs.filter((id) => !known.includes(id)).length > 2);
       }
       case 'installing':
@@ -151,7 +151,8 @@ export class BusySite extends Site {
     for (const [index, [name]] of moments.entries()) {
       const resume = await held;
       await this.cutPower(victim);
-      // A node's commands die with it, while those on other nodes continue.
+      // The victim's held command fails, since it would have died with the node. Commands on other
+      // nodes continue.
       held = holdNext(index + 1);
       resume?.(name === victim ? 500 : 200);
       await Promise.all([this.#boot(victim), held]).catch((error) => {
@@ -160,7 +161,10 @@ export class BusySite extends Site {
     }
   }
 
-  /** Puts the coordinator's errors first, because they are rarely among its last log lines. */
+  /**
+   * Puts the coordinator's errors at the top of the report, because they are rarely among its last
+   * log lines.
+   */
   override report(result?: unknown): string {
     const errors = this.agent(coordinator).process.stdout.match(/.*\[ERR\] agent.*\n/g) ?? [];
     return errors.join('') + super.report(result);

@@ -52,7 +52,7 @@ test.runIf(existsSync('/dev/fuse'))(
     });
     const run = (...args: string[]) => site.run('web-1', ...args);
     await site.deploy('web-1', '1');
-    // More files than the Node.js thread pool has threads.
+    // Push more files than there are threads in the Node.js thread pool.
     for (const name of 'abcde') await site.push('web-1', `/shop/${name}.conf`, name);
     const complaints = (said: unknown) =>
       JSON.stringify(said).match(/disk containing \S+ is not responding/g);

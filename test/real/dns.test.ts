@@ -151,7 +151,8 @@ test('300 members are written in batches, and foreign records are never deleted'
   await bind.update(
     'update add web-7.node.cluster.test 60 TXT "written by hand"',
     'update add web-7.node.cluster.test 60 A 127.0.0.99',
-    // This is identical to a member's record, but the cluster still doesn't own it.
+    // This record is identical to one that the cluster would create, but the cluster still doesn't
+    // own it.
     'update add db.cluster.test 60 A 127.0.0.2',
   );
   const members = Array.from({ length: 300 }, (_, index) =>

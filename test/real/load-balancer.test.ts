@@ -70,7 +70,8 @@ test('no request fails when backends join and leave, or after one has crashed', 
   backEnds.push(await startBackEnd('web-4'));
   await balancersUse('4 servers (web-1, web-2, web-3, web-4)');
 
-  // Send more requests than there are backends, so that the departing one gets some.
+  // Send more requests than there are backends, so that the departing backend receives some of
+  // them.
   const slow = Object.values(ports).flatMap((port) =>
     Array.from({ length: 12 }, () => get(port, '/slow')),
   );
@@ -166,7 +167,8 @@ test('with the configuration of the first-deploy guide, a reload of HAProxy lose
   const plugin = await TestHandler.start(loadBalancer, { options });
   await plugin.join(testMember({ name: 'web', address: '127.0.0.1', tags: { role: 'web' } }));
   await eventually(() => expect(plugin.log).toContain('INFO haproxy: 1 server (web)'), generous);
-  // The plugin would re-add the server within a second, which would hide most of the loss.
+  // Stop the plugin. Otherwise, it would re-add the server within a second, which would hide most
+  // of the lost requests.
   await plugin.stop();
   const traffic = new Traffic(port);
 
@@ -205,7 +207,7 @@ test('nginx is not reloaded for every weight change, but immediately for a drain
 
   for (const weight of ['2', '3', '4']) {
     await plugin.update('web-1', { role: 'web', weight });
-    // Longer than the debounce period.
+    // Wait for longer than the debounce period.
     await sleep(500);
   }
   await plugin.update('web-2', { role: 'web', drain: 'true' });

@@ -109,7 +109,8 @@ test('two apps are deployed at the same time, and each stays in service', () =>
       const deploying = fleet.release('1.3');
       await web2.reached(deploying);
 
-      // The blog does not wait for the shop, and web-2 serves it while its shop is drained.
+      // The blog's rollout does not wait for the shop's, and web-2 keeps serving the blog while its
+      // shop is drained.
       const blog = await releaseBlog(balancer, 'blog-2', '-no-wait');
       expect(await fleet.tagsOf('web-2')).toMatchObject({ drain: expect.stringContaining('shop') });
       web2.release();

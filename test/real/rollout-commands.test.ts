@@ -10,8 +10,8 @@ const webs = ['web-1', 'web-2'];
 const asStranger = `-identity=${TestKey.make(fleet.dir, 'stranger').path}`;
 
 /**
- * Returns the rules for two pairs of files with the same base name. Each is healthy while its
- * directory contains a file named `up`.
+ * Returns the rules for two pairs of files with the same base name. Each file's health check passes
+ * while its directory contains a file named `up`.
  */
 function namesakes(name: string): object[] {
   return ['a', 'b', 'c', 'd'].map((dir) => {
@@ -75,7 +75,8 @@ test('an operator promotes a paused deploy through any agent, and nobody else ca
     expect(await fleet.run('web-2', 'deploy', verb, 'shop', asStranger)).toMatchObject({ code: 1 });
   expect(await fleet.answers(...webs)).toEqual(['2.0 hello', before]);
 
-  // The canary may finish slightly before its coordinator finds out.
+  // Retry, because the canary may finish slightly before the coordinator finds out and pauses the
+  // rollout.
   const promoted = await fleet.until(async () => {
     const done = await fleet.run('web-2', 'deploy', 'promote', 'shop');
     expect(done.result).not.toEqual(expect.stringContaining('not waiting to be promoted'));

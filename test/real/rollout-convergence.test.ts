@@ -47,7 +47,7 @@ test('a machine that is recreated with its name and address gets no request befo
       expect(await fleet.haproxy.ports()).not.toContain(port);
     });
 
-    // A web server with an empty directory passes HAProxy's check.
+    // Simulate a web server with an empty document root, which would pass HAProxy's check.
     const empty = createServer((_, response) => response.writeHead(404).end());
     onTestFinished(() => void empty.close());
     await once(empty.listen(port, '127.0.0.1'), 'listening');

@@ -43,7 +43,7 @@ test.concurrent('a node is killed in each phase, and no request is lost', async 
     await site.settles(desired);
   }
 
-  // The node rolls back from a release that does not start.
+  // Kill the node while it is rolling back from a release that does not start.
   const [broken] = await Promise.all([
     site.release('broken', { livesMs: 0 }),
     site.killAt('web-1', ['web-1', 'after', desired]),
@@ -51,7 +51,7 @@ test.concurrent('a node is killed in each phase, and no request is lost', async 
   expect(broken.code).toBe(1);
   await site.settles(desired);
 
-  // It rolls back because another node has failed.
+  // Kill the node while it is rolling back because another node has failed.
   site.fail('web-2', 'undone');
   const [undone] = await Promise.all([
     site.release('undone'),
@@ -123,7 +123,8 @@ test.concurrent('nodes converge without losing requests after a partition with a
   await sees('web-3', 'failed', 'failed', 'alive');
   for (const name of ['web-1', 'web-2']) await sees(name, 'alive', 'alive', 'failed');
   await site.deploy('web-1', 'older', '-to=role=web', '-batch=1');
-  // web-3 is the last server on its side, and cannot know that HAProxy uses the others.
+  // This needs -allow-downtime, because web-3 is the last server on its side of the partition and
+  // cannot know that HAProxy is using the others.
   await site.deploy('web-3', 'newer', '-to=role=web', '-allow-downtime');
   expect(await site.answers(...webs)).toEqual(['older hello', 'older hello', 'newer hello']);
   part(false);
@@ -131,7 +132,7 @@ test.concurrent('nodes converge without losing requests after a partition with a
   await site.settles('newer');
 
   // Power fails while one node has the new release, one is updating, and one has the old release.
-  // No requests are sent until it returns.
+  // No requests are sent until power is restored.
   const deploying = site.release('next');
   const resume = await site.hold('web-2', 'after', 'next');
   await site.traffic.stop();

@@ -35,7 +35,7 @@ test('a rollback works after every node was replaced, and a fleet can be scaled 
   await fleet.startWeb('web-2', quick);
   await fleet.serves('1.1 hello', 'web-2');
 
-  // Only web-2 has them now, and it has never run 1.0.
+  // Only web-2 has the releases now, and it has never run 1.0.
   await fleet.until(() => expect(fleet.stores('web-2', '1.0')).toBe(true));
   await fleet.agent(balancer).leave();
   const done = await fleet.run('web-2', 'deploy', 'rollback', 'shop');

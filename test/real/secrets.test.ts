@@ -106,7 +106,7 @@ test('only confirmed nodes get a secret, even if they were offline', async () =>
   expect([read('db-1'), read('db-2')]).toEqual(['swordfish-1', 'swordfish-1']);
   expect(existsSync(fileOf('mallory'))).toBe(false);
 
-  // A member that claims the role can fetch the encrypted file.
+  // A member that claims the role can fetch the encrypted file, so check who can decrypt it.
   const decrypt = (name: string, input: Buffer) =>
     execFileSync('age', ['-d', '-i', ...filesWith('AGE-SECRET-KEY', name)], {
       input,

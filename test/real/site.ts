@@ -70,7 +70,8 @@ export class Site {
       if (!this.#settings.has(name)) this.#settings.set(name, settings);
     }
     await Promise.all(names.map((name) => this.#start(name)));
-    // The first command may need all of them.
+    // Wait until the agents all see each other, because the first command may need every one of
+    // them.
     const alive = Object.fromEntries(names.map((name) => [name, 'alive']));
     for (const name of names)
       await eventually(
@@ -200,7 +201,7 @@ export class Site {
     } catch {
       // The process has already exited.
     }
-    // The PID may be reused.
+    // Remove the PID file, since the PID may be reused by another process.
     rmSync(file);
   }
 
@@ -250,7 +251,8 @@ export class Site {
     const config = {
       profile,
       data_dir: join(root, 'data'),
-      // Only the test restarts a shop after a power loss, so there is nothing to wait for.
+      // No grace period is needed, because after a power loss the shop stays down until the test
+      // restarts it.
       startup_grace: '0s',
       operators,
       trust_domain: 'test',
@@ -268,7 +270,7 @@ export class Site {
       gossipPort: ports.gossip,
       rpcPort: ports.rpc,
       tags: { role: 'web', http: String(ports.shop), ...tags },
-      // Without compression, a test can read what the nodes send.
+      // Disable compression, so that tests can read what the nodes send.
       flags: [`-config-file=${root}.json`, '-disable-compression'],
       ...(advertise === undefined ? {} : { advertise }),
     });

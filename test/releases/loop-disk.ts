@@ -20,8 +20,8 @@ export class LoopDisk {
   constructor(fileSystem: FileSystem, dir: string) {
     this.#dir = dir;
     this.#image = `${dir}.img`;
-    // A mount namespace created by another test may keep the original mounted, and the copy has the
-    // same UUID.
+    // Mount XFS with `nouuid`. A mount namespace created by another test may keep the original
+    // image mounted, and XFS would otherwise refuse the copy because it has the same UUID.
     this.#mountOptions = fileSystem === 'xfs' ? 'loop,nouuid' : 'loop';
     writeFileSync(this.#image, '');
     truncateSync(this.#image, sizeBytes);
@@ -33,8 +33,8 @@ export class LoopDisk {
   }
 
   /**
-   * Stops all writes without flushing, so that the image can't change while it is copied. This also
-   * works on ext4.
+   * Stops all writes without flushing, so that the image can't change while it is copied. Despite
+   * its name, `xfs_io` also works on ext4.
    */
   cutPower(): void {
     execFileSync('xfs_io', ['-x', '-c', 'shutdown', this.#dir]);

@@ -24,8 +24,8 @@ export class Attacker {
   }
 
   /**
-   * Joins with the stolen gossip key and waits for the next key, on a port that a firewall rule for
-   * 7946 would miss.
+   * Joins the cluster with the stolen gossip key and waits to receive the next key. It listens on a
+   * port that a firewall rule for 7946 would miss.
    */
   async startSpy(): Promise<void> {
     this.#oldKeyring = await this.#cluster.run('web-1', `cat ${keyring}`);

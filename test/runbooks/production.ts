@@ -49,7 +49,7 @@ export class Production extends Network {
       cp operators ${this.shared}`,
     );
     await Promise.all(servers.map((host) => this.#startSshd(host)));
-    // The first server has files created by root, which its agent must also be able to replace.
+    // Create the first server's files as root, to check that its agent can replace such files too.
     await this.run(
       'web-1',
       `cp ${this.shared}/operators /etc/tserf

@@ -65,7 +65,7 @@ async function shutOutBob(cluster: Production, runbook: string): Promise<string>
   await until(() => cluster.run('web-2', 'pgrep -u bob sleep'));
   await attacker.startSpy();
   await cluster.join('thief', cluster.oldInvitation, attacker.secede(bob));
-  // This spec is dated to when Bob was still an admin.
+  // This spec is backdated to when Bob was still an admin.
   await attacker.forgeFile(bob);
   await cluster.expectAlive([...servers, 'spy']);
 
@@ -79,7 +79,7 @@ async function shutOutBob(cluster: Production, runbook: string): Promise<string>
 
   expect(await cluster.fails('thief', `${asBob} true`)).toMatch(/Permission denied|expired/);
   await attacker.expectLockedOut(nodes);
-  // These are newer than anything that Ada has signed.
+  // These specs are newer than anything that Ada has signed.
   await attacker.forgeTakeover(bob);
   await attacker.offerForgeries(['web-1', 'web-6']);
   expect(await cluster.run('thief', recorded)).toMatch(/refused: .*(already been used|expired)/);

@@ -51,7 +51,7 @@ test('command lines in the documentation, examples and sources use a consistent 
 
 test('the documentation never writes a tserf flag with two dashes', () => {
   const names = new Set([...flagsByCommand.values()].flatMap(Object.keys));
-  // Docker has this flag too.
+  // Allow `--restart`, because Docker has a flag with the same name.
   names.delete('restart');
 
   for (const page of pages) {
@@ -82,7 +82,7 @@ function corrections(line: string): string[] {
   const flags =
     [3, 2, 1].map((count) => flagsByCommand.get(words.slice(0, count).join(' '))).find(Boolean) ??
     {};
-  // Without a value, the text names a flag instead of using it.
+  // A flag with no value is only being mentioned, not used.
   const given = own.matchAll(/(?<= )--?([a-z][a-z\d-]*)(?=[\s='"]|$)(?:[ =]((?![-\\<>~])\S+))?/g);
   return [...given].flatMap(([written, name = '', value]) => {
     const flag = flags[name];

@@ -87,13 +87,13 @@ test('members find a new agent at the address of a seed that left', async () => 
   const portA = await freePort();
   const portSeed = await freePort();
   const seed = await start('seed', portSeed);
-  // With `start_join`, the agent would exit if its only attempt exceeded the profile's one-second
-  // timeout.
+  // Use `retry_join`. With `start_join`, the agent would exit if its only attempt exceeded the
+  // profile's one-second timeout.
   const seeds = { retry_join: [`localhost:${portSeed}`], retry_interval: '1s' };
   const a = await start('a', portA, seeds);
   await all([a, seed], { a: 'alive', seed: 'alive' });
 
-  // Members do not try to reconnect to a member that left.
+  // Make the seed leave, because members do not try to reconnect to a member that has left.
   expect(await seed.leave()).toBe(0);
   await all([a], { a: 'alive' });
   const again = await start('other', portSeed);

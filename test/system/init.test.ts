@@ -27,7 +27,8 @@ async function start(node: string): Promise<Agent> {
     `-operator=${ada.path}.pub`,
     '-bind=127.0.0.1',
   );
-  // Each node has its own key, and they connect through a join.
+  // Remove the keyring and the seeds, because each node was initialized with its own key and the
+  // test joins them explicitly.
   const path = join(dir, node, 'agent.yaml');
   writeFileSync(path, readFileSync(path, 'utf8').replace(/^(keyring_file|retry_join).*/gm, ''));
   return Agent.start(tserf, { node, flags: [own, `-data-dir=${dir}/data`] });
@@ -83,7 +84,7 @@ test('a rotated key survives a restart, and new invitations carry it', async () 
   const keysOf = (node: string) => JSON.parse(readFileSync(join(dir, node, 'keyring'), 'utf8'));
   const run = (node: string) =>
     Agent.start(tserf, { node, flags: [dirOf(node), `-data-dir=${dir}/data`] });
-  // No other test listens on this address, which the invitations contain.
+  // The invitations contain this address, so use one that no other test listens on.
   const init = (...args: string[]) => ['init', '-bind=127.45.39.1', '-format=json', ...args];
   const invite = async (node: string) => {
     const { stdout } = await call(tserf, ...init(dirOf('first'), `-operator=${ada.path}.pub`));

@@ -60,8 +60,8 @@ test('every YAML block is a valid agent configuration', async () => {
   // Check them one at a time, because each file is a separate configuration.
   for (const file of files) {
     const [report] = await checkConfigFiles([file], { isForOtherHost: true });
-    // A page may show an entry without the rest of the configuration, or one for a plugin that the
-    // reader writes.
+    // Ignore problems that are expected in an excerpt. A page may show an entry without the rest of
+    // the configuration, or an entry for a plugin that the reader writes.
     const warnings = report?.warnings
       .filter((text) => !text.endsWith('must provide this setting'))
       // Every app that has hooks or runs in a container gets a note about the agent's privileges.
@@ -75,8 +75,8 @@ test('every JSON block is valid JSON', () => {
   for (const { text } of of('json')) expect(() => JSON.parse(text)).not.toThrow();
 });
 
-// test/quick/embedding.test.ts and rpc-page.test.ts run the JavaScript blocks, except for one that
-// continues another.
+// test/quick/embedding.test.ts and rpc-page.test.ts run the JavaScript blocks, except for a block
+// that continues an earlier one and so cannot run on its own.
 test('every TypeScript block, and every JavaScript block that is not run, compiles', async () => {
   symlinkSync(join(root, 'node_modules'), join(dir, 'node_modules'));
   const files = of('ts', 'js no-run').map((block) => written(block, 'ts', before(block)));

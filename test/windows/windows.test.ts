@@ -76,7 +76,7 @@ describe.concurrent('on Windows', () => {
     const snapshot = `-snapshot=${windows.path('bar.snapshot')}`;
     const [foo, bar] = await Promise.all([startAgent('foo'), startAgent('bar', [snapshot])]);
 
-    // PowerShell splits a flag at its first dot.
+    // Split the flag at its first dot, as PowerShell does.
     const joined = await windows.tserf('join', ...foo.at.split(/(?=\.0\.0\.1)/), bar.bind);
     expect(joined).toMatchObject({ code: 0 });
     expect((await windows.tserf('members', foo.at)).stdout).toContain(`bar  ${bar.bind}  alive`);

@@ -114,7 +114,8 @@ async function deployAll(
   deployOne: (version: string, source: string) => Promise<Cost>,
 ): Promise<Costs> {
   const first = await deployOne('1', app);
-  // Real servers are idle between releases, so make tserf restart its worker threads.
+  // Wait until tserf's idle worker threads have exited, because real servers are idle between
+  // releases.
   await sleep(12_000);
   appendFileSync(join(app, 'server.js'), '// One more line.\n');
   const second = await deployOne('2', app);

@@ -2,8 +2,8 @@ import { code, type Sections, table } from './markdown.ts';
 import { commentOf, declarationOf, exportedTypes } from './sources.ts';
 
 /**
- * Types without a section: users never see a `DecodeError`, and the engine's codes are listed with
- * `ClusterErrorCode`.
+ * Types that don't get their own section. Users never see a `DecodeError`, and the engine's codes
+ * are listed with `ClusterErrorCode`.
  */
 const withoutSection = ['DecodeErrorCode', 'EngineStartErrorCode'];
 

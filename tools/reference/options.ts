@@ -15,7 +15,8 @@ export function inputSchemaOf(schema: z.ZodType): JsonSchema {
       if (zodSchema instanceof z.ZodDefault) jsonSchema.default = zodSchema.def.defaultValue;
       if (jsonSchema.minimum === Number.MIN_SAFE_INTEGER) delete jsonSchema.minimum;
       if (jsonSchema.maximum === Number.MAX_SAFE_INTEGER) delete jsonSchema.maximum;
-      // zod's own formats, such as `starts_with`, come with a pattern.
+      // Drop zod's nonstandard formats, such as `starts_with`. They always come with an equivalent
+      // pattern.
       if (jsonSchema.pattern !== undefined) delete jsonSchema.format;
     },
   });

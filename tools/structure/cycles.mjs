@@ -24,8 +24,9 @@ function importsBetween(sources) {
 }
 
 /**
- * Lifts an import to the closest directory that contains both files. Each of its subdirectories and
- * files is a separate node, so one file may use the subdirectories while another is shared by them.
+ * Converts an import between two files into an edge between children of their closest common
+ * directory. Each subdirectory and each file there is a separate node, so one file can import from
+ * the subdirectories while another file is imported by them.
  */
 function betweenSiblings(edge) {
   const from = edge.from.split('/');
@@ -36,8 +37,8 @@ function betweenSiblings(edge) {
 }
 
 /**
- * Reports the imports that go against the dominant direction, since they are most likely the
- * culprits.
+ * Reports the imports that go against the dominant direction, since they are the most likely cause
+ * of the cycle.
  */
 function directoryCycle({ nodes, edges }) {
   if (!nodes.some((node) => node.endsWith('/'))) return [];

@@ -136,7 +136,8 @@ test('garbage collection keeps a fetch in progress', async () => {
   const files = randomFiles();
   await upload(web, files);
   network.answer('web', async (request, from) => {
-    // The first collection after startup is never skipped.
+    // Trigger a garbage collection in the middle of the fetch. The first one after startup is never
+    // skipped.
     if (request.batch.includes(2)) await store.prune();
     return web.transfer.read(request, from);
   });

@@ -18,7 +18,7 @@ interface MemberOptions
 
 /** A signal that is never aborted. */
 export const { signal } = new AbortController();
-// Every waiting fetch adds a listener.
+// Lift the listener limit, because every waiting fetch adds a listener to this signal.
 setMaxListeners(0, signal);
 
 /** In-process members that only exchange files. Create it inside a test. */

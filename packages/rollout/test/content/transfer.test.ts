@@ -244,7 +244,7 @@ test.each([
   const fetched = await fetch(await network.start('db'), manifest, { from: ['liar', 'db'] });
 
   expect(fetched.equals(content)).toBe(true);
-  // Two requests are in flight.
+  // The liar was asked twice, because two requests are in flight at a time.
   expect(lies).toBe(2);
 });
 

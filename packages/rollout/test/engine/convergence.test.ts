@@ -103,7 +103,7 @@ test('a failed reconciliation alerts once, shows its output, backs off, and drai
     problem: expect.stringContaining('connection refused'),
     output: 'no such table',
   });
-  // Immediately, after one minute, and after three minutes.
+  // Three attempts: one immediately, one after a minute, and one after three minutes.
   expect(web[1].service('shop').started.filter((version) => version === '1')).toHaveLength(3);
   expect(web[1].agent?.services.drained).toEqual(['shop']);
   expect(web[1].service('blog').isServing).toBe(true);

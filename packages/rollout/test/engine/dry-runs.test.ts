@@ -157,7 +157,7 @@ test('only the holder of its key can read the result of a dry run', async () => 
   expect(await preview(dry)).toMatchObject({ preview: { changes: [{ diff: '-1' }] } });
 
   expect(await preview({ ...dry, key: new RolloutKey() })).toMatchObject(refusal);
-  // Another target knows the proof that it received.
+  // A proof that was issued for another target, which could replay it, is not accepted here.
   expect(await preview(dry, 'web-2')).toMatchObject(refusal);
 });
 

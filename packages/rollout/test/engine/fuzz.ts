@@ -24,8 +24,8 @@ import { committed, Rogue, type Sealed, seal } from './world/rogue.js';
 import { World } from './world/world.js';
 
 /**
- * A node ignores most input once it has stored the newest spec, so it is replaced after this many
- * inputs.
+ * Number of inputs after which the node is replaced with a fresh one, because a node ignores most
+ * input once it has stored the newest spec.
  */
 const nodeInputs = 50;
 
@@ -66,14 +66,18 @@ export const rolloutMessages: FuzzTarget = async (keys, verifier) => {
   };
 };
 
-/** Reading a file takes real time, which the virtual clock would not wait for. */
+/**
+ * Returns a verifier that doesn't touch the disk. Reading a file takes real time, which the virtual
+ * clock would not wait for.
+ */
 async function withoutFiles({ policy }: Operators): Promise<Operators> {
   const trust = parseTrust(await readTrustFiles(policy.files));
   return new Operators({
     policy: () => policy,
     self: () => ({ name: 'web-1', tags: {} }),
     trust: async () => trust,
-    // Otherwise a corrupt signature that passes verification would be refused as a replay.
+    // Disable replay protection. Otherwise, a corrupt signature that wrongly passes verification
+    // would go unnoticed, because it would be refused as a replay.
     used: { add: async () => undefined },
     audit: { write: async () => {} },
   });
@@ -99,7 +103,10 @@ function damaged({ envelope, key }: Sealed): Sealed {
   return { id: specIdOf(spec), envelope: { ...envelope, spec }, key };
 }
 
-/** `start` is a client request. The reply to `specs` takes the same code path as a `commit`. */
+/**
+ * The inputs to fuzz: all member messages, plus the client request `start`. The reply to `specs` is
+ * covered indirectly, because it takes the same code path as a `commit`.
+ */
 type InputName = MessageName | 'start';
 
 function inputsWith(sealed: Sealed, rogue: Rogue): [InputName, object][] {
@@ -183,7 +190,7 @@ async function startNode(operators: Operators, signed: readonly Sealed[]) {
     if (input === undefined) return false;
     if (name === 'start') {
       const spec = await engine.parts.coordinator.verified(input.envelope).catch((error) => {
-        // A refusal is a plain error.
+        // Refusals are thrown as a plain `Error`. Any other error type is a bug.
         if (error.name !== 'Error') throw error;
       });
       if (spec) check(spec.envelope);

@@ -8,8 +8,8 @@ import { World } from './world/world.js';
 
 const title = 'deploy, status and history work on %i nodes with 63-character names';
 
-// 260 nodes need a second page of progress. From about 950 nodes, the names alone would exceed the
-// message size limit.
+// With 260 nodes, the progress needs a second page. With more than about 950, the node names alone
+// would exceed the message size limit.
 test.for([260])(title, { timeout: 300_000 }, checkLargeCluster);
 test.for([2_000])(title, { timeout: 600_000, tags: ['nightly'] }, checkLargeCluster);
 

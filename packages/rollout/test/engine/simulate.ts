@@ -172,7 +172,10 @@ class Simulation {
       : client.update(resource, version, options);
   }
 
-  /** Picks a version, usually a new one. Some are repeats, which must not be migrated again. */
+  /**
+   * Picks a version, usually a new one. Sometimes it repeats an earlier version, which must not be
+   * migrated again.
+   */
   #someVersion(resource: string): string {
     const { clock, database } = this.#world;
     const earlier = database.runs.filter(({ spec }) => spec.resource === resource);
@@ -211,8 +214,8 @@ class Simulation {
 }
 
 /**
- * Favors small clusters, where the last serving node matters. Some machines lack a plugin or an
- * app.
+ * Generates a random cluster, favoring small ones, where the rule about the last serving node
+ * matters. Some machines lack a plugin or an app.
  */
 function randomMachines(dice: Clock, services: readonly string[]): MachineOptions[] {
   const servers = Array.from({ length: dice.pick([2, 2, 3, 3, 4, 5, 8]) }, (_, index) => ({

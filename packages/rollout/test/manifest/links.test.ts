@@ -81,8 +81,8 @@ function create(top: string, entries: readonly Entry[]): void {
 /** Resolves a path on the real file system. Returns undefined if it is dangling. */
 function realDestination(path: string): string | undefined {
   try {
-    // `realpath` is implemented in the C library, so also check with the kernel that the path
-    // resolves.
+    // Also ask the kernel whether the path resolves, because `realpath` is implemented in the C
+    // library and could disagree with it.
     statSync(path);
     return realpathSync.native(path);
   } catch {
@@ -104,7 +104,8 @@ test.skipIf(process.platform === 'win32')(
   () => {
     const outside = join(realpathSync(tempDir()), 'outside');
     const top = join(outside, 'release');
-    // Outside the tree, most names exist, so that a link that escapes is not merely dangling.
+    // Create most of the names outside the tree too, so that an escaping link points at something
+    // instead of merely dangling.
     for (const name of names) mkdirSync(join(outside, name, name), { recursive: true });
     const random = new Clock(1);
     const counts = { inside: 0, external: 0, refused: 0 };

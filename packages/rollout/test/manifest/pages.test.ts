@@ -35,7 +35,7 @@ test('one changed, added or removed file changes one page', () => {
     const without = pagesOf(entries.toSpliced(at, 1));
     expect(newPages(pagesOf(entries.with(at, file(path, 'changed'))), all)).toBe(1);
     expect(newPages(without, all)).toBeLessThanOrEqual(1);
-    // A new file that ends a page splits it in two.
+    // If the new file's path marks the end of a page, it splits an existing page in two.
     expect(newPages(all, without)).toBeLessThanOrEqual(isPageEnd ? 2 : 1);
   }
 });

@@ -19,8 +19,8 @@ import {
 } from '../content/test-store.js';
 import { file } from '../manifest/entries.js';
 
-// `{ spy: true }` would also replace the methods of the real streams, in every later file of this
-// worker.
+// Don't use `{ spy: true }`, which would also replace the methods of the real streams in every
+// later test file that this worker runs.
 vi.mock('node:fs', async (original) => {
   const fs = await original<typeof import('node:fs')>();
   return { ...fs, writeFileSync: vi.fn(fs.writeFileSync) };

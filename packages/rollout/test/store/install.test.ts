@@ -23,8 +23,8 @@ import { packId } from '../../src/store/pack.js';
 import { fileSet, fillStore, flipByte, limits, tempDir } from '../content/test-store.js';
 import { link } from '../manifest/entries.js';
 
-// `{ spy: true }` would also replace the methods of the real streams, in every later file of this
-// worker.
+// Don't use `{ spy: true }`, which would also replace the methods of the real streams in every
+// later test file that this worker runs.
 vi.mock('node:fs', async (original) => {
   const fs = await original<typeof import('node:fs')>();
   return { ...fs, copyFileSync: vi.fn(fs.copyFileSync), writeFileSync: vi.fn(fs.writeFileSync) };

@@ -127,7 +127,7 @@ export class Agent {
       operators: world.isSigned ? (world.operators ?? this.#operators()) : undefined,
       action: () => plugin,
       isSensitive: () => world.isSensitive,
-      // Like directories: `shop/` contains `shop/a`.
+      // Resources overlap the way directories do: `shop/` contains `shop/a`.
       overlaps: (one, other) => one.split('/')[0] === other.split('/')[0],
       members: () => machine.members(),
       member: (name) => machine.member(name),
@@ -179,7 +179,10 @@ export class Agent {
     return (...query: Parameters<typeof send>) => limit(send, ...query);
   }
 
-  /** Writes take a constant time, so they stay in order, and a crash can lose the last ones. */
+  /**
+   * Simulates a disk write. Writes take a constant time, so they complete in order, and a crash can
+   * lose the most recent ones.
+   */
   async #write(plugin: PluginName, name: string, text: string | undefined): Promise<void> {
     const { disk } = this.machine;
     await new Promise<void>((resolve) => this.clock.after(5, () => this.#hasExited || resolve()));

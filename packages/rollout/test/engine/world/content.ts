@@ -20,8 +20,8 @@ export class Content {
   }
 
   /**
-   * The members that have a version and would send it to this node or, with `includesRestricted`,
-   * to a target.
+   * Returns the members that have a version and would send it to this node. With
+   * `includesRestricted`, also returns members that would send it only to a target.
    */
   holders(version: Version, { includesRestricted = false } = {}): string[] {
     const self = this.#machine;

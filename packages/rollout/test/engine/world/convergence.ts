@@ -21,7 +21,9 @@ export class Convergence {
   readonly #world: World;
   /** The specs whose success was reported to an operator. */
   #promised: Spec[] = [];
-  /** When each machine first could have fetched a spec, keyed by both names. */
+  /**
+   * The earliest time at which each machine could have fetched a spec, keyed by machine and spec.
+   */
   #ableSinceMs = new Map<string, number>();
 
   constructor(world: World) {
@@ -34,8 +36,8 @@ export class Convergence {
   }
 
   /**
-   * Called before a machine loses data. A reported success may be lost along with the last disk
-   * that recorded it.
+   * Called before a machine loses data. If its disk is the last one that stores a successful spec,
+   * that spec is no longer expected to survive.
    */
   losingData(lost: Machine): void {
     const isOn = ({ disk }: Machine, { resource, rolloutKey }: Spec) =>
@@ -105,8 +107,8 @@ export class Convergence {
     if (service.installed[plugin] === desired.version || this.#world.isSplit) return false;
     if (this.#awaitsFile(place)) return false;
     const executor = machine.engine(plugin).parts.executors.find(resource);
-    // A rollout that holds the resource's lease determines what happens next, and a failure is
-    // subject to backoff.
+    // The node is not expected to start fetching while a rollout holds the resource's lease, or
+    // while it is backing off after a failure.
     const isLeased = machine.agent?.leases.holderOf([
       resourceKey(machine.engine(plugin).parts.host, resource),
     ]);
@@ -130,8 +132,8 @@ export class Convergence {
   }
 
   /**
-   * Whether an app without a release is missing its file. The file is checked for convergence
-   * separately.
+   * Whether an app's first release is still waiting for the app's file. Convergence of the file
+   * itself is checked separately.
    */
   #awaitsFile({ machine, service, plugin }: Place): boolean {
     if (plugin !== 'deploy' || service.installed.deploy !== undefined) return false;

@@ -70,7 +70,8 @@ export class Database {
     if (actionOf(spec) !== 'update') world.violate(`a ${actionOf(spec)} migrates`, detail);
     if (this.runs.some((run) => run.spec.id === spec.id))
       world.violate('a rollout migrates twice', detail);
-    // Without consensus, a coordinator knows only what the reachable nodes have seen.
+    // Skip the remaining checks after a recent partition. Without consensus, a coordinator knows
+    // only what the reachable nodes have seen.
     world.monitor.noteNetwork();
     if (world.monitor.splitMs > world.clock.nowMs - 2 * minute) return;
     for (const run of this.runs.filter((each) => each.spec.resource === spec.resource)) {

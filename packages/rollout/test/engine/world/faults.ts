@@ -8,13 +8,13 @@ import type { World } from './world.js';
 interface Fault {
   /** The mean time between occurrences. */
   readonly everyMs: number;
-  /** Injects the fault. A lasting one passes its cleanup function to `later`. */
+  /** Injects the fault. A fault that persists passes its cleanup function to `later`. */
   inject(machine: Machine, later: (end: () => void) => void): void;
 }
 
 /**
- * Injects random faults into a world until `heal` is called. Each seed disables some kinds, so that
- * the others get a chance to interact.
+ * Injects random faults into a world until `heal` is called. Each seed disables some kinds of
+ * fault, so that the remaining kinds get a chance to interact.
  */
 export class Faults {
   /** Called before a machine loses unsaved data or its disk. */

@@ -44,7 +44,7 @@ export class Machine {
   hasLeft = false;
   /** Which side of a partition it is on. */
   side = 0;
-  /** Gossip still reaches it from these machines, but queries and replies do not. */
+  /** Machines whose gossip still reaches this machine, but whose queries and replies do not. */
   readonly isDeafTo = new Set<Machine>();
   /** The members that it does not consider alive. */
   readonly missing = new Map<Machine, 'failed' | 'left' | 'unknown'>();

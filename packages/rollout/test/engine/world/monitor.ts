@@ -9,8 +9,8 @@ import { isBad, resourceOf, type Service } from './service.js';
 import type { World } from './world.js';
 
 /**
- * The maximum staleness behind a decision: the age of a report, plus the age of its check, plus
- * network delay.
+ * The maximum age of the information that a decision is based on: the age of a report, plus the age
+ * of the check in that report, plus network delay.
  */
 const blindMs = 6 * second;
 
@@ -21,7 +21,10 @@ interface Change {
   readonly beganMs: number;
   /** The last rollout that the node had admitted by then. */
   readonly admitted: Spec | undefined;
-  /** Whether it resumes an interrupted change, or has already been checked. */
+  /**
+   * Whether the change is exempt from further checks, because it resumes an interrupted change or
+   * has already been checked.
+   */
   isJudged: boolean;
   /** The state of the cluster when the service became unavailable. */
   outage?: { readonly wasServing: boolean; readonly isLast: boolean };
@@ -35,7 +38,7 @@ interface Trace {
   /** The send time of the message that started each node's latest step. */
   readonly decided: Map<Machine, number>;
   firstChangeMs?: number;
-  /** The first serving node that got its bad version. */
+  /** The first serving node that received the rollout's bad version. */
   victim?: { readonly service: Service; readonly atMs: number };
 }
 
@@ -61,7 +64,10 @@ export class Monitor {
   /** The nodes that have granted their lease to each rollout. */
   readonly #leased = new Map<string, Set<Machine>>();
   readonly #steps = new Set<string>();
-  /** Files that went to a node without a release. They may be committed without any check. */
+  /**
+   * Files that were pushed to a node whose app had no release. They may be committed without any
+   * health check.
+   */
   readonly #unchecked = new Set<string | undefined>();
   readonly #fetched = new WeakMap<Service, Set<string>>();
 
@@ -165,7 +171,8 @@ export class Monitor {
     this.takingOut(service, plugin);
     const change = this.#changeOf(service, plugin);
     if (change === undefined) world.violate('an undeclared change', nameOf(service));
-    // Only the first switch of a change is a decision. Later ones roll back a failed step.
+    // Only check the first switch of a change. Later switches are not decisions, since they just
+    // roll back a failed step.
     if (change === undefined || change.isJudged) return;
     change.isJudged = true;
     this.noteNetwork();
@@ -215,8 +222,8 @@ export class Monitor {
   }
 
   /**
-   * Whether a server counts toward availability. An unreachable one counts only if the node
-   * remembers it and every member knows about it.
+   * Whether a server counts toward availability. An unreachable server counts only if `node`
+   * remembers it as a peer and every member knows about it.
    */
   #isKnownServer({ machine, installed }: Service, node: Machine): boolean {
     if (this.#countsAsLeft(machine) || installed.deploy === undefined) return false;
@@ -228,8 +235,8 @@ export class Monitor {
   }
 
   /**
-   * Whether the others believe that a machine has left. This is also the case if it leaves,
-   * restarts and crashes before anyone notices.
+   * Whether the other members believe that a machine has left. This is also the case if the machine
+   * leaves, restarts and then crashes before anyone notices the restart.
    */
   #countsAsLeft(machine: Machine): boolean {
     const running = this.#world.machines.filter(({ agent }) => agent !== undefined);
@@ -237,7 +244,7 @@ export class Monitor {
   }
 
   #checkBatch({ service, plugin }: Change, { id, plan, to }: Spec, { targets }: Trace): void {
-    // A target that has granted its lease counts, even if it then restarts and misses the
+    // Count every target that has granted its lease, even if it then restarts and misses the
     // admission.
     const leased = [...(this.#leased.get(id) ?? [])].filter(
       (machine) =>
@@ -254,7 +261,8 @@ export class Monitor {
   }
 
   /**
-   * If a rollout changes a service both before and after another one does, the two have overlapped.
+   * Checks that rollouts don't overlap. If a rollout changes a service both before and after
+   * another rollout does, the two have overlapped.
    */
   #checkExclusion(service: string, trace: Trace): void {
     const last = this.#lastRollouts.get(service);

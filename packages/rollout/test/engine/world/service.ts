@@ -5,7 +5,7 @@ import type { Agent } from './agent.js';
 import { second } from './clock.js';
 import type { Machine, PluginName } from './machine.js';
 
-/** A version with this prefix never becomes healthy, or only briefly. */
+/** Versions that start with `bad` either never become healthy or stay healthy only briefly. */
 export const isBad = (version: string | undefined) => version?.startsWith('bad') ?? false;
 
 /**
@@ -45,8 +45,8 @@ export class Service {
   /** When a fault last started or stopped here. The engine cannot detect that immediately. */
   disturbedMs = Number.NEGATIVE_INFINITY;
   /**
-   * The file that was installed before the app. No check could have detected that it is bad, so it
-   * is treated as good.
+   * The file that was installed before the app's first release. Even if it is bad, no check could
+   * have detected that, so it is treated as good.
    */
   #uncheckedFile: string | undefined;
   #settingsBefore = 'initial';
