@@ -16,14 +16,15 @@ export const Diagram = {
         startOnLoad: false,
         theme: isDark.value ? 'dark' : 'neutral',
         sequence: { mirrorActors: false },
-        flowchart: { wrappingWidth: 320 },
+        flowchart: { wrappingWidth: 200 },
       });
       renderCount += 1;
       const result = await mermaid.render(
         `diagram-${renderCount}`,
         decodeURIComponent(props.source),
       );
-      svg.value = result.svg;
+      // On a phone, a wide diagram scrolls instead of shrinking until it is unreadable.
+      svg.value = result.svg.replace(/max-width: ([\d.]+px)/, '$&; min-width: calc(0.6 * $1)');
     }
 
     onMounted(() => watch([isDark, () => props.source], render, { immediate: true }));

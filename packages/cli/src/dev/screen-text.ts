@@ -132,9 +132,10 @@ function commandRows(nodes: readonly DevNode[], env: Io['env'], paint: Paint): C
   const first = nodes[0]?.spec;
   const last = nodes.at(-1)?.spec;
   if (first === undefined || last === undefined) return [];
-  // Under `npm start`, `tserf` is not on the PATH, but npx finds it in this directory.
+  // Under `npm start`, `tserf` is not on the PATH, but npx finds it in this directory. `--no`
+  // keeps it from installing a package of that name if the command is pasted elsewhere.
   const isInstalled = env['npm_lifecycle_event'] === undefined;
-  const executable = isInstalled ? 'tserf' : 'npx tserf';
+  const executable = isInstalled ? 'tserf' : 'npx --no tserf';
   const to = ({ rpcPort }: typeof first) =>
     rpcPort === defaultPort ? '' : ` -rpc-addr=${HOST}:${rpcPort}`;
   const agent = `${executable} agent -node=mine -bind=${HOST}:${last.gossipPort + 1}`;

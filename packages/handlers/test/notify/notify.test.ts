@@ -120,7 +120,7 @@ test('a message that the channel refuses is shortened, then dropped, and never h
   );
   await handler.event('later', '');
   await vi.waitFor(() => expect(posts.at(-1)?.body).toBe('{"text":"event later"}'), generous);
-  expect(handler.problem).toBeUndefined();
+  await vi.waitFor(() => expect(handler.problem).toBeUndefined());
   expect(handler.counters).toMatchObject({ 'messages dropped': 1 });
   await handler.stop();
 });
