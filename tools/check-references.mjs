@@ -86,7 +86,8 @@ const anchorsOf = memoize((file) => {
 });
 
 const withoutCodeBlocks = (text) => text.replace(/^( *)```[\s\S]*?^\1```/gm, '');
-const withoutCode = (text) => withoutCodeBlocks(text).replace(/`[^`]*`/g, '');
+/** A code span ends with its paragraph or table row, so a stray backtick can't hide later links. */
+const withoutCode = (text) => withoutCodeBlocks(text).replace(/`(?:[^`\n]|\n(?![\n|]))*`/g, '');
 
 function memoize(compute) {
   const results = new Map();

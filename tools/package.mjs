@@ -43,10 +43,7 @@ rmSync(join(dir, 'tserf/node_modules/ssh2/lib/protocol/crypto/build'), {
 cpSync(join(root, 'packaging'), dir, { recursive: true });
 cpSync(join(root, 'packaging/install.sh'), join(dir, 'tserf/install.sh'));
 cpSync(join(root, 'LICENSE'), join(dir, 'tserf/LICENSE'));
-cpSync(join(root, 'docs'), join(dir, 'tserf/docs'), {
-  recursive: true,
-  filter: (path) => path !== join(root, 'docs/site'),
-});
+for (const file of documentation()) cpSync(join(root, file), join(dir, 'tserf', file));
 rmSync(dist, { recursive: true, force: true });
 mkdirSync(dist);
 cpSync(join(root, 'packaging/install.sh'), join(dist, 'install.sh'));
@@ -72,6 +69,13 @@ for (const { arch, format, name } of selected) {
 }
 execFileSync('sh', ['-c', 'sha256sum tserf-* >SHA256SUMS'], { cwd: dist });
 console.log(`Packages and install.sh: ${dist}`);
+
+/** The pages, and the examples and READMEs that they link to. */
+function documentation() {
+  const paths = ['docs', ':!docs/site', 'examples', ':(glob)*.md', ':(glob)packages/*/README.md'];
+  const output = execFileSync('git', ['ls-files', ...paths], { cwd: root, encoding: 'utf8' });
+  return output.trim().split('\n');
+}
 
 function installNfpm() {
   const binDir = join(root, '.cache/nfpm');

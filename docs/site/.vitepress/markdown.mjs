@@ -1,5 +1,6 @@
 // markdown-it plugins that let pages written for GitHub work on the site.
-import { posix, relative, sep } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join, posix, relative, sep } from 'node:path';
 import { root } from '../../../tools/setup.mjs';
 import { routes } from './pages.mjs';
 
@@ -16,6 +17,7 @@ export function repositoryLinks(markdown, sourceUrl) {
       if (token.type !== 'link_open' || /^([a-z]+:|#)/.test(href)) continue;
       const [path, anchor] = href.split(/(?=#)/);
       const file = posix.join(posix.dirname(page), path);
+      if (!existsSync(join(root, file))) throw new Error(`${page} has a dead link to ${href}`);
       const route = file === 'README.md' ? 'index.md' : routes.get(file);
       if (route !== undefined) {
         token.attrSet('href', `/${route}${anchor ?? ''}`);

@@ -29,7 +29,7 @@ export const accessSettings = {
     isReloadable: true,
     isOwn: true,
     about: 'Client tokens, each with a name, its SHA-256 hash, and the permissions it grants.',
-    more: 'See [access](access.md#tokens).',
+    more: 'See [access](../guides/access.md#tokens).',
   },
 } as const satisfies SettingTable;
 

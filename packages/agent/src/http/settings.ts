@@ -15,7 +15,7 @@ export const httpSettings = {
     default: '',
     isOwn: true,
     about: 'Address that serves only /healthz and /readyz, without a token: HOST:PORT.',
-    more: 'Disabled by default, unless `TSERF_HEALTH_ADDR` is set, as it is in the container image. See [health checks](orchestrators.md#health-checks).',
+    more: 'Disabled by default, unless `TSERF_HEALTH_ADDR` is set, as it is in the container image. See [health checks](../guides/orchestrators.md#health-checks).',
   },
 } as const satisfies SettingTable;
 

@@ -14,7 +14,7 @@ export const rpcSettings = {
     flag: 'rpc-socket=FILE',
     isOwn: true,
     about: "Unix socket for RPC. The agent's user and group have full access through this socket.",
-    more: 'See [access](access.md#the-socket).',
+    more: 'See [access](../guides/access.md#the-socket).',
   },
 } as const satisfies SettingTable;
 

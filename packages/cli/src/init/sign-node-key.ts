@@ -32,7 +32,7 @@ export async function signNodeKey(
     const signatures = await secret.signAsHost(statement);
     await asUser(user, () => secret.saveSignatures(dir, statement, signatures));
     if (signatures.length === 0)
-      return `${key}, not signed, because this machine has no SSH host key or no ssh-keygen (you will have to confirm this key manually)`;
+      return `${key}, not signed, because that requires an SSH host key and ssh-keygen, which installing an SSH server provides (you will have to confirm this key manually)`;
     return `${key}, signed for ${node} with the SSH host key`;
   } catch (error) {
     return `no signed key: ${errorText(error)}`;

@@ -92,7 +92,7 @@ describe('a request', { timeout: 30_000 }, () => {
 
     expect(respond).toHaveBeenCalledOnce();
     expect(String(Buffer.from(respond.mock.calls[0]?.[0] as Uint8Array))).toContain(
-      'still running',
+      'already handling',
     );
   });
 

@@ -109,7 +109,7 @@ describe('the expiry of a suspicion', () => {
     [['self'], 24_000],
     [['self', 'c'], 11_381],
     [['self', 'c', 'd'], 4_000],
-  ])("by %j comes after %i ms", (accusers, endMs) => {
+  ])('by %j comes after %i ms', (accusers, endMs) => {
     const engine = quietEngineWith(['b', 'c', 'd'], noProbes);
     for (const from of accusers) engine.receive(suspectOf('b', 1, from));
 

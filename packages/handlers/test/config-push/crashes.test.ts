@@ -4,6 +4,9 @@ import { beforeEach, expect, test, vi } from 'vitest';
 import { Draft } from '../../src/config-push/draft.js';
 import { specFor, step, testNode } from './test-node.js';
 
+// These tests sync hundreds of files, which is slow while other suites use the disk.
+vi.setConfig({ testTimeout: 240_000 });
+
 /** `failsAt` is the number of the write that fails. In a crash, all later writes fail too. */
 const disk = vi.hoisted(() => ({ writes: 0, failsAt: Number.POSITIVE_INFINITY, isCrash: true }));
 

@@ -11,7 +11,10 @@ test.each([
     { zone: 'a.test', listen: '0.0.0.0:53' },
     'listen: must be an IP address of this machine, without',
   ],
-  [{ zone: 'a.test', port: 'http' }, 'port: must be a port number from 1 to 65535 (the tag'],
+  [
+    { zone: 'a.test', port: 'http' },
+    'port: must be a port number from 1 to 65535 (to name the tag',
+  ],
   [{ zone: 'a.test', ttl: '10s' }, 'ttl: must be a whole number of seconds'],
   [
     { zone: 'a.test', reverse_zones: ['10.0.0.0/8'] },

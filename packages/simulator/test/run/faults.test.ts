@@ -16,7 +16,7 @@ test('failing to converge in time violates an invariant, and the message says ho
 
   expect(result.violations.map(({ rule }) => rule)).toEqual(['disagreement']);
   expect(result.agreedAfterMs).toBeUndefined();
-  expect(describeFailure(result)).toMatch(/about n2, which is gone: alive[\s\S]*simulator -- 7$/);
+  expect(describeFailure(result)).toMatch(/view of n2, which is gone: alive[\s\S]*simulator -- 7$/);
 });
 
 test('faults end with the run: cuts are repaired and paused nodes are resumed', () => {

@@ -7,7 +7,7 @@ export const operatorSettings = {
     isOwn: true,
     isReloadable: true,
     about: 'File that lists the SSH keys and roles of the operators who may sign commands.',
-    more: 'Changes to the file take effect without a reload. See [signed commands](operators.md).',
+    more: 'Changes to the file take effect without a reload. See [signed commands](../guides/operators.md).',
   },
   trust_domain: {
     field: 'trustDomain',

@@ -26,7 +26,8 @@ export interface Closing {
 export const noChanges: Changes = { opened: [], closed: [] };
 
 /**
- * While new problems keep appearing, a message is delayed by at most this many `group_wait` periods.
+ * While new problems keep appearing, a message is delayed by at most this many `group_wait`
+ * periods.
  */
 const collectLimit = 4;
 
