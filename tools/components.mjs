@@ -170,7 +170,7 @@ export function awsIsMissing() {
     : "python3 -m venv .cache/moto && .cache/moto/bin/pip install 'moto[server]==5.2.7'";
 }
 
-/** Build tools whose output users deploy. */
+/** Checks for the tools that users build their releases with. */
 export function buildToolsAreMissing() {
   if (!existsSync(pnpmPath)) return 'npm install --prefix .cache/pnpm pnpm@10';
   if (!succeeds('python3', '-c', 'import ensurepip')) return 'apt-get install python3-venv';

@@ -95,7 +95,7 @@ export class BusySite extends Site {
   }
 
   /**
-   * Resolves when the node reaches this phase, so call it beforehand. If the phase runs a command,
+   * Resolves when the node reaches `phase`. Must be called before the node gets there. If the phase runs a command,
    * the node is held there.
    */
   async hold(name: string, phase: Phase, version: string): Promise<Resume> {

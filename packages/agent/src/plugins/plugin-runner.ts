@@ -230,7 +230,7 @@ export class PluginRunner {
    */
   async start(previous: Promise<unknown>): Promise<void> {
     if (this.#setup !== undefined) return;
-    const text = `agent: Events are waiting for the setup of ${this.#label}, which is still running`;
+    const text = `agent: Setup of ${this.#label} is still running; events are queued until it finishes`;
     const timer = after(slowSetupMs, () => this.#host.log('WARN', text));
     this.#ending.signal.addEventListener('abort', () => timer.cancel());
     try {

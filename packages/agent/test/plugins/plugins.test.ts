@@ -371,7 +371,7 @@ describe('a plugin', () => {
       await vi.advanceTimersByTimeAsync(30_000);
 
       const line =
-        "WARN agent: Events are waiting for the setup of plugin 'x', which is still running";
+        "WARN agent: Setup of plugin 'x' is still running; events are queued until it finishes";
       expect(log).toEqual([line]);
     } finally {
       vi.useRealTimers();

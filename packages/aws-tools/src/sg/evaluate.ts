@@ -116,7 +116,10 @@ function evaluateGroup(group: SecurityGroup, view: GroupView): RuleFinding<Group
   const { ruleLimit } = view;
   const count = countRules(group.rules);
   if (ruleLimit !== undefined && count >= 0.9 * ruleLimit) {
-    add('medium', `${count} of the ${ruleLimit} allowed rules are in use in one direction`);
+    add(
+      'medium',
+      `${count} of the ${ruleLimit} rules that the quota allows per direction are in use`,
+    );
   }
   return findings;
 }

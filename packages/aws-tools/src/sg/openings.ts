@@ -20,8 +20,8 @@ export interface Opening<Rule extends Permission = GroupRule> {
 const openShare = 0.05;
 
 /**
- * Finds the ports that the rules open to the world in combination. For example, two rules that each
- * cover half of the internet count as covering all of it.
+ * Finds the ports that the rules, taken together, open to the world. For example, two rules that
+ * each cover half of the internet count as covering all of it.
  */
 export function findOpenings<Rule extends Permission>(rules: readonly Rule[]): Opening<Rule>[] {
   const inbound = rules.filter(({ direction }) => direction === 'in');

@@ -119,7 +119,7 @@ test('finds other accounts, unreadable prefix lists, nearly full groups and unus
   );
   expect(evaluate(viewOf([list]))[0]).toMatch(/^info .* the addresses of pl-1 are unknown/);
   expect(evaluate({ ...viewOf([base]), ruleLimit: 2 })).toEqual([
-    'medium a (sg-a): 2 of the 2 allowed rules are in use in one direction',
+    'medium a (sg-a): 2 of the 2 rules that the quota allows per direction are in use',
   ]);
   expect(evaluate(viewOf([base], []))).toEqual(['info a (sg-a): no interface uses this group']);
   expect(evaluate(viewOf([group('sg-a', [], 'default')]))).toEqual([

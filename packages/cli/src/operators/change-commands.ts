@@ -145,7 +145,7 @@ export const signCommand = (push: Command): Command =>
     },
   });
 
-const revokeHint = '(to lock out a key with a certificate, run "tserf operators revoke KEY.pub")';
+const revokeHint = '(if it is trusted through a certificate, run "tserf operators revoke KEY.pub")';
 
 function unknown(who: string): CommandError {
   const what = isKeyText(who) ? 'this key' : who;

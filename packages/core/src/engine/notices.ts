@@ -1,13 +1,10 @@
+// Prepares data for the other thread. Payloads are copied, because cloning a view would clone the
+// whole datagram.
 import type { SerfEvent } from '../serf/event.js';
 import { ownedBytes } from '../wire/msgpack-reader.js';
 import type { EngineNotice } from './protocol.js';
 
-/**
- * The clocks needed to prepare data for the other thread. Timestamps are converted to wall-clock
- * time, because each thread has its own monotonic clock. Payloads are copied, because cloning a
- * view would clone the whole datagram.
- */
-
+/** Converts timestamps to wall-clock time, because each thread has its own monotonic clock. */
 export interface Clocks {
   nowMs(): number;
   wallClockMs(): number;

@@ -24,8 +24,8 @@ export interface SerfOptions {
   /** How often this node tries to reach lost peers and missing seeds. 0 disables this. */
   readonly healIntervalMs: number;
   /**
-   * Addresses (`host` or `host:port`) that this node keeps retrying whenever no live member is
-   * known there.
+   * Seed addresses (`host` or `host:port`). The node keeps retrying any that don't belong to a
+   * known live member.
    */
   readonly seeds: readonly string[];
   /**

@@ -391,7 +391,7 @@ const fixedBytes: readonly number[] = [
   ...[3, 4, 6, 10, 18],
 ];
 
-/** The extents that the first byte alone determines, indexed by that byte. */
+/** Lookup table of the extents that can be determined from the first byte alone. */
 const fixedExtents: readonly (Extent | undefined)[] = Array.from({ length: 256 }, (_, first) => {
   if (first < 0x80 || first >= 0xe0) return { bytes: 1, children: 0 };
   if (first < 0x90) return { bytes: 1, children: (first & 0x0f) * 2 };

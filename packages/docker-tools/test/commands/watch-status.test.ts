@@ -41,7 +41,7 @@ test('shows how many packets a node sends and receives per second', () => {
 
   const lines = renderStatus({ sample: next, last, clock: '10:00:00' }, size, noColors);
 
-  expect(lines[0]).toBe('lab · all agents see all members alive');
+  expect(lines[0]).toBe('lab · all agents see all members as alive');
   expect(lines[2]).toMatch(/VETH +SENT +RECEIVED +SEEN ALIVE BY$/);
   expect(lines[3]).toMatch(/^lab-001 .* veth1 +5 +10 +1 of 1$/);
 });

@@ -230,7 +230,7 @@ export class Coordinator {
       // mean a different version, and this rollback would undo someone else's rollout.
       const cancel = `tserf ${this.#host.kind.command} cancel ${change.resource}`;
       throw new Error(
-        `${behind.description} is in progress: undo it with "${cancel}", or repeat this command when it has finished`,
+        `${behind.description} is in progress: undo it with "${cancel}", or wait for it to finish and repeat this command`,
       );
     }
     this.#queue.leave(ticket);

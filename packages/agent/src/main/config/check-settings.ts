@@ -151,8 +151,8 @@ function* limitProblems(settings: Settings): Problems {
 }
 
 /**
- * Returns warnings for settings that don't prevent startup but are probably unintended (§5.1, 12 to
- * 15; the last three are specific to tserf).
+ * Returns warnings for settings that don't prevent startup but are probably unintended
+ * (protocol/agent §5.1, items 12 to 15). The last three warnings below are specific to tserf.
  */
 export function warningsOf(layers: readonly SettingsLayer[], fromFlags?: SettingsLayer): string[] {
   const settings = mergeLayers(layers);

@@ -209,7 +209,7 @@ export class LocalTags {
     this.#downPause = setTimeout(() => {
       this.#downPause = undefined;
       this.#change(announce, async () => []).catch((error) =>
-        this.#log('WARN', `agent: Cannot send the tag ${downTag}: ${errorText(error)}`),
+        this.#log('WARN', `agent: Failed to broadcast the "${downTag}" tag: ${errorText(error)}`),
       );
     }, downPauseMs).unref();
   }

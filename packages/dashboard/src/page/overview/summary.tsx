@@ -42,7 +42,7 @@ function Impact() {
     <>
       <b>Users are affected.</b>{' '}
       {second?.state === 'outage' ? (
-        'No node serves them.'
+        'No node serves these services.'
       ) : (
         <>
           <Downtime service={worst} />{' '}

@@ -11,7 +11,7 @@ export function renderStatus(
 ): readonly string[] {
   const { name, nodes, isComplete } = sample.status;
   const [heading = '', ...table] = statusTable(nodes, ratesBetween(last, sample)).split('\n');
-  const summary = isComplete ? 'all agents see all members alive' : 'incomplete';
+  const summary = isComplete ? 'all agents see all members as alive' : 'incomplete';
   const above: Cell[][] = [
     [[`${name} · ${summary}`, isComplete ? paint.green : paint.red]],
     [],

@@ -94,7 +94,7 @@ const appFieldsSchema = z.strictObject({
     .record(variableNameSchema, variableValueSchema)
     .default({})
     .describe(
-      'Environment variables for the app and its commands, such as `{ PORT: 8000 }`. Use `tserf secret` for passwords. In a container, they never appear on a command line, but `docker inspect` shows them, and `-e` in `docker_options` overrides them.',
+      'Environment variables for the app and its commands, such as `{ PORT: 8000 }`. In a container, these variables never appear on a command line, but `docker inspect` shows them, and `-e` in `docker_options` overrides them. For passwords, use `tserf secret`.',
     ),
   shared: z
     .array(z.string().transform((path) => path.replace(/(?<=.)\/$/, '')))

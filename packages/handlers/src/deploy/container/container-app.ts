@@ -27,7 +27,7 @@ const noCheck = checkSchema.parse('true');
  */
 const startedMs = 3_000;
 
-/** How often to check that the container still exists between changes. */
+/** How often to check that the container still exists while no change is in progress. */
 const lookupEveryMs = 30_000;
 
 /**
