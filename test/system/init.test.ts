@@ -51,7 +51,7 @@ test('after init, an admin pushes the operators file, and sees which nodes keep 
     );
 
   const first = await push(a);
-  expect(first.stdout).toContain(`b  rejected: it has ${operatorsOf('b')} and `);
+  expect(first.stdout).toContain(`b  rejected: it uses ${operatorsOf('b')} and `);
   expect(first.code).toBe(1);
   expect(await push(a, '-to=name=a')).toMatchObject({ code: 0 });
   expect(await push(b)).toMatchObject({ code: 0 });

@@ -28,7 +28,7 @@ export async function askAllOperators(client: RpcClient): Promise<readonly NodeR
   }
   return members
     .filter(({ status }) => status === 'alive' || status === 'failed')
-    .map(({ name: node }) => ({ node, ...(answers.get(node) ?? { problem: 'no answer' }) }));
+    .map(({ name: node }) => ({ node, ...(answers.get(node) ?? { problem: 'no response' }) }));
 }
 
 function read({ text }: Received): Omit<NodeReport, 'node'> {
