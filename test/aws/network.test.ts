@@ -149,7 +149,7 @@ test('an audit of hundreds of instances combines their groups, and closes open p
     /^high +[ab] \(sg-\w+\) and [ab] \(sg-\w+\): tcp 22 is open to 7 % of all public IPv4 addresses \(rules sgr-\w+, tcp \S+ from \S+\/5; sgr-\w+, tcp \S+ from \S+\/5\)$/m,
   );
   expect(found.stdout).toMatch(
-    /^high +.*: members cannot reach each other, .*\(no rule allows udp 7946 from the group itself, /m,
+    /^high +.*: members cannot reach each other, .*\(no rule allows udp 7946 from the group itself\)$/m,
   );
   expect(found.stdout).toMatch(/^info +unused-100 /m);
   expect(found.stdout.split('Suggested changes:\n')[1]?.trim().split('\n').sort()).toEqual([
