@@ -11,7 +11,7 @@ const [web1, web2, web3] = [1, 2, 3].map(
 for (const server of [web1, web2, web3]) server.startNginx();
 await Promise.all([startAgent(web1), startAgent(web2)]);
 
-const push = '-template -to role=web -path /etc/nginx/conf.d/shop.conf';
+const push = '-template -to role=web -path=/etc/nginx/conf.d/shop.conf';
 await admin.run(`tserf push shop.conf ${push}`);
 await showResponses(web1, web2);
 

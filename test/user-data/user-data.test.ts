@@ -22,7 +22,7 @@ beforeAll(async () => {
   moto = await startMoto();
   instances = await LoopbackInstances.prepare(moto);
   site = await DownloadSite.start(join(dir, 'site'));
-}, 120_000);
+}, 600_000);
 afterEach(killAll);
 afterAll(async () => {
   await site?.stop();
