@@ -93,7 +93,7 @@ test("a service's page shows the output, the warnings, and a command for each pr
   await page.getByRole('link', { name: 'shop', exact: true }).click();
 
   await expectText(page.locator('.output')).toBe('status 503');
-  await expectText(page.locator('main')).toContain('web-1: The disk of / is 94 % full');
+  await expectText(page.locator('main')).toContain('web-1: The disk containing / is 94 % full');
   expect(await commands(page)).toEqual([
     'tserf logs -to name=web-5 shop',
     'tserf deploy restart -to name=web-5 shop',
