@@ -39,6 +39,8 @@ describe('tserf agents exit like Serf agents on', () => {
     const ends = await Promise.all(
       kinds.map(async (kind) => {
         const { process } = pair[kind];
+        // The banner ends with an empty line, which may arrive separately.
+        await process.printed(/as it occurs:\n\n/);
         const started = process.stdout.length;
         for (const signal of signals) {
           process.signal(signal);
