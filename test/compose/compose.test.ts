@@ -63,7 +63,9 @@ describe.concurrent('the image', () => {
 
       await until(`docker exec ${name} find /var/lib/tserf -type f`, /\S/);
       await machine.run(`docker stop ${name}`);
-      expect(await machine.run(`docker logs ${name} 2>&1`)).not.toMatch(/\[(WARN|ERR)\]/);
+      // On a busy machine, the agent may warn that it was not scheduled in time.
+      const problem = /\[(WARN|ERR)\](?! memberlist: event loop was blocked)/;
+      expect(await machine.run(`docker logs ${name} 2>&1`)).not.toMatch(problem);
       expect(await machine.run(`docker inspect -f {{.State.ExitCode}} ${name}`)).toBe('0\n');
     },
   );
