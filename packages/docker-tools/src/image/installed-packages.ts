@@ -31,7 +31,16 @@ export function installedPackages(dirs: readonly string[]): readonly InstalledPa
 }
 
 /** The parts of our own packages that are needed at runtime. */
-const ownParts = ['', 'package.json', 'bin', 'dist', 'image', 'systemd', 'tserf.schema.json'];
+const ownParts = [
+  '',
+  'package.json',
+  'bin',
+  'dist',
+  'image',
+  'scripts',
+  'systemd',
+  'tserf.schema.json',
+];
 
 /**
  * Copies packages and their transitive dependencies to `node_modules` in `target`. For tserf's own
