@@ -58,8 +58,6 @@ export async function simulatedTarget(
     signal,
     saved: new Map([['history', JSON.stringify(history)]]),
     action: () => plugin,
-    isSensitive: () => false,
-    overlaps: (one, other) => one === other,
     members: () => [self],
     member: (name) => (name === self.name ? self : undefined),
     resources: () => ['shop'],

@@ -155,14 +155,11 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     logs('reading logs needs its own role, is audited, and names the nodes that fail'),
     removal("deleting an app's data and secrets requires confirmation and a separate role"),
   ],
-  "start a rollout, or change `operators`, `revoked_keys` or the agent's configuration, after it has expired":
-    [
-      expiredSigners('an agent does not coordinate a backdated spec'),
-      expiredSigners(
-        'a sensitive spec does not outlive its signer, and status reports what to re-sign',
-      ),
-      trustFile('the operators and the configuration are sensitive, also through links'),
-    ],
+  'start or commit a rollout after it has expired, even on a new node': [
+    expiredSigners('an agent does not coordinate a backdated spec'),
+    expiredSigners('a backdated spec is not stored, even for a resource that has none yet'),
+    expiredSigners('a renewal counts only for its own spec, and only while its own key is valid'),
+  ],
   'drain or retire a node after it has expired': [
     maintenanceSignatures('an expired key cannot drain or retire a node with a backdated command'),
   ],
@@ -192,11 +189,10 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
     appSecrets('a new node ignores file keys that a hostile member fabricates'),
     appSecrets("another app's ciphertext is not stored, and its file key is not shared"),
   ],
-  'use an expired key to grant secrets, or to add one on nodes that were running and know the app':
-    [
-      appSecrets('a node shares a file key only under a valid grant that is newer than the secret'),
-      secretCommands('an expired signer cannot add a secret to an app that the nodes know'),
-    ],
+  'use an expired key to grant or add secrets': [
+    appSecrets('a node shares a file key only under a valid grant that is newer than the secret'),
+    secretCommands('an expired signer cannot add a secret to an app that the nodes know'),
+  ],
 
   'send events, change tags, use `deploy`, `push` or `exec`, or get the gossip key': [
     access('is denied a request that needs %s (%#)'),

@@ -145,7 +145,7 @@ export class AgentProcess {
       // line.
       const healthAddr = config.healthAddr || (process.env['TSERF_HEALTH_ADDR'] ?? '');
       this.#starting = startAgent(
-        { ...config, healthAddr, configPaths: this.#flags.configPaths },
+        { ...config, healthAddr },
         {
           onLog: (record) => this.#log(record),
           httpApp: this.#httpApp,

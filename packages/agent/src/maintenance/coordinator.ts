@@ -66,7 +66,6 @@ function stalenessOf(command: NodeCommand, { result, verdict }: Judgment): strin
   if (Date.now() - command.atMs > commandLifetimeMs)
     return 'the command is over five minutes old (check the clocks of this node and of the signer)';
   const expiry = result === 'accepted' ? verdict.signerExpiry : undefined;
-  if (expiry !== undefined && Date.now() >= expiry.atMs) return expiry.message;
   if (command.verb !== 'start') return undefined;
   if (command.untilMs <= Date.now())
     return 'according to the clock on this node, the maintenance window has already ended';

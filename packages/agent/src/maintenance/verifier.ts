@@ -29,9 +29,8 @@ export async function judge(
   if (operators === undefined) return { result: 'accepted', verdict: {} };
   const verdict = await operators.verify(command.text, subjectOf(command));
   const { refusal, signerExpiry } = verdict;
-  // Refuse retirements signed with a key that has since expired, because its owner could backdate
-  // the command and a retirement cannot be undone.
-  const isTooLate = command.verb === 'retire' && Date.now() >= (signerExpiry?.atMs ?? Infinity);
+  // The owner of an expired key could backdate a command, so check against this node's clock.
+  const isTooLate = Date.now() >= (signerExpiry?.atMs ?? Infinity);
   const reason = refusal ?? (isTooLate ? signerExpiry?.message : undefined);
   if (reason === undefined) return { result: 'accepted', verdict };
   const isTolerated = operators.policy.signatures === 'log';

@@ -127,6 +127,19 @@ test('an expired key cannot drain or retire a node with a backdated command', as
   expect(cluster.nodes.flatMap(({ records }) => records)).toEqual([]);
 });
 
+test('an expired key cannot end a maintenance with a backdated command', async () => {
+  const cluster = await VirtualCluster.start(2);
+  await cluster.web(1).submit(command('start', 'web-2'));
+  await run(3 * minute);
+  cluster.operators = withBobUntil(Date.now() - minute);
+
+  const backdated = command('end', 'web-2', { signer: bob, atMs: Date.now() - 2 * minute });
+  await cluster.web(2).receive(backdated);
+  await run(minute);
+
+  expect(cluster.web(2).isDrained).toBe(true);
+});
+
 test('a clock may be a few minutes off, but no more', async () => {
   const cluster = await VirtualCluster.start(2);
   const offBy = (minutes: number) =>

@@ -33,7 +33,8 @@ export class NoKeyError extends CommandError {}
 /**
  * Finds one of the user's SSH keys that can sign commands for `subject`. Returns a function that
  * signs a command and resolves to the signed text. The agent is only consulted to select the key
- * and the trust domain.
+ * and the trust domain. If the key that signed will lose the role, the function passes that time to
+ * `onExpiring`, in milliseconds since the epoch.
  *
  * @param options With `checksRole`, a key given with `-identity` must also have the role.
  *   Otherwise, that check is left to the nodes.
@@ -45,7 +46,7 @@ export async function findSigner(
   client: RpcClient,
   subject: Subject,
   { checksRole = false } = {},
-): Promise<(fields: Unsigned) => Promise<string>> {
+): Promise<(fields: Unsigned, onExpiring?: (expiresMs: number) => void) => Promise<string>> {
   const report = await askOperators(client);
   const trustDomain = flags['trust-domain'] || io.env['TSERF_TRUST_DOMAIN'] || report?.trustDomain;
   if (trustDomain === undefined)
@@ -64,7 +65,7 @@ export async function findSigner(
     : await findIdentities(io, address);
   const candidates =
     path && !checksRole ? keys.identities : await withRole(keys, role, trustOf(report));
-  return async (fields) => {
+  return async (fields, onExpiring) => {
     printLine(io.stderr, `Signing ${showValue(role)} for the cluster '${showValue(trustDomain)}'`);
     const { atMs = Date.now() } = fields;
     const id = randomBytes(9).toString('base64url');
@@ -75,7 +76,10 @@ export async function findSigner(
       expiresMs: atMs + commandLifetimeMs,
       ...fields,
     });
-    return joinSignedText(message, await signWithAny(candidates, { message, role }, io));
+    const { identity, signature } = await signWithAny(candidates, { message, role }, io);
+    const expiresMs = expiryOf(identity, role, report);
+    if (expiresMs !== undefined) onExpiring?.(expiresMs);
+    return joinSignedText(message, signature);
   };
 }
 
@@ -183,18 +187,27 @@ function verdictOn({ line }: Identity, role: string, trust: Trust | undefined): 
   }
 }
 
+function expiryOf(identity: Identity, role: string, report: OperatorsReport | undefined) {
+  try {
+    return verdictOn(identity, role, trustOf(report)).signerExpiry?.atMs;
+  } catch {
+    // A key given with `-identity` can sign even if this agent's operators file is invalid.
+    return undefined;
+  }
+}
+
 /** Like ssh, falls back to the next key if a device is unplugged or no passphrase is entered. */
 async function signWithAny(
   candidates: readonly Identity[],
   content: { readonly message: string; readonly role: string },
   io: SignerContext['io'],
-): Promise<Buffer> {
+): Promise<{ identity: Identity; signature: Buffer }> {
   const failures: string[] = [];
   for (const identity of candidates) {
     try {
       const signature = await signWith(identity, content, io);
       for (const failure of failures) printLine(io.stderr, `Warning: ${showValue(failure)}`);
-      return signature;
+      return { identity, signature };
     } catch (error) {
       failures.push(`cannot sign with ${identity.name}: ${errorText(error)}`);
     }

@@ -43,24 +43,3 @@ export function parseDestination(resource: string): Destination | string {
   if (filesResource(dir, [...new Set(names)]) === resource) return { type: 'files', dir, paths };
   return pathProblem(resource) ?? `'${resource}' is not normalized`;
 }
-
-/**
- * Whether two resources share a file, or one of them is a directory that contains a path of the
- * other.
- */
-export function overlaps(one: string, other: string): boolean {
-  const isWithin = (path: string, parent: string) =>
-    path === parent || (parent.endsWith('/') && path.startsWith(parent));
-  const others = pathsOf(other);
-  return pathsOf(one).some((path) =>
-    others.some((parent) => isWithin(path, parent) || isWithin(parent, path)),
-  );
-}
-
-/** Returns the paths in a resource name. A directory keeps its trailing slash. */
-function pathsOf(resource: string): readonly string[] {
-  const destination = resource.endsWith('}') ? parseDestination(resource) : resource;
-  return typeof destination !== 'string' && destination.type === 'files'
-    ? destination.paths
-    : [resource];
-}

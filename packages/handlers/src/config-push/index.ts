@@ -3,7 +3,6 @@ import { defineRolloutPlugin, type ProposedUpdate, type Rollouts } from '@tserf/
 import { askForKeys } from '../shared/secrets/claims.js';
 import { openRecipient } from '../shared/secrets/recipient.js';
 import { accept } from './acceptance.js';
-import { overlaps } from './destination.js';
 import { fileContentSchema, problemsOf, pushLimits } from './file-content.js';
 import { fileResource } from './file-resource.js';
 import { options } from './options.js';
@@ -11,7 +10,7 @@ import { adminAction, kind, protocol } from './protocol.js';
 import { PushStates } from './push-states.js';
 import { renderTemplate } from './template.js';
 import { TemplateMembers } from './template-members.js';
-import { isSensitive, recordInitialFiles, trustFileAt } from './trust-file.js';
+import { recordInitialFiles, trustFileAt } from './trust-file.js';
 
 /**
  * Writes the files that `tserf push` sends, and re-renders templates when membership changes. A
@@ -47,8 +46,6 @@ export default defineRolloutPlugin({
     return {
       resource: (path) => fileResource(path, host),
       action: (path) => (trustFileAt(path, context) ? adminAction : undefined),
-      isSensitive: (spec) => isSensitive(spec, context),
-      overlaps,
       async admit(update) {
         const { isTemplate } = checkedSettings(update, rollouts);
         for (const { type, path, bytes } of (isTemplate && (await update.files?.read())) || [])

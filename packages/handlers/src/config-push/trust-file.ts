@@ -1,4 +1,4 @@
-import { readdirSync, realpathSync, statSync } from 'node:fs';
+import { realpathSync } from 'node:fs';
 import { mkdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { type HandlerContext, replaceFile, withDiskTimeout } from '@tserf/agent/plugin';
@@ -15,7 +15,6 @@ import {
   withStamp,
 } from '@tserf/signing';
 import { unlessMissing } from '../shared/unless-missing.js';
-import { parseDestination } from './destination.js';
 import type { Options } from './options.js';
 
 type Context = Pick<HandlerContext<Options>, 'dir' | 'options' | 'operators'>;
@@ -31,25 +30,8 @@ export function trustFileAt(path: string, context: Context): keyof TrustFiles | 
 }
 
 /**
- * Whether a spec could grant someone access, because it contains commands or can change the
- * operators or the agent's configuration.
- */
-export function isSensitive(
-  { resource, content }: Pick<Spec, 'resource' | 'content'>,
-  context: Context,
-): boolean {
-  if (content?.['validate'] !== undefined || content?.['reload'] !== undefined) return true;
-  const destination = parseDestination(resource);
-  if (typeof destination === 'string') return false;
-  const paths = destination.type === 'files' ? destination.paths : [destination.dir];
-  const places = accessPaths(context);
-  return paths.some((path) => touches(path, places, context));
-}
-
-/**
- * Rejects if a symbolic link redirects a pushed file to a trust file or the agent's configuration.
- * Roles, timestamps and the rule for expired signers are all based on the resource name, so a link
- * would bypass them.
+ * Rejects if a symbolic link redirects a pushed file to a trust file. Roles and timestamps are
+ * based on the resource name, so a link would bypass them.
  */
 export async function refuseAliases(
   resource: string,
@@ -66,38 +48,11 @@ export async function refuseAliases(
     if (trustFiles.includes(resolved(file)))
       throw new Error(`${path} defines the operators: change it with "tserf operators"`);
   }
-  if (isSensitive({ resource }, context)) return;
-  const places = accessPaths(context);
-  const linked = paths.find((path) => touches(path, places, context));
-  if (linked !== undefined)
-    throw new Error(`${linked} resolves to the agent's configuration: push it on its own`);
-}
-
-/** Whether a file or directory is inside one of these paths, or contains one. */
-function touches(path: string, places: readonly string[], { options }: Context): boolean {
-  const file = join(options.root, path);
-  const isInside = (inner: string, outer: string) => join(inner, '/').startsWith(join(outer, '/'));
-  return [resolved(file), join(resolved(dirname(file)), basename(file))].some((each) =>
-    places.some((place) => isInside(each, place) || isInside(place, each)),
-  );
-}
-
-/** The real paths of the files and directories that control access. */
-function accessPaths(context: Context): string[] {
-  const configPaths = context.operators?.policy.configPaths ?? [];
-  return [...trustPaths(context), ...configPaths, ...configPaths.flatMap(linksIn)].map(resolved);
 }
 
 function trustPaths({ operators }: Context): string[] {
   const files = operators?.policy.files;
   return [files?.operators, files?.revokedKeys].flatMap((each) => each || []);
-}
-
-function linksIn(dir: string): string[] {
-  if (!statSync(dir, { throwIfNoEntry: false })?.isDirectory()) return [];
-  return readdirSync(dir, { withFileTypes: true })
-    .filter((entry) => entry.isSymbolicLink())
-    .map(({ name }) => join(dir, name));
 }
 
 /**

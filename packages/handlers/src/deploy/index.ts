@@ -1,7 +1,7 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, manifestOf, type RolloutContext } from '@tserf/rollout';
 import type { App } from './app/app.js';
-import { agentApp, appNameSchema, nameSchema, optionsSchema } from './app/options.js';
+import { appNameSchema, nameSchema, optionsSchema } from './app/options.js';
 import { reviewApps } from './app/review.js';
 import { ContainerApp } from './container/container-app.js';
 import { HooksApp } from './hooks/hooks-app.js';
@@ -58,7 +58,6 @@ export default defineRolloutPlugin({
         secrets.resource(name) ??
         `this node has no app ${name} in its 'apps' option`,
       resourceNames: () => [...apps.keys()],
-      isSensitive: ({ resource }) => appOf(resource) === agentApp,
       admit({ resource, version }) {
         const [issue] =
           updateSchema.safeParse({ app: appOf(resource), version }).error?.issues ?? [];

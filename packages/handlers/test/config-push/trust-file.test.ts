@@ -4,11 +4,7 @@ import { join } from 'node:path';
 import type { Spec } from '@tserf/rollout';
 import { readStampedFiles, withPrecondition, withStamp } from '@tserf/signing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import {
-  isSensitive,
-  recordInitialFiles,
-  stampTrustFile,
-} from '../../src/config-push/trust-file.js';
+import { recordInitialFiles, stampTrustFile } from '../../src/config-push/trust-file.js';
 
 let root: string;
 beforeEach(async () => {
@@ -21,7 +17,7 @@ async function startNode(name: string, text: string) {
   const file = join(root, name, 'operators');
   await fs.mkdir(join(root, name));
   await fs.writeFile(file, text, { mode: 0o600 });
-  const policy = { files: { operators: file }, configPaths: [join(root, 'config')] };
+  const policy = { files: { operators: file } };
   const context = {
     dir: join(root, name, 'data'),
     options: { root },
@@ -87,34 +83,4 @@ test('an operator cannot roll the operators back', async () => {
   await expect(stampTrustFile(file, Buffer.of(), spec, context)).rejects.toThrow(
     'never rolled back',
   );
-});
-
-test('the operators and the configuration are sensitive, also through links', async () => {
-  const { context } = await startNode('a', '');
-  await fs.mkdir(join(root, 'config'));
-  await fs.symlink('config', join(root, 'alias'));
-  await fs.symlink('a/operators', join(root, 'link'));
-  await fs.symlink('../shared/web.yaml', join(root, 'config/web.yaml'));
-  await fs.mkdir(join(root, 'shared'));
-  await fs.writeFile(join(root, 'shared/web.yaml'), '');
-  const sensitive = [
-    '/a/operators',
-    '/a/{app.conf,operators}',
-    '/a/',
-    '/link',
-    '/config/new.yaml',
-    '/config/plugins/',
-    '/config/plugins/own.mjs',
-    '/alias/new.yaml',
-    '/shared/web.yaml',
-  ];
-  const all = [...sensitive, '/a/app.conf', '/shared/app.conf', '/configs/'];
-
-  expect(all.filter((resource) => isSensitive({ resource }, context))).toEqual(sensitive);
-});
-
-test.for(['validate', 'reload'])('a push with its own %s is sensitive', async (hook) => {
-  const { context } = await startNode('a', '');
-
-  expect(isSensitive({ resource: '/app.conf', content: { [hook]: 'id' } }, context)).toBe(true);
 });

@@ -107,7 +107,7 @@ test('a member that reports many apps neither blocks the status nor hides the re
   expect(report).toMatchObject([{ resource: 'shop' }]);
 });
 
-test('an expired signer cannot deploy the first release of the agent itself', async () => {
+test('an expired signer cannot deploy even the first release of an app', async () => {
   const bob = new TestOperator('bob');
   Object.assign(bob, { line: bob.line.replace(' ', ' valid-before="20200101Z",') });
   await using handler = await TestHandler.start(deploy, { operators: [bob] });
@@ -116,6 +116,6 @@ test('an expired signer cannot deploy the first release of the agent itself', as
     return handler.ask(kind.protocol.queries.commit, { protocol: 1, envelope });
   };
 
-  expect(await commit('shop')).toMatchObject({ output: { status: 'ok' } });
+  expect(await commit('shop')).toMatchObject({ output: { code: 'unauthorized' } });
   expect(await commit('tserf')).toMatchObject({ output: { code: 'unauthorized' } });
 });

@@ -217,6 +217,13 @@ export class Operator {
     await requests.forget({ envelopes });
   }
 
+  /** Signs a committed spec again, so that nodes accept it for as long as this key is valid. */
+  async renew(resource: string, specId: string) {
+    const atMs = Math.floor(this.#environment.clockMs());
+    const renewal = await this.#sign({ resource, renews: specId, to: {}, atMs });
+    return this.#options.requests.renew({ renewal });
+  }
+
   async #seal(change: Change, draft: Draft, plan: Plan, options: SubmitOptions) {
     const subject = subjectOf(change, draft);
     options.onDraft?.(draft);

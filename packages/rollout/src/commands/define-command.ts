@@ -21,6 +21,7 @@ import { dryRunResult } from './dry-run.js';
 import { defaultPauseMs, paceFlags, planProblem, restartFlags, updateFlags } from './flags.js';
 import { followRollout } from './follow.js';
 import { restartProblem, runRestart } from './restart.js';
+import { signAgain } from './sign.js';
 import { stageUpdate } from './stage-update.js';
 import { askPauses, askStatus, requireKnown, statusResult, verifyAll } from './status.js';
 import { requestsVia, Submitter } from './submit.js';
@@ -29,8 +30,8 @@ type Definition = RolloutCommandDefinition<FlagTable, Content>;
 
 /**
  * Defines `tserf COMMAND RESOURCE VERSION` for a rollout kind, with the subcommands `rollback`,
- * `status`, `promote`, `cancel`, `unlock` and `forget`. All of them include help, signing, progress
- * output and `-format=json`. Export the result as `command` from the module listed under
+ * `status`, `promote`, `cancel`, `unlock`, `sign` and `forget`. All of them include help, signing,
+ * progress output and `-format=json`. Export the result as `command` from the module listed under
  * `tserf.commands` in package.json.
  *
  * @example
@@ -66,6 +67,7 @@ export function defineRolloutCommand<
       'Revokes the leases of a stuck rollout',
       async () => controlCommand('unlock', kind, untyped),
     ],
+    sign: ['Signs again what an expiring key has signed', async () => signCommand(kind, untyped)],
     forget: [`Stops managing one ${kind.noun}`, async () => forgetCommand(kind, untyped)],
   });
   return defineCommandGroup({
@@ -214,6 +216,19 @@ function controlCommand(verb: ControlVerb, kind: RolloutKind, definition: Defini
       const options = { client, kind, resource, review: definition.review };
       return followRollout(context, rollout, { ...options, isCanceling: verb === 'cancel' });
     },
+  });
+}
+
+function signCommand(kind: RolloutKind, definition: Definition): Command {
+  const { otherActions = [] } = definition;
+  return defineAgentCommand({
+    usage: `${kind.command} sign [options] ${kind.noun}`,
+    description: `Signs the desired state of this ${kind.noun} again, so that new and returning nodes accept it after its signer's key has expired. It needs no files or secret values, and changes nothing on the nodes that are up to date.`,
+    flags: signerFlags,
+    examples: example(kind, definition, 'sign', 'Sign it again with your key.'),
+    failure: 'Error signing',
+    run: (context, client) =>
+      signAgain({ context, client, kind, otherActions, resource: context.args[0] ?? '' }),
   });
 }
 

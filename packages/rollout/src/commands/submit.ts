@@ -12,12 +12,14 @@ import { findSigner, NoKeyError } from '@tserf/command/signing';
 import { progressBar } from '@tserf/command/terminal';
 import {
   BusyError,
+  type CommandFields,
   NoReleaseError,
   Operator,
   OperatorError,
   type OperatorOptions,
 } from '../client/operator.js';
 import { requestsOf } from '../client/requests.js';
+import { ownerOf } from '../protocol/auxiliary.js';
 import type { ControlVerb } from '../protocol/control.js';
 import type { DryRun } from '../protocol/dry-run.js';
 import type { RolloutKind } from '../protocol/kind.js';
@@ -27,7 +29,8 @@ import type { RolloutRef } from '../protocol/status.js';
 import type { Update } from './definition.js';
 import { upload, uploadSummary } from './upload.js';
 
-interface SubmitterOptions {
+/** Identifies a resource, and the agent through which to change it. */
+export interface SubmitterOptions {
   readonly context: SignerContext;
   readonly client: RpcClient;
   readonly kind: RolloutKind;
@@ -80,8 +83,12 @@ export class Submitter {
     if (rule === null) return new Submitter(options, undefined);
     const action = otherActions.includes(rule.action) ? rule.action : kind.action;
     try {
-      const sign = await findSigner(context, client, { action, resource }, { checksRole });
-      return new Submitter(options, { action, sign: (fields) => sign({ action, ...fields }) });
+      const signer = await findSigner(context, client, { action, resource }, { checksRole });
+      const sign = (fields: CommandFields) =>
+        signer({ action, ...fields }, (expiresMs) => {
+          if (isLasting(fields)) report(context, expiryNote(options, expiresMs));
+        });
+      return new Submitter(options, { action, sign });
     } catch (error) {
       if (!(error instanceof NoKeyError) || rule.signatures !== 'log') throw error;
       report(context, `Warning: with 'signatures: require', this would fail: ${error.message}`);
@@ -152,6 +159,11 @@ export class Submitter {
       .catch(asCommandError);
   }
 
+  /** Signs a committed spec again. */
+  renew(specId: string): ReturnType<Operator['renew']> {
+    return this.#operator.renew(this.#options.resource, specId).catch(asCommandError);
+  }
+
   async #submit(change: Change, { plan, waits }: Pace): Promise<RolloutRef> {
     let waitedFor: string | undefined;
     const onWait = ({ description, coordinator }: LeaseHolder) => {
@@ -177,6 +189,16 @@ export class Submitter {
   #report(text: string): void {
     report(this.#options.context, text);
   }
+}
+
+/** Whether a command becomes part of the desired state, which nodes may need much later. */
+function isLasting({ content, renews, isDryRun, isRestart }: CommandFields): boolean {
+  return (content ?? renews) !== undefined && !isDryRun && !isRestart;
+}
+
+function expiryNote({ kind, resource }: SubmitterOptions, expiresMs: number): string {
+  const command = `tserf ${kind.command} sign ${ownerOf(kind, resource) ?? resource}`;
+  return `Note: your key expires at ${new Date(expiresMs).toISOString()}. After that, new and returning nodes will not get this version until someone runs "${command}"`;
 }
 
 function asCommandError(error: unknown): never {

@@ -165,7 +165,7 @@ export class Coordinator {
    * checking it here keeps an invalid spec from acquiring leases on the targets.
    */
   async verified(envelope: Envelope): Promise<Spec> {
-    const { host, store, verifier } = this.#parts;
+    const { host, verifier } = this.#parts;
     if (jsonBytes(envelope) > envelopeLimitBytes)
       throw new Error(`the spec is larger than ${envelopeLimitBytes} bytes`);
     const spec = readSpec(envelope);
@@ -173,7 +173,7 @@ export class Coordinator {
     const isSigned = envelope.spec.signature !== undefined;
     if (!isSigned && host.operators?.policy.signatures === 'require')
       throw new Error('this cluster accepts only signed commands: use the command line');
-    const rejection = (await verifier.rejection(spec)) ?? (await store.expiryRejection(spec));
+    const rejection = await verifier.rejection(spec);
     if (rejection !== undefined) {
       await verifier.record(spec, 'refused', rejection.message);
       throw new Error(rejection.message);

@@ -7,6 +7,7 @@ import type { Change, Draft } from '../protocol/requests.js';
 import {
   currentVersion,
   isSame,
+  readSpec,
   type Signed,
   type Spec,
   type Version,
@@ -72,7 +73,7 @@ export class Drafts {
     const before = this.before(intent, census);
     const isKept = change.type === 'update' && change.isKept;
     const evidence = {
-      original: isKept ? await this.#original(resource, intent) : undefined,
+      original: isKept ? await this.#keptOriginal(resource, intent) : undefined,
       previous: before && (await this.#knownOriginal(resource, before)),
     };
     return { version, content, to, before, migrated, earliestMs, evidence };
@@ -120,6 +121,20 @@ export class Drafts {
       throw new Error(
         `a rollback of ${resource} would restore ${previous}, not ${expected} (to get another version, roll it out explicitly)`,
       );
+  }
+
+  /**
+   * Finds the original for content that a member proposed. That member could have forged one with
+   * an expired key, so such an original counts only if this node already knows the version.
+   */
+  async #keptOriginal(resource: string, version: Version): Promise<Signed | undefined> {
+    const kept = this.#store.originals.of(resource, version.version);
+    const own = await this.#verifier.originalOf(resource, version, kept);
+    if (own !== undefined) return own;
+    const original = await this.#original(resource, version);
+    if (this.#store.of(resource).some(({ before }) => isSame(before, version))) return original;
+    const spec = original && readSpec({ spec: original });
+    return spec && (await this.#verifier.rejection(spec)) === undefined ? original : undefined;
   }
 
   async #original(resource: string, version: Version): Promise<Signed | undefined> {

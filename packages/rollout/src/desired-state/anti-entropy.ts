@@ -10,6 +10,7 @@ import {
   shuffled,
 } from '../host/host.js';
 import { pageSizes } from '../protocol/messages.js';
+import { revisionOf } from '../protocol/spec.js';
 import type { SpecStore } from './spec-store.js';
 
 /** Average interval between two rounds. */
@@ -261,7 +262,7 @@ export class AntiEntropy {
     for (let offset = 0; offset < idsLimit; offset += pageSizes.specIds) {
       const { reply: ids } = await this.#host.ask(name, 'specIds', { offset });
       if (ids === undefined) return false;
-      const known = new Set(this.#store.all.map(({ id }) => id));
+      const known = new Set(this.#store.all.map(revisionOf));
       const missing = ids.filter((id) => !known.has(id));
       for (let start = 0; start < missing.length; start += pageSizes.specs) {
         const page = missing.slice(start, start + pageSizes.specs);

@@ -25,10 +25,6 @@ export class Originals {
       .reverse();
   }
 
-  has({ resource, envelope }: Spec): boolean {
-    return this.#all(resource).some(({ command }) => command === envelope.spec.command);
-  }
-
   /** Stores the original from a verified spec. */
   async add({ resource, isKept, isRestart, envelope }: Spec): Promise<void> {
     const original = isKept ? envelope.original : envelope.spec;

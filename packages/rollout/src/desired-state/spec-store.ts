@@ -10,12 +10,12 @@ import {
   envelopeSchema,
   readSpec,
   remember,
+  revisionOf,
   type Spec,
+  withRenewal,
 } from '../protocol/spec.js';
-import { isStillValid } from './expiry.js';
 import { Migrations } from './migrations.js';
 import { Originals } from './originals.js';
-import { Presence } from './presence.js';
 import type { Verifier } from './verifier.js';
 
 /**
@@ -35,7 +35,7 @@ const expiredLimit = 1_000;
 
 const fileName = 'specs';
 
-/** A committed spec that this node rejects because a signer has expired. */
+/** A committed spec that this node rejects because its signer has expired. */
 export interface ExpiredSpec {
   readonly spec: Spec;
   readonly message: string;
@@ -47,12 +47,6 @@ export interface ExpiredSpec {
 export class SpecStore {
   readonly originals: Originals;
   readonly migrations: Migrations;
-  readonly presence: Presence;
-  /**
-   * Whether this node is still participating in the spec's rollout. If so, the rollout must have
-   * started before the signer expired.
-   */
-  hasJoined: (spec: Spec) => boolean = () => false;
   /** Called after a new spec has been stored. */
   onChange: () => void = () => {};
   readonly #host: RolloutHost;
@@ -82,7 +76,6 @@ export class SpecStore {
   private constructor(host: RolloutHost, verifier: Verifier) {
     this.originals = new Originals(host);
     this.migrations = new Migrations(host);
-    this.presence = new Presence(host);
     this.#verifier = verifier;
     this.#host = host;
   }
@@ -98,7 +91,7 @@ export class SpecStore {
   /** A hash that is equal on members that store the same specs. */
   get digest(): string {
     if (this.#digest === undefined) {
-      const ids = this.all.map(({ id }) => id);
+      const ids = this.all.map(revisionOf);
       this.#digest = sha256Of(ids.sort().join(' '));
     }
     return this.#digest;
@@ -144,19 +137,13 @@ export class SpecStore {
     const expired = this.#expired.get(resource);
     if (expired === undefined) return undefined;
     const desired = this.desiredFor(this.#host.self, resource);
+    // There is nothing to forget on a node that does not manage the resource.
+    if ((expired.spec.content ?? desired?.content) === undefined) return undefined;
     const isReplaced = desired !== undefined && compare(desired, expired.spec) >= 0;
-    if (!isReplaced && (await this.#verifier.rejection(expired.spec)) === undefined) return expired;
+    const isRevoked = (await this.#verifier.signatureRejection(expired.spec)) !== undefined;
+    if (!isReplaced && !isRevoked) return expired;
     this.#expired.delete(resource);
     return undefined;
-  }
-
-  /**
-   * Returns a rejection if a verified spec must not start a rollout. That is the case if the spec's
-   * own signer has expired, or if the spec relies on evidence from an expired signer that this node
-   * cannot confirm.
-   */
-  expiryRejection(spec: Spec): Promise<Rejection | undefined> {
-    return this.#expiryRejection(spec, 'new', this.resources);
   }
 
   /**
@@ -166,38 +153,56 @@ export class SpecStore {
   async learn(envelopes: readonly Envelope[]): Promise<Acknowledgment[]> {
     const before = this.digest;
     const replies: Acknowledgment[] = [];
-    // Take a snapshot of the known resources first. A resource can have several specs for different
-    // targets, and whether they are accepted must not depend on their order in the list.
-    const { resources } = this;
-    for (const envelope of envelopes)
-      replies.push(await this.#learn(readSpec(envelope), resources));
+    for (const envelope of envelopes) replies.push(await this.#learn(readSpec(envelope)));
     if (this.digest === before) return replies;
     await tryToWrite(this.#host, fileName, JSON.stringify(this.all.map((spec) => spec.envelope)));
     this.onChange();
     return replies;
   }
 
-  async #learn(spec: Spec | undefined, resources: readonly string[]): Promise<Acknowledgment> {
+  async #learn(spec: Spec | undefined): Promise<Acknowledgment> {
     if (spec === undefined) return rejected('malformed', 'the spec is malformed');
     if (spec.isRestart) return rejected('malformed', 'a restart cannot be stored as desired state');
     const known = this.of(spec.resource);
-    if (remember(known, spec) === known) return { status: 'ok' };
+    if (remember(known, spec) === known) return this.#renew(spec);
     const verdict = await this.#verifier.rejection(spec);
-    const rejection =
-      authorize({ type: 'commit', proof: spec.envelope.commit }, { spec, verdict }) ??
-      (await this.#rejectExpired(spec, resources));
+    const rejection = authorize({ type: 'commit', proof: spec.envelope.commit }, { spec, verdict });
     if (rejection !== undefined) {
+      if (rejection === verdict) await this.#noteIfExpired(spec, rejection);
       await this.#audit(spec, rejection.message);
       return rejection;
     }
     if (!this.#hasRoomFor(spec.resource))
       return rejected('refused', `this node already stores ${resourcesLimit} resources`);
-    const reply = await this.#add(spec);
+    const renewal = await this.#verifier.renewalOf(spec);
+    const reply = await this.#add(renewal.status === 'valid' ? spec : withRenewal(spec, undefined));
     if (reply.status !== 'ok') return reply;
     await this.originals.add(spec);
     if (this.newest(spec.resource)?.content === undefined)
       await this.migrations.forget(spec.resource);
     return reply;
+  }
+
+  /** Replaces the renewal of a stored spec if the offered one lasts longer. */
+  async #renew(offered: Spec): Promise<Acknowledgment> {
+    const { id, resource, envelope } = offered;
+    const stored = this.of(resource).find((each) => each.id === id);
+    if (stored === undefined || envelope.renewal === undefined) return { status: 'ok' };
+    const next = await this.#verifier.renewalOf(offered);
+    if (next.status === 'rejected') return next;
+    const current = await this.#verifier.renewalOf(stored);
+    const isBetter =
+      current.status === 'rejected' ||
+      next.untilMs > current.untilMs ||
+      (next.untilMs === current.untilMs && revisionOf(offered) > revisionOf(stored));
+    if (!isBetter) return { status: 'ok' };
+    const renewed = withRenewal(stored, envelope.renewal);
+    this.#selectors.set(renewed, await memberSelector(renewed.to));
+    const specs = this.of(resource).map((each) => (each.id === id ? renewed : each));
+    this.#specs.set(resource, specs);
+    this.#digest = undefined;
+    await this.#verifier.recordRenewal(resource, envelope.renewal);
+    return { status: 'ok' };
   }
 
   #hasRoomFor(resource: string): boolean {
@@ -209,38 +214,12 @@ export class SpecStore {
     return alike.length < resourcesLimit;
   }
 
-  async #rejectExpired(spec: Spec, resources: readonly string[]): Promise<Rejection | undefined> {
-    if (this.hasJoined(spec)) return undefined;
-    const rejection = await this.#expiryRejection(spec, 'committed', resources);
-    if (rejection === undefined || !(await this.#isTarget(spec))) return rejection;
+  async #noteIfExpired(spec: Spec, { message }: Rejection): Promise<void> {
+    const isAuthentic = (await this.#verifier.signatureRejection(spec)) === undefined;
+    if (!isAuthentic || !(await this.#isTarget(spec))) return;
     const other = this.#expired.get(spec.resource)?.spec;
     if (other ? compare(spec, other) > 0 : this.#expired.size < expiredLimit)
-      this.#expired.set(spec.resource, { spec, message: rejection.message });
-    return rejection;
-  }
-
-  /** @param resources The resources for which this node already had a spec. */
-  async #expiryRejection(spec: Spec, use: 'new' | 'committed', resources: readonly string[]) {
-    for (const { signed, expiry } of await this.#verifier.expiring(spec)) {
-      const isEvidence = signed !== spec;
-      const counts = isStillValid({
-        use: isEvidence ? 'evidence' : use,
-        signedMs: signed.atMs,
-        expiresMs: expiry.atMs,
-        nowMs: this.#host.clockMs(),
-        isKnown:
-          this.originals.has(signed) || this.of(spec.resource).some(({ id }) => id === signed.id),
-        isSensitive: this.#host.isSensitive(spec),
-        isFirst: !resources.some((name) => this.#host.overlaps(name, spec.resource)),
-        isTarget: await this.#isTarget(spec),
-        isRollback: spec.isRollback ?? false,
-        presence: this.presence.periods,
-      });
-      if (counts) continue;
-      const about = `it relies on an earlier spec for ${signed.version} that this node has not seen, and `;
-      return rejected('unauthorized', isEvidence ? about + expiry.message : expiry.message);
-    }
-    return undefined;
+      this.#expired.set(spec.resource, { spec, message });
   }
 
   async #isTarget({ resource, to }: Spec): Promise<boolean> {

@@ -1,7 +1,13 @@
 import { readJson, reasonOf } from '@tserf/agent/plugin';
 import type { AuditEntry, Expected, SignerExpiry, Verdict } from '@tserf/signing';
 import type { RolloutHost } from '../host/host.js';
-import { type Control, type ControlVerb, controlSchema } from '../protocol/control.js';
+import { rejected } from '../protocol/authorize.js';
+import {
+  type Control,
+  type ControlVerb,
+  controlSchema,
+  renewalSchema,
+} from '../protocol/control.js';
 import { clipReason } from '../protocol/limits.js';
 import type { Rejection } from '../protocol/messages.js';
 import {
@@ -20,6 +26,12 @@ import {
  */
 const unsignedLeadLimitMs = 365 * 86_400_000;
 
+/** A renewal that is valid now. `untilMs` is infinite if its signer never expires. */
+interface ValidRenewal {
+  readonly status: 'valid';
+  readonly untilMs: number;
+}
+
 /**
  * Checks operators' signatures. Coordinators and other members are not trusted. Without
  * `host.operators`, or with `signatures: log`, everything passes. See
@@ -32,37 +44,38 @@ export class Verifier {
     this.#host = host;
   }
 
-  /**
-   * Checks a spec's signatures regardless of its age, validating each signature as of its own
-   * timestamp. Does not write to the audit log. See also `expiring`.
-   */
+  /** Checks whether this node may accept a spec now. Does not write to the audit log. */
   async rejection(spec: Spec): Promise<Rejection | undefined> {
-    if (spec.atMs > this.#host.clockMs() + unsignedLeadLimitMs)
-      return rejectionOf({ refusal: 'the spec is over a year in the future', isTooEarly: true });
-    const isRequired = this.#host.operators?.policy.signatures === 'require';
-    return isRequired ? rejectionOf(await this.#verify(spec)) : undefined;
+    const verdict = await this.#judge(spec);
+    const expired = this.#ifExpired(verdict.signerExpiry);
+    const isRenewed = expired !== undefined && (await this.renewalOf(spec)).status === 'valid';
+    return rejectionOf(verdict) ?? (isRenewed ? undefined : expired);
   }
 
   /**
-   * Returns the signer's expiry time for a verified spec and for each piece of evidence that it
-   * requires. Signers that never expire are omitted.
+   * Checks each of a spec's signatures as of its own timestamp. That is enough only for a spec that
+   * this node has already stored, because the owner of an expired key can backdate a new one.
    */
-  async expiring(spec: Spec): Promise<{ readonly signed: Spec; readonly expiry: SignerExpiry }[]> {
-    const { operators } = this.#host;
-    if (operators?.policy.signatures !== 'require') return [];
-    const { original, undoes } = spec.envelope;
-    const evidence = [spec.isKept && original, spec.isRollback && undoes].flatMap(
-      (each) => (each && readSpec({ spec: each })) || [],
-    );
-    const found = [];
-    for (const signed of [spec, ...evidence]) {
-      const verdict = await operators.verify(
-        signedText(signed.envelope.spec),
-        this.#subject(signed),
-      );
-      if (verdict.signerExpiry !== undefined) found.push({ signed, expiry: verdict.signerExpiry });
-    }
-    return found;
+  async signatureRejection(spec: Spec): Promise<Rejection | undefined> {
+    return rejectionOf(await this.#judge(spec));
+  }
+
+  /** Whether nodes will stop accepting a spec at some time, or already have. */
+  async expires(spec: Spec): Promise<boolean> {
+    if ((await this.#judge(spec)).signerExpiry === undefined) return false;
+    const renewal = await this.renewalOf(spec);
+    return renewal.status === 'rejected' || Number.isFinite(renewal.untilMs);
+  }
+
+  /** Checks the renewal in a spec's envelope. */
+  async renewalOf(spec: Spec): Promise<ValidRenewal | Rejection> {
+    const { renewal } = spec.envelope;
+    if (renewal === undefined || readJson(renewalSchema, renewal.command)?.renews !== spec.id)
+      return rejected('malformed', 'there is no renewal for this spec');
+    const verdict = await this.#verdictOn(renewal, spec);
+    const untilMs = verdict.signerExpiry?.atMs ?? Number.POSITIVE_INFINITY;
+    const rejection = rejectionOf(verdict) ?? this.#ifExpired(verdict.signerExpiry);
+    return rejection ?? { status: 'valid', untilMs };
   }
 
   /** Returns the operator's verified name, falling back to the name that the spec claims. */
@@ -101,20 +114,17 @@ export class Verifier {
    * Writes to the audit log. Errors are logged rather than thrown, because the event being recorded
    * has already happened.
    */
-  async record(spec: Spec, result: AuditEntry['result'], reason?: string): Promise<void> {
-    try {
-      const { signer, key } = await this.#verify(spec);
-      const text = signedText(spec.envelope.spec);
-      const entry = { ...this.#subject(spec), text, signer, key, result, reason };
-      await this.#host.operators?.record(entry);
-    } catch (error) {
-      this.#host.log.error(`${spec.resource}: cannot write to the audit log: ${reasonOf(error)}`);
-    }
+  record(spec: Spec, result: AuditEntry['result'], reason?: string): Promise<void> {
+    return this.#record(spec.resource, spec.envelope.spec, { result, reason });
+  }
+
+  recordRenewal(resource: string, renewal: Signed): Promise<void> {
+    return this.#record(resource, renewal, { result: 'succeeded', reason: 'signed again' });
   }
 
   /**
-   * Returns the first of these untrusted specs that is an original of this version, meaning that a
-   * current operator signed it while in possession of the content.
+   * Returns the first of these untrusted specs that is an original of this version, meaning that an
+   * operator signed it while in possession of the content. That operator may since have expired.
    */
   originalOf(
     resource: string,
@@ -122,6 +132,31 @@ export class Verifier {
     candidates: readonly (Signed | undefined)[],
   ): Promise<Signed | undefined> {
     return this.#firstSigned(resource, candidates, (spec) => !spec.isKept && isSame(spec, version));
+  }
+
+  async #record(resource: string, signed: Signed, outcome: Pick<AuditEntry, 'result' | 'reason'>) {
+    try {
+      const { signer, key } = await this.#verdictOn(signed, { resource });
+      const entry = { ...this.#subject({ resource }), text: signedText(signed), signer, key };
+      await this.#host.operators?.record({ ...entry, ...outcome });
+    } catch (error) {
+      this.#host.log.error(`${resource}: cannot write to the audit log: ${reasonOf(error)}`);
+    }
+  }
+
+  async #judge(spec: Spec): Promise<Verdict> {
+    if (spec.atMs > this.#host.clockMs() + unsignedLeadLimitMs)
+      return { refusal: 'the spec is over a year in the future', isTooEarly: true };
+    return this.#host.operators?.policy.signatures === 'require' ? this.#verify(spec) : {};
+  }
+
+  #ifExpired(expiry: SignerExpiry | undefined): Rejection | undefined {
+    const hasExpired = expiry !== undefined && this.#host.clockMs() >= expiry.atMs;
+    return hasExpired ? rejected('unauthorized', expiry.message) : undefined;
+  }
+
+  async #verdictOn(signed: Signed, about: Pick<Spec, 'resource'>): Promise<Verdict> {
+    return (await this.#host.operators?.verify(signedText(signed), this.#subject(about))) ?? {};
   }
 
   #subject({ resource }: Pick<Spec, 'resource'>) {
@@ -160,8 +195,7 @@ export class Verifier {
       const spec = signed && readSpec({ spec: signed });
       if (signed === undefined || spec?.resource !== resource) continue;
       if (spec.isRestart || !isWanted(spec)) continue;
-      const verdict = await this.#host.operators?.verify(signedText(signed), this.#subject(spec));
-      if (verdict?.refusal === undefined) return signed;
+      if ((await this.#verdictOn(signed, spec)).refusal === undefined) return signed;
     }
     return undefined;
   }

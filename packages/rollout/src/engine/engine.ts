@@ -55,11 +55,6 @@ export class Engine {
     this.messages = messageHandlers(this.parts);
     this.requests = requestHandlers(this.parts);
     this.#reconciler = new Reconciler(shared);
-    store.hasJoined = ({ id, resource }) => {
-      const admission = shared.executors.find(resource)?.admission;
-      const isAdmitted = admission?.spec.id === id && !admission.isFinished;
-      return isAdmitted || coordinator.running(id) !== undefined;
-    };
     store.onChange = () => this.#reconciler.wake();
   }
 
@@ -68,8 +63,7 @@ export class Engine {
    * once the services are declared.
    */
   async start(): Promise<void> {
-    const { host, store, executors, coordinator, antiEntropy } = this.parts;
-    inBackground(host, store.presence.run());
+    const { host, executors, coordinator, antiEntropy } = this.parts;
     await executors.start();
     coordinator.resume();
     inBackground(host, antiEntropy.run());
@@ -133,6 +127,5 @@ export class Engine {
    */
   async stop(): Promise<void> {
     await Promise.all(this.parts.executors.all.map((executor) => executor.stop()));
-    await this.parts.store.presence.stop();
   }
 }

@@ -10,7 +10,7 @@ import {
   pageSizes,
 } from '../protocol/messages.js';
 import { progressPageSize } from '../protocol/progress.js';
-import type { Signed } from '../protocol/spec.js';
+import { revisionOf, type Signed } from '../protocol/spec.js';
 import type { EngineParts } from './parts.js';
 import { localStatus } from './status.js';
 import { verifyLocally } from './verify.js';
@@ -72,9 +72,9 @@ export function messageHandlers(parts: EngineParts): MessageHandlers {
     unlock: ({ command }) => unlock(command),
 
     digest: ({ digest }, { from }) => ({ digest: antiEntropy.handleDigest(from, digest) }),
-    specIds: ({ offset }) =>
-      store.all.slice(offset, offset + pageSizes.specIds).map(({ id }) => id),
-    specs: ({ ids }) => store.all.flatMap(({ id, envelope }) => (ids.includes(id) ? envelope : [])),
+    specIds: ({ offset }) => store.all.slice(offset, offset + pageSizes.specIds).map(revisionOf),
+    specs: ({ ids }) =>
+      store.all.flatMap((spec) => (ids.includes(revisionOf(spec)) ? spec.envelope : [])),
     async find({ resource: name, version }) {
       const resource = host.resource(name);
       const originals = takeFitting(

@@ -8,6 +8,7 @@ import { isProven } from '../protocol/rollout-key.js';
 import { type Envelope, readSpec, type Signed } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
 import type { EngineParts } from './parts.js';
+import { expiringSpecs, renew } from './renewals.js';
 import { clusterStatus } from './status.js';
 import { verifyEverywhere } from './verify.js';
 
@@ -41,6 +42,8 @@ export function requestHandlers(parts: EngineParts): EngineRequests {
       return specs.map(({ version, to }) => ({ version, to, earliestMs: newest.atMs + 1 }));
     },
     forget: ({ envelopes }) => forget(parts, envelopes),
+    expiring: ({ resource }) => expiringSpecs(parts, resource),
+    renew: ({ renewal }) => renew(parts, renewal),
     status: (input) => clusterStatus(parts, input, { withOutput: false }),
     statusWithOutput: (input) => clusterStatus(parts, input, { withOutput: true }),
   };

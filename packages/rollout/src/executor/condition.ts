@@ -17,6 +17,12 @@ const checkWaitMs = 1_500;
  */
 export type Activity = 'idle' | 'changing' | 'switching';
 
+export interface ConditionParts {
+  readonly host: RolloutHost;
+  /** Describes an auxiliary resource that this node lacks because its signer has expired. */
+  expiredAuxiliary(owner: string): Promise<string | undefined>;
+}
+
 /**
  * The state of one resource's service on this node. The `drain` tag is derived from it and never
  * set directly.
@@ -26,6 +32,7 @@ export class Condition {
   /** Whether there was nothing to serve as of the last `update`. */
   isEmpty = false;
   readonly #name: string;
+  readonly #parts: ConditionParts;
   readonly #host: RolloutHost;
   readonly #changer: Pick<ResourceChanger, 'actual' | 'isUnhealthy'>;
   readonly #integrity: Integrity;
@@ -33,9 +40,10 @@ export class Condition {
   /** The result of the last local check. */
   #problem: string | undefined;
 
-  constructor(name: string, host: RolloutHost, changer: ResourceChanger, integrity: Integrity) {
+  constructor(name: string, parts: ConditionParts, changer: ResourceChanger, integrity: Integrity) {
     this.#name = name;
-    this.#host = host;
+    this.#parts = parts;
+    this.#host = parts.host;
     this.#changer = changer;
     this.#integrity = integrity;
   }
@@ -82,13 +90,14 @@ export class Condition {
   }
 
   /**
-   * Describes what other plugins must still provide before the first release can start. Undefined
+   * Describes what this node still lacks before the first release can start. Undefined
    * once there is a release.
    */
   async missingPrerequisite(): Promise<string | undefined> {
     const service = this.#resource?.service;
     if (!this.isEmpty || service === undefined) return undefined;
-    return this.#host.leases.prerequisites.missingFor(service);
+    const expired = await this.#parts.expiredAuxiliary(this.#name);
+    return expired ?? this.#host.leases.prerequisites.missingFor(service);
   }
 
   /** Refreshes the state. Never rejects. */

@@ -10,7 +10,7 @@ import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import { Admission, outcomeOf } from './admission.js';
 import { afterFailure, type Failure } from './backoff.js';
-import { Condition } from './condition.js';
+import { Condition, type ConditionParts } from './condition.js';
 import { Integrity } from './integrity.js';
 import { migrate, recoveredOutcome } from './migrate.js';
 import { type Attempt, type ChangeContext, ResourceChanger } from './resource-changer.js';
@@ -18,8 +18,7 @@ import { type Attempt, type ChangeContext, ResourceChanger } from './resource-ch
 /** How long to delay the reply to `poll` while a step is running. */
 const pollWaitMs = 500;
 
-export interface ExecutorParts {
-  readonly host: RolloutHost;
+export interface ExecutorParts extends ConditionParts {
   readonly verifier: Verifier;
   readonly migrations: Migrations;
   /** Returns the newest committed spec for this node. */
@@ -78,7 +77,7 @@ export class Executor {
     this.integrity = new Integrity(name, parts.host, () =>
       this.condition.activity === 'idle' ? this.actual : undefined,
     );
-    this.condition = new Condition(name, parts.host, this.#changer, this.integrity);
+    this.condition = new Condition(name, parts, this.#changer, this.integrity);
   }
 
   /**

@@ -30,6 +30,8 @@ export class Executors {
       verifier,
       migrations: store.migrations,
       desired: (resource) => store.desiredFor(host.self, resource),
+      expiredAuxiliary: (owner) =>
+        this.waitForExpired((name) => ownerOf(host.kind, name) === owner),
       publish: () => this.publish(),
     };
   }
@@ -101,7 +103,7 @@ export class Executors {
     if (isForgotten && holder === undefined && missed === undefined) return undefined;
     const isCurrent = missed === undefined && (desired === undefined || executor.has(desired));
     const auxiliary = await this.#auxiliaryState(executor);
-    const own = missed ? expiredText(missed) : await this.#problemOf(executor, isCurrent);
+    const own = missed ? this.#expiredText(missed) : await this.#problemOf(executor, isCurrent);
     const problem = own ?? auxiliary.problem;
     const warnings = await Promise.all([
       isCurrent ? this.#signatureWarning(desired) : undefined,
@@ -126,6 +128,29 @@ export class Executors {
     };
   }
 
+  /**
+   * Explains that a first release must wait, if this node has rejected the spec of a resource that
+   * it needs because the signer has expired.
+   */
+  async waitForExpired(isNeeded: (resource: string) => boolean): Promise<string | undefined> {
+    for (const name of this.#store.expiredResources.filter(isNeeded)) {
+      const expired = await this.#store.expiredFor(name);
+      if (expired?.spec.content !== undefined)
+        return clipReason(`waiting for ${name}: ${this.#expiredText(expired)}`);
+    }
+    return undefined;
+  }
+
+  #expiredText({ spec, message }: ExpiredSpec): string {
+    const what = spec.content === undefined ? '"forget"' : spec.version;
+    return `${what} must be signed again: ${message}${this.#signHint(spec)}`;
+  }
+
+  #signHint({ resource }: Spec): string {
+    const { kind } = this.#host;
+    return ` (run "tserf ${kind.command} sign ${ownerOf(kind, resource) ?? resource}")`;
+  }
+
   /** The first problem and the first warning among the auxiliary resources of an owner. */
   async #auxiliaryState(owner: Executor): Promise<Pick<ResourceState, 'problem' | 'warning'>> {
     const { kind } = this.#host;
@@ -143,8 +168,12 @@ export class Executors {
    * new node would reject it.
    */
   async #signatureWarning(desired: Spec | undefined): Promise<string | undefined> {
-    const rejection = desired && (await this.#parts.verifier.rejection(desired));
-    return rejection && `new nodes will not get it until it is signed again: ${rejection.message}`;
+    const { verifier } = this.#parts;
+    const rejection = desired && (await verifier.rejection(desired));
+    if (desired === undefined || rejection === undefined) return undefined;
+    const isOnlyExpired = (await verifier.signatureRejection(desired)) === undefined;
+    const hint = isOnlyExpired ? this.#signHint(desired) : '';
+    return `new nodes will not get it until it is signed again: ${rejection.message}${hint}`;
   }
 
   /**
@@ -165,16 +194,7 @@ export class Executors {
     const resource = this.#host.resource(name);
     if (typeof resource === 'string') return resource;
     if (desired === undefined) return undefined;
-    const rejection = await this.#parts.verifier.rejection(desired);
+    const rejection = await this.#parts.verifier.signatureRejection(desired);
     return rejection?.message ?? resource.refuses(desired).catch(reasonOf);
   }
-}
-
-/**
- * Returns the message for a spec whose signer has expired. The spec may be a forgery, so the
- * message warns the operator against re-signing it blindly.
- */
-function expiredText({ spec, message }: ExpiredSpec): string {
-  const what = spec.content === undefined ? '"forget"' : spec.version;
-  return `${what} must be signed again: ${message} (if the signer confirms that they issued the command, repeat it; otherwise revoke their key)`;
 }

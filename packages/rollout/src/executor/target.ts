@@ -233,9 +233,7 @@ export class Target {
       return rejection;
     }
     if (executors.find(spec.resource)?.admission?.spec.id === spec.id) return undefined;
-    const expired = await store.expiryRejection(spec);
-    if (expired !== undefined) await verifier.record(spec, 'refused', expired.message);
-    const refusal = expired ?? (await verifier.accept(spec));
+    const refusal = await verifier.accept(spec);
     if (refusal !== undefined) return refusal;
     const executor = executors.open(spec.resource);
     await Promise.all([

@@ -12,7 +12,7 @@ import type { Operators } from '@tserf/signing';
 import type { Auxiliaries } from '../protocol/auxiliary.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import type { MessageInput, MessageName, MessageReply } from '../protocol/messages.js';
-import type { Spec, Version } from '../protocol/spec.js';
+import type { Version } from '../protocol/spec.js';
 import type { ResourceHealth } from '../resource/resource.js';
 import type { ManagedResource } from './managed-resource.js';
 
@@ -50,13 +50,6 @@ export interface RolloutHost {
   readonly operators: Operators | undefined;
   /** Returns the action that signed commands for a resource must specify. */
   action(resource: string): string;
-  /**
-   * Whether a spec could grant someone access, and so must not be accepted after its signer has
-   * expired. The spec's content has not been validated.
-   */
-  isSensitive(spec: Spec): boolean;
-  /** Whether two resources are identical or can modify the same thing. */
-  overlaps(one: string, other: string): boolean;
   /** Returns all members, of any status, including this node. */
   members(): readonly Member[];
   /** Looks up a member of any status in constant time. */

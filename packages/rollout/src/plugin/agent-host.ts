@@ -23,10 +23,7 @@ export async function openHost(
   context: RolloutContext,
   kind: RolloutKind,
   network: Network,
-  resources: Pick<
-    RolloutHost,
-    'resource' | 'resources' | 'action' | 'isSensitive' | 'overlaps' | 'locate' | 'prefetch'
-  >,
+  resources: Pick<RolloutHost, 'resource' | 'resources' | 'action' | 'locate' | 'prefetch'>,
 ): Promise<RolloutHost> {
   const { log, signal, leases } = context;
   if (leases === undefined) throw new Error("a rollout plugin cannot run with 'thread: true'");

@@ -13,7 +13,6 @@ import { readStatus } from '../client/requests.js';
 import { ContentStore } from '../content/content-store.js';
 import { StoreJobs } from '../content/store-jobs.js';
 import { Engine } from '../engine/engine.js';
-import { ownerOf } from '../protocol/auxiliary.js';
 import { actionFor, type Content, type RolloutKind } from '../protocol/kind.js';
 import { manifestOf, type Spec } from '../protocol/spec.js';
 import { uninstall } from '../reconciliation/uninstall.js';
@@ -150,17 +149,6 @@ async function start(
     },
     resources: () => functions.resourceNames?.(context) ?? [],
     action: (name) => functions.action?.(name) ?? actionFor(kind, name),
-    isSensitive(spec) {
-      try {
-        return functions.isSensitive?.(spec) ?? false;
-      } catch {
-        // The content has not been validated, so fail closed.
-        return true;
-      }
-    },
-    overlaps: (one, other) =>
-      (ownerOf(kind, one) ?? one) === (ownerOf(kind, other) ?? other) ||
-      (functions.overlaps?.(one, other) ?? false),
     async locate(version) {
       const manifest = manifestOf(version);
       return manifest === undefined ? undefined : content.transfer.locate(manifest);

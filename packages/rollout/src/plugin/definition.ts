@@ -88,19 +88,6 @@ export interface RolloutFunctions<Options = unknown, C extends Content = Content
    */
   action?(name: string): string | undefined;
   /**
-   * Whether a spec could grant someone access, for example by changing the operators. A node never
-   * accepts such a spec after its signer has expired. The content has not been validated, and is
-   * absent for `forget`. If this function throws, the spec is treated as sensitive. Default: false.
-   */
-  isSensitive?(spec: Spec): boolean;
-  /**
-   * Whether two different resources can modify the same thing, such as a directory and a file
-   * inside it. A node accepts its first spec for a resource even if the signer has expired, but not
-   * if it already has a spec for an overlapping resource. The names have not been validated.
-   * Default: false.
-   */
-  overlaps?(one: string, other: string): boolean;
-  /**
    * Runs on the coordinator before the rollout starts. Throw to reject the update with a message
    * for the operator.
    */

@@ -6,7 +6,7 @@ export type ChangeSummary = Pick<HistoryEntry, 'resource' | 'version' | 'action'
 /**
  * Configures auxiliary resources, which are named `OWNER/NAME` and support the resource `OWNER`,
  * the way secrets support an app. `status` and the dashboard do not list them, but attribute their
- * problems to the owner. They overlap their owner and each other; see `RolloutFunctions.overlaps`.
+ * problems to the owner.
  */
 export interface Auxiliaries {
   /**

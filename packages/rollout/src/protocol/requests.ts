@@ -13,6 +13,7 @@ import { progressSchema } from './progress.js';
 import {
   envelopeSchema,
   type Plan,
+  signedRenewalSchema,
   signedSchema,
   specSchema,
   specsLimit,
@@ -210,6 +211,23 @@ export const engineRequests = {
     permission: 'plugin',
     input: z.object({ envelopes: z.array(envelopeSchema).max(specsLimit) }),
     output: z.null(),
+  },
+  /**
+   * Lists the specs of a resource and of its auxiliary resources that expire, or have expired. A
+   * spec with a `problem` is invalid for another reason, so a renewal would not help.
+   */
+  expiring: {
+    permission: 'plugin',
+    input: z.object({ resource }),
+    output: z.array(
+      z.object({ resource, id: idSchema, version, by, problem: reasonSchema.optional() }),
+    ),
+  },
+  /** Adds a renewal to a stored spec on all members. `refusal` is set if one of them rejects it. */
+  renew: {
+    permission: 'plugin',
+    input: z.object({ renewal: signedRenewalSchema }),
+    output: z.object({ refusal: reasonSchema.optional() }),
   },
   /**
    * Returns a page of resources, without the output of failed steps. To get the next page, pass

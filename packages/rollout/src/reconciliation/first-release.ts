@@ -28,13 +28,16 @@ async function lackingResource(
   service: string,
 ): Promise<string | undefined> {
   executors.openExpected();
+  const isNeeded = (name: string) => {
+    const resource = host.resource(name);
+    return typeof resource !== 'string' && resource.service === service;
+  };
   const lacking = executors.all.find((executor) => {
-    const resource = host.resource(executor.name);
-    const { desired } = executor;
-    if (typeof resource === 'string' || resource.service !== service) return false;
+    const { name, desired } = executor;
+    if (!isNeeded(name)) return false;
     return desired?.content !== undefined && !executor.has(desired);
   });
-  if (lacking === undefined) return undefined;
+  if (lacking === undefined) return executors.waitForExpired(isNeeded);
   const problem = lacking.failure?.error.message ?? (await executors.refusal(lacking));
   return clipReason(`waiting for ${lacking.name}${problem === undefined ? '' : `: ${problem}`}`);
 }

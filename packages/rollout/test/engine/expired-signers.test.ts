@@ -1,10 +1,12 @@
 import { TestOperator } from '@tserf/agent/testing';
 import { parseTrust } from '@tserf/signing';
 import { expect, test } from 'vitest';
-import type { SpecFields } from '../../src/protocol/spec.js';
+import { readSpec, type SpecFields, specIdOf } from '../../src/protocol/spec.js';
+import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
 import { runningCluster } from './world/cluster.js';
 import { committed, Rogue, seal } from './world/rogue.js';
+import { pluginOf } from './world/service.js';
 import { ada } from './world/trust.js';
 
 const bob = new TestOperator('bob');
@@ -31,6 +33,11 @@ async function startCluster(expiring = bob, validMs = 3 * minute) {
       seal({ version: '9', to: { role: 'web' }, atMs: validAtMs, ...fields }, (all) =>
         bob.sign(all),
       ),
+    async signAgain(resource = 'shop', signer = bob) {
+      const client = Object.assign(new Client(ops, pluginOf(resource)), { signer });
+      for (const { id } of await world.finish(client.requests.expiring({ resource })))
+        expect(await world.finish(client.operator.renew(resource, id))).toEqual({});
+    },
     async problems() {
       const { resources } = await world.finish(cluster.client.requests.status({}));
       return resources[0]?.nodes.map(({ problem }) => problem);
@@ -66,15 +73,12 @@ test('status warns about a version whose signer was removed, even though the nod
   });
 });
 
-test('a backdated spec does not count as the first one by using another name for a resource', async () => {
-  const { clock, rogue, expire, backdated } = await startCluster();
+test('a backdated spec is not stored, even for a resource that has none yet', async () => {
+  const { rogue, expire, backdated } = await startCluster();
   await expire();
-  await clock.run(61 * minute);
-  const commit = (resource: string) =>
-    rogue.send('commit', { envelope: committed(backdated({ resource })) });
+  const envelope = committed(backdated({ resource: 'blog' }));
 
-  expect(await commit('shop/a')).toMatchObject(expired);
-  expect(await commit('blog')).toEqual({ status: 'ok' });
+  expect(await rogue.send('commit', { envelope })).toMatchObject(expired);
 });
 
 test('an agent does not coordinate a backdated spec', async () => {
@@ -87,46 +91,109 @@ test('an agent does not coordinate a backdated spec', async () => {
   await expect(world.finish(started)).rejects.toThrow('of bob expired at');
 });
 
-test('a release reaches an offline node and a new node after its signer has expired', async () => {
-  const { clock, web, deploy, expire, versions } = await startCluster(ada, 5 * minute);
+test.for([
+  ['returning', '1'],
+  ['new', undefined],
+] as const)('a %s node gets nothing until the spec is signed again', async ([which, version]) => {
+  const cluster = await startCluster(ada, 5 * minute);
+  const { clock, web, deploy, expire, versions, problems, signAgain } = cluster;
   web[1].crash();
   await clock.run(2 * minute);
   await deploy('2', { plan: { allowDowntime: true } });
   await expire();
 
   web[1].start();
+  await clock.run(second);
+  if (which === 'new') web[1].recreate(second);
   await clock.run(minute);
-  expect(versions()).toEqual(['2', '2']);
-  web[1].recreate(second);
-  await clock.run(minute);
-  expect(versions()).toEqual(['2', '2']);
-});
-
-test('a sensitive spec does not outlive its signer, and status reports what to re-sign', async () => {
-  const { world, clock, web, expire, versions, problems, deploy } = await startCluster(ada);
-  const { trust } = world;
-  world.isSensitive = true;
-  world.trust = parseTrust({ operators: ada.line });
-  await deploy('2');
-  world.trust = trust;
-  await expire();
-
-  web[1].recreate(second);
-  await clock.run(minute);
-
-  expect(versions()).toEqual(['2', undefined]);
+  expect(versions()).toEqual(['2', version]);
   expect(await problems()).toEqual([
     undefined,
-    expect.stringContaining('2 must be signed again: the key of ada expired'),
+    expect.stringMatching(/^2 must be signed again: the key of ada expired.*deploy sign shop/),
   ]);
-  world.trust = parseTrust({ operators: ada.line });
-  await deploy('2');
+
+  await signAgain();
+  await clock.run(minute);
+  expect(versions()).toEqual(['2', '2']);
   expect(await problems()).toEqual([undefined, undefined]);
+  expect(web[0].service().started).toEqual(['1', '2']);
 });
 
-test('a sensitive spec that was admitted and abandoned cannot be committed after the expiry', async () => {
-  const { world, ops, rogue, expire, backdated } = await startCluster();
-  world.isSensitive = true;
+test('signing again keeps the order of specs, and reaches a node that missed it', async () => {
+  const { world, clock, web, ops, deploy, expire, versions, signAgain } = await startCluster(ada);
+  await deploy('trial', { to: { zone: 'a' } });
+  await expire();
+  world.network.drops = ({ name }) => name === 'commit';
+
+  await signAgain();
+  await clock.run(minute);
+  ops.crash();
+  web[1].recreate(second);
+  await clock.run(2 * minute);
+
+  expect(versions()).toEqual(['trial', '1']);
+  expect(web[0].service().started).toEqual(['1', 'trial']);
+});
+
+test('a renewal is not replaced by one that expires sooner', async () => {
+  const { world, clock, web, client, deploy, expire, versions, signAgain } =
+    await startCluster(ada);
+  const { id } = await deploy('2');
+  await signAgain();
+
+  await world.finish(client.operator.renew('shop', id));
+  await expire();
+  web[1].recreate(second);
+  await clock.run(minute);
+
+  expect(versions()).toEqual(['2', '2']);
+});
+
+test('a renewal counts only for its own spec, and only while its own key is valid', async () => {
+  const { ops, rogue, expire, backdated } = await startCluster();
+  const atMs = ops.clockMs();
+  await expire();
+  const envelope = committed(backdated());
+  const id = specIdOf(envelope.spec);
+  const commitWith = (signer: TestOperator, renews: string) => {
+    const text = signer.sign({ action: 'deploy', resource: 'shop', to: {}, renews, atMs });
+    const [command = '', signature] = text.split('\n');
+    return rogue.send('commit', { envelope: { ...envelope, renewal: { command, signature } } });
+  };
+
+  expect(await commitWith(ada, 'another')).toMatchObject(expired);
+  expect(await commitWith(bob, id)).toMatchObject(expired);
+  expect(await commitWith(new TestOperator('eve'), id)).toMatchObject(expired);
+  expect(await commitWith(ada, id)).toEqual({ status: 'ok' });
+});
+
+test('an agent does not offer a spec for signing that it received after the expiry', async () => {
+  const { world, web, rogue, expire, backdated } = await startCluster();
+  await expire();
+  await rogue.send('commit', { envelope: committed(backdated()) });
+
+  const listed = new Client(web[0]).requests.expiring({ resource: 'shop' });
+
+  await expect(world.finish(listed)).rejects.toThrow('has not accepted shop 9');
+});
+
+test('a first release waits for a file whose signer has expired', async () => {
+  const { world, clock, web, begin, expire, signAgain, problems } = await startCluster(ada);
+  await world.finish(begin('shop.conf', 'a'));
+  await expire();
+  await signAgain();
+
+  web[1].recreate(second);
+  await clock.run(2 * minute);
+  expect((await problems())?.[1]).toContain('waiting for shop.conf: a must be signed again');
+
+  await signAgain('shop.conf');
+  await clock.run(minute);
+  expect(web[1].service().started).toEqual(['a', '1']);
+});
+
+test('a spec that was admitted and abandoned cannot be committed after the expiry', async () => {
+  const { ops, rogue, expire, backdated } = await startCluster();
   const sealed = backdated({ atMs: ops.clockMs() });
   await rogue.lease(sealed);
   expect(await rogue.admit(sealed)).toMatchObject({ status: 'admitted' });
@@ -150,45 +217,53 @@ test('status reports that a removed operator’s release must be signed again', 
   ]);
 });
 
-test('a rollout that started in time finishes, even if its signer expires in the meantime', async () => {
-  const { world, web, ops, deploy, versions } = await startCluster(ada, 3 * second);
-  world.isSensitive = true;
+test('a rollout whose signer expires fails, and its nodes return to the stored spec', async () => {
+  const { clock, web, deploy, versions } = await startCluster(ada, 3 * second);
 
-  const { end, spec } = await deploy('2');
+  const { end } = await deploy('2');
+  await clock.run(minute);
 
-  expect(end?.result).toBe('succeeded');
-  expect(end?.atMs).toBeGreaterThan(spec.atMs + 3 * second);
-  expect(versions()).toEqual(['2', '2']);
-  for (const machine of [...web, ops])
-    expect(machine.engine().parts.store.newest('shop')?.version).toBe('2');
+  expect(end?.result).not.toBe('succeeded');
+  expect(web.flatMap((each) => each.service().started)).toContain('2');
+  expect(versions()).toEqual(['1', '1']);
 });
 
-test.for(['original', 'undoes'] as const)('a backdated %s is not valid evidence', async (field) => {
-  const { ops, rogue, expire, backdated } = await startCluster();
+test('a node reconciles with a spec that it stored before the expiry', async () => {
+  const { clock, web, expire, versions } = await startCluster(ada);
+  web[1].recreate(second);
+  web[1].service().refusals.deploy = 'the disk is full';
   await expire();
-  const flag = field === 'original' ? { isKept: true } : { isRollback: true };
-  const honest = seal({ version: '9', to: { role: 'web' }, atMs: ops.clockMs(), ...flag });
-  const envelope = { ...honest.envelope, [field]: backdated().envelope.spec };
-  const sealed = { ...honest, envelope };
+  expect(versions()).toEqual(['1', undefined]);
 
-  await rogue.lease(sealed);
+  web[1].service().refusals.deploy = undefined;
+  await clock.run(minute);
 
-  expect(await rogue.admit(sealed)).toMatchObject(expired);
-  expect(await rogue.send('commit', { envelope: committed(sealed) })).toMatchObject(expired);
+  expect(versions()).toEqual(['1', '1']);
 });
 
-test('specs that a node saw before the expiry remain valid evidence for a rollback', async () => {
-  const { world, ops, web, rogue, deploy, expire } = await startCluster(ada);
-  const { store } = web[0].engine().parts;
-  const original = store.newest('shop')?.envelope.spec;
-  const undoes = (await deploy('2')).spec.envelope.spec;
+test('an operator can roll back to a version whose signer has expired', async () => {
+  const { clock, web, client, deploy, rollback, expire, versions } = await startCluster(ada);
+  await deploy('2');
   await expire();
-  world.isSensitive = true;
-  const fields = { version: '1', to: { role: 'web' }, isKept: true, isRollback: true };
-  const back = seal({ ...fields, atMs: ops.clockMs() }, (all) => bob.sign(all));
-  const sealed = { ...back, envelope: { ...back.envelope, original, undoes } };
+  client.signer = bob;
 
-  await rogue.lease(sealed);
+  expect((await rollback()).end?.result).toBe('succeeded');
+  web[1].recreate(second);
+  await clock.run(minute);
 
-  expect(await rogue.admit(sealed)).toMatchObject({ status: 'admitted' });
+  expect(versions()).toEqual(['1', '1']);
+});
+
+test('a member cannot pass off a backdated spec as the original of a kept version', async () => {
+  const { world, web, client, expire, backdated } = await startCluster();
+  const forged = readSpec(backdated().envelope) ?? expect.unreachable();
+  await world.finish(web[0].engine().parts.store.originals.add(forged));
+  const { resource, version, to, content = {} } = forged;
+  const change = { type: 'update', resource, version, content, to, isKept: true } as const;
+  const turn = () => world.finish(client.requests.turn({ change, by: 'ada' }));
+  expect(await turn()).toHaveProperty('draft.evidence.original.command');
+
+  await expire();
+
+  expect(await turn()).not.toHaveProperty('draft.evidence.original.command');
 });

@@ -24,7 +24,7 @@ describe('a restart', () => {
     expect(digestsOf()).toEqual(before);
     for (const { history, store } of [ops, ...web].map((each) => each.engine().parts)) {
       expect(history.withIds([progress.id])).toMatchObject([{ action: 'restart' }]);
-      expect(store.originals.has(progress.spec)).toBe(false);
+      expect(store.originals.of('shop', progress.spec.version)).toEqual([]);
     }
   });
 

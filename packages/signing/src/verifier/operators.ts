@@ -19,8 +19,6 @@ export interface SigningPolicy {
   readonly signatures: 'require' | 'log';
   /** The absolute paths of the trust files. */
   readonly files: TrustFiles;
-  /** Absolute paths of the files and directories from which the agent reads its configuration. */
-  readonly configPaths?: readonly string[] | undefined;
 }
 
 /** The caller's expectations, which the signed command must match. */

@@ -76,14 +76,10 @@ async function openReplayLog(dir: string): Promise<ReplayLog> {
 function policyOf(config: OperatorsHost['config']): SigningPolicy {
   const { operators = '', revokedKeys, trustDomain, cluster, signatures } = config;
   const files = { operators: resolve(operators), revokedKeys: revokedKeys && resolve(revokedKeys) };
-  const configPaths = config.configPaths?.map((path) => resolve(path));
-  return { trustDomain: trustDomain || cluster || '', signatures, files, configPaths };
+  return { trustDomain: trustDomain || cluster || '', signatures, files };
 }
 
-function reportOf(
-  { configPaths: _, ...policy }: SigningPolicy,
-  pluginRoles: readonly string[],
-): Promise<OperatorsReport> {
+function reportOf(policy: SigningPolicy, pluginRoles: readonly string[]): Promise<OperatorsReport> {
   return readTrustFiles(policy.files).then(
     (texts) => ({ ...policy, pluginRoles, texts }),
     (error) => ({ ...policy, pluginRoles, problem: errorText(error) }),

@@ -51,6 +51,4 @@ export interface OperatorConfig extends ConfigOf<typeof operatorSettings> {
    * out of the machine's syslog.
    */
   readonly auditsToSyslog?: boolean;
-  /** The files and directories that this configuration was read from. */
-  readonly configPaths?: readonly string[] | undefined;
 }

@@ -25,7 +25,7 @@ export interface AgentConfig
   extends ConfigOf<PlainRows>,
     AccessConfig,
     HandlersConfig,
-    Pick<OperatorConfig, 'auditsToSyslog' | 'configPaths'> {
+    Pick<OperatorConfig, 'auditsToSyslog'> {
   readonly node: string;
 }
 

@@ -21,6 +21,7 @@ export const subcommands = [
   'rollback',
   'status',
   'unlock',
+  'sign',
 ];
 
 /** By the convention in docs/guides/service.md, the app with this name is the agent itself. */

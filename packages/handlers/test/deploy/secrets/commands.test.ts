@@ -171,7 +171,4 @@ test('an expired signer cannot add a secret to an app that the nodes know', {
   expect(await forge('known/NODE_OPTIONS')).toMatchObject([
     { output: { status: 'rejected', message: expect.stringContaining('expired') } },
   ]);
-  // For an unknown app, the forgery is accepted, because a node cannot distinguish it from a secret
-  // that it missed.
-  expect(await forge('unknown/TOKEN')).toMatchObject([{ output: { status: 'ok' } }]);
 });

@@ -126,9 +126,6 @@ export class Agent {
       },
       operators: world.isSigned ? (world.operators ?? this.#operators()) : undefined,
       action: () => plugin,
-      isSensitive: () => world.isSensitive,
-      // Resources overlap the way directories do: `shop/` contains `shop/a`.
-      overlaps: (one, other) => one.split('/')[0] === other.split('/')[0],
       members: () => machine.members(),
       member: (name) => machine.member(name),
       // In the simulation, a machine that leaves has been removed.

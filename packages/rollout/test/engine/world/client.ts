@@ -25,6 +25,7 @@ export class Client {
   readonly operator: Operator;
   readonly requests: EngineRequests;
   clockErrorMs = 0;
+  signer = ada;
   readonly #machine: Machine;
   readonly #plugin: PluginName;
 
@@ -32,7 +33,7 @@ export class Client {
     const { clock, isSigned } = machine.world;
     const names = Object.keys(engineRequests) as (keyof EngineRequests)[];
     const sign = async (fields: CommandFields) =>
-      ada.sign({ ...fields, id: clock.newId(), action: plugin });
+      this.signer.sign({ ...fields, id: clock.newId(), action: plugin });
     this.#machine = machine;
     this.#plugin = plugin;
     this.requests = Object.fromEntries(

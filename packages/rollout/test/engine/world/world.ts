@@ -46,8 +46,6 @@ export class World {
   isContentEverywhere = false;
   /** The operators file of all nodes. */
   trust = trust;
-  /** Whether all specs are treated as sensitive (able to grant access). */
-  isSensitive = false;
   readonly #options: WorldOptions;
   readonly #byName: ReadonlyMap<string, Machine>;
 
