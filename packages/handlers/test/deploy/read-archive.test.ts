@@ -91,27 +91,29 @@ describe('archives from real tools', () => {
     return fs.statSync(join(app, 'empty')).blocks === 0;
   }
 
-  test.for(available('bsdtar -cf $OUT .', 'tar --sparse --format=pax -czf $OUT .'))(
-    'expands sparse files: %s',
+  test.for(
+    available(
+      'bsdtar -cf $OUT bin',
+      'tar --sparse --format=gnu -cf $OUT bin',
+      'tar --sparse --format=oldgnu -cf $OUT bin',
+      'tar --sparse --format=pax --sparse-version=0.0 -cf $OUT bin',
+      'tar --sparse --format=pax --sparse-version=0.1 -cf $OUT bin',
+      'tar --sparse --format=pax --sparse-version=1.0 -cf $OUT bin',
+    ),
+  )('refuses sparse files, and says how to repack: %s', async (command, { skip }) => {
+    skip(!addSparseFiles(), 'the file system has no holes');
+
+    await expect(read(pack(command))).rejects.toThrow('bin/dätä is a sparse file: repack');
+  });
+
+  test.for(available('bsdtar --format=gnutar -cf $OUT .', 'tar -cf $OUT .'))(
+    'reads files with holes that were repacked as advised: %s',
     async (command) => {
       addSparseFiles();
 
       const { texts } = await read(pack(command));
 
-      expect(Object.keys(texts)).toEqual(['bin/dätä', 'bin/start', 'empty', 'server.js']);
-      for (const name of ['bin/dätä', 'empty', 'server.js'])
-        expect(texts[name] === fs.readFileSync(join(app, name), 'utf8'), name).toBe(true);
-    },
-  );
-
-  test.runIf(tools.tar).for(['gnu', 'pax --sparse-version=0.0', 'pax --sparse-version=0.1'])(
-    'refuses sparse files in the format %s',
-    async (format, { skip }) => {
-      skip(!addSparseFiles(), 'the file system has no holes');
-
-      await expect(read(pack(`tar --sparse --format=${format} -cf $OUT bin`))).rejects.toThrow(
-        'bin/dätä is a sparse file',
-      );
+      expect(texts['bin/dätä'] === fs.readFileSync(join(app, 'bin/dätä'), 'utf8')).toBe(true);
     },
   );
 
@@ -187,26 +189,6 @@ describe('refuses', () => {
     await expect(read(craftZip({ [name]: '' }))).rejects.toThrow('is a path outside');
   });
 
-  const sparse = (size: number, map: string, data: string) => {
-    const fields = ['major=1', 'name=a', `realsize=${size}`];
-    const header = fields.map((field) => `${field.length + 15} GNU.sparse.${field}\n`).join('');
-    return craftTar(
-      { type: 'ExtendedHeader', path: 'header', text: header },
-      { path: 'GNUSparseFile.0/a', text: map.padEnd(512, '\0') + data },
-    );
-  };
-
-  test.for([
-    ['too much data', '1\n0\n1\n'],
-    ['too little data', '1\n0\n3\n'],
-    ['a region after its end', '1\n9\n2\n'],
-    ['regions out of order', '2\n5\n1\n0\n1\n'],
-    ['an incomplete list', '2\n0\n2\n'],
-  ])('a sparse file with %s', async ([, map = '']) => {
-    expect((await read(sparse(4, '1\n1\n2\n', 'ab'))).texts).toEqual({ a: '\0ab\0' });
-    await expect(read(sparse(10, map, 'ab'))).rejects.toThrow('app: the archive is damaged at a');
-  });
-
   test('an archive beyond the limits, before it is expanded', async () => {
     const limits = { maxEntries: 1, maxBytes: 1_024 ** 2, hint: 'see limits' };
     const huge = craftTar({ path: 'a', size: 2 ** 40 });
@@ -214,8 +196,7 @@ describe('refuses', () => {
     await expect(read(craftZip({ a: '', b: '' }), { limits })).rejects.toThrow(
       'app: b exceeds the limit of 1 files and directories (see limits)',
     );
-    for (const bytes of [huge, sparse(2 ** 40, '0\n', '')])
-      await expect(read(bytes, { limits })).rejects.toThrow('app: a exceeds the limit of 1 MiB');
+    await expect(read(huge, { limits })).rejects.toThrow('app: a exceeds the limit of 1 MiB');
   });
 
   test.for([

@@ -7,7 +7,6 @@ import { errorCode, errorText } from '@tserf/agent/plugin';
 import type { ReadEntry } from 'tar';
 import { Parser } from 'tar/parse';
 import type { ArchiveEntries } from './archive-entries.js';
-import { SparseFile } from './sparse-file.js';
 import type { Spool } from './spool.js';
 
 /**
@@ -15,6 +14,9 @@ import type { Spool } from './spool.js';
  * it works in 16 KiB pieces.
  */
 const blockBytes = 512 * 1_024;
+
+/** The parser drops these pax fields, and would return a sparse file's packed form as its content. */
+const sparseField = /^\d+ (GNU\.sparse\.\w+|SUN\.holesdata)=/m;
 
 /** Receives the output of the archive readers. */
 export interface ArchiveOutput {
@@ -32,21 +34,19 @@ export async function readTar(
   const file = createReadStream(path, { highWaterMark: blockBytes });
   const parser = new Parser({ strict: true, brotli: false, zstd: false });
   let last: string | undefined;
-  /** The extended header of the next entry. */
-  let header = '';
+  /** The extended header that marks the next entry as sparse. */
+  let sparseHeader: string | undefined;
   let isFirst = true;
   let hasEndMarker = false;
   const damaged = (reason: string) =>
     new Error(`the archive is damaged${last === undefined ? '' : ` at ${last}`} (${reason})`);
   const onEntry = (entry: ReadEntry) => {
     last = entry.path;
-    const sparse = sparseFields(header);
-    header = '';
-    if (entry.type === 'SparseFile' || sparse.size > 0) readSparseFile(entry, sparse, output);
-    else readEntry(entry, output);
+    if (entry.type === 'SparseFile' || sparseHeader) throw sparseError(entry, sparseHeader);
+    readEntry(entry, output);
   };
   parser.on('meta', (text) => {
-    header = text;
+    if (sparseField.test(text)) sparseHeader = text;
   });
   parser.on('entry', onEntry).on('ignoredEntry', onEntry);
   parser.on('error', ({ message }) => {
@@ -96,31 +96,9 @@ function readEntry(entry: ReadEntry, { entries, spool }: ArchiveOutput): void {
   entry.resume();
 }
 
-/**
- * Extracts the sparse file fields from a pax header. The parser drops them, and would return a
- * sparse file's packed form as its content.
- */
-function sparseFields(header: string): ReadonlyMap<string | undefined, string | undefined> {
-  const fields = header.matchAll(/^\d+ GNU\.sparse\.(\w+)=(.*)$/gm);
-  return new Map([...fields].map(([, key, value]) => [key, value]));
-}
-
-function readSparseFile(
-  entry: ReadEntry,
-  fields: ReturnType<typeof sparseFields>,
-  { entries, spool }: ArchiveOutput,
-): void {
-  const name = fields.get('name');
-  const size = fields.get('realsize') ?? '';
-  if (name === undefined || fields.get('major') !== '1' || !/^\d{1,15}$/.test(size))
-    throw new Error(
-      `${name ?? entry.path} is a sparse file in an old format: pack it without --sparse, or with --format=pax`,
-    );
-  entries.reserve(name, Math.max(entry.size, Number(size)));
-  const file = new SparseFile(name, Number(size), (bytes) => spool.write(bytes));
-  entry.on('end', () => {
-    file.end();
-    entries.addFile(name, entry.mode ?? 0o644, spool.endFile());
-  });
-  entry.on('data', (bytes) => file.write(bytes));
+function sparseError({ path }: ReadEntry, header = ''): Error {
+  const name = /^\d+ GNU\.sparse\.name=(.*)$/m.exec(header)?.[1] ?? path;
+  return new Error(
+    `${name} is a sparse file: repack the archive without --sparse (with the tar of macOS or BSD, add --format=gnutar), or deploy the directory`,
+  );
 }
