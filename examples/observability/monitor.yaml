@@ -6,4 +6,5 @@ handlers:
   - use: "@tserf/handlers/notify" # on every machine, so that alerts have no single point of failure
     with:
       webhook: { url: "http://10.0.0.5:8080/alerts" } # for example, a Slack webhook
+      shared_as: ops
       group_wait: 1s # how long to wait for more failures before sending

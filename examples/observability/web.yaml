@@ -9,4 +9,5 @@ handlers:
   - use: "@tserf/handlers/notify" # the same entry on every machine; one of them sends each message
     with:
       webhook: { url: "http://10.0.0.5:8080/alerts" }
+      shared_as: ops
       group_wait: 1s

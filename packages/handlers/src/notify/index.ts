@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { basename, join } from 'node:path';
 import {
   defineHandler,
@@ -79,11 +80,17 @@ async function startSender(
   const dir = dirOf(context);
   const store = dir === undefined ? undefined : ledgerFile(join(dir, `${channel.type}.json`), log);
   const ledger = await SavedLedger.load(store);
+  const isShared = (channel.publicId ?? options.shared_as) !== undefined;
+  if (!isShared)
+    log.info(`every node with ${channel.name} sends its own copy: set 'shared_as' to take turns`);
+  const identity = JSON.stringify([channel.name, channel.publicId, options.shared_as]);
+  const id = createHash('sha256').update(identity).digest('hex').slice(0, 16);
   return new Sender(channel, ledger, {
     context,
     node: context.self.name,
     // Include the directory name, which identifies the handler, because a node may run several.
-    requestName: `notify/${basename(dir ?? 'notify')}/${channel.type}`,
+    requestName: `notify/${basename(dir ?? 'notify')}/${id}`,
+    isShared,
     periods: {
       groupWaitMs: options.group_wait,
       failedForMs: options.failed_for,

@@ -8,6 +8,13 @@ export const optionsSchema = z
   .strictObject({
     ...z.strictObject(webhooks).partial().shape,
     mail: mailOptions.optional().describe('Sends email through an SMTP server.'),
+    shared_as: z
+      .string()
+      .min(1)
+      .optional()
+      .describe(
+        'A name for these channels that is not secret, such as `ops`. Nodes that use the same name take turns, so that each message is sent once. Without it, every node sends its own copy to `ntfy`, `pagerduty` and `webhook`. Never use the same name for different destinations.',
+      ),
     alerts: z
       .boolean()
       .default(true)

@@ -22,7 +22,11 @@ async function webhook() {
   onTestFinished(() => void server.close());
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
   const body = { node: '{{ node }}', text: '{{ text }}' };
-  return { messages, blocked, options: { webhook: { url, body }, group_wait: '500ms' } };
+  return {
+    messages,
+    blocked,
+    options: { webhook: { url, body }, group_wait: '500ms', shared_as: 'ops' },
+  };
 }
 
 test('real agents take turns, and share what was reported', {
@@ -41,6 +45,20 @@ test('real agents take turns, and share what was reported', {
 
   expect(messages).toEqual(['a: warning about disk on c', 'b: resolved: warning about disk on c']);
   expect(cluster.node('a').handler.problem).toContain('HTTP 503');
+});
+
+test('nodes that cannot tell whether they have the same channel each send', {
+  tags: ['slow'],
+  timeout: 120_000,
+}, async () => {
+  const { messages, options: shared } = await webhook();
+  const { shared_as: _, ...options } = shared;
+  await using cluster = await TestCluster.start(notify, { nodes: ['a', 'b'], options });
+
+  await cluster.node('b').client.updateTags({ set: { warn: 'disk' } });
+
+  const expected = ['a: warning about disk on b', 'b: warning about disk on b'];
+  await vi.waitFor(() => expect(messages.toSorted()).toEqual(expected), generous);
 });
 
 test('a restarted agent reports the return of a node that it had reported as failed', {

@@ -3,6 +3,7 @@ import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { TestHandler, testMember } from '@tserf/agent/testing';
 import { SMTPServer } from 'smtp-server';
 import { afterEach, expect, test, vi } from 'vitest';
+import { webhooks } from '../../src/notify/channels/webhooks.js';
 import notify from '../../src/notify/index.js';
 import { protocol } from '../../src/notify/protocol.js';
 
@@ -330,4 +331,17 @@ test.each([
   ],
 ])('%j is refused', async (options, reason) => {
   await expect(TestHandler.start(notify, { options })).rejects.toThrow(reason);
+});
+
+test.for([
+  ['slack', 'https://hooks.slack.com/services/T01/B02/secret', 'T01/B02'],
+  ['slack', 'https://chat.example.com/hooks/secret', undefined],
+  ['discord', 'https://discord.com/api/webhooks/123/se-cret', '123'],
+  ['discord', 'https://discord.com/api/webhooks/123/secret?thread_id=4', undefined],
+  ['telegram', { token: '123:secret', chat: -45 }, '123:-45'],
+  ['ntfy', { topic: 'secret' }, undefined],
+  ['pagerduty', { key: 'secret' }, undefined],
+  ['webhook', { url: 'https://example.com/secret' }, undefined],
+] as const)('other nodes recognize %s with %j by %s', ([type, options, publicId]) => {
+  expect(webhooks[type].parse(options).publicId).toBe(publicId);
 });

@@ -1,7 +1,6 @@
 // @module-tag slow
 import { expect, test } from 'vitest';
 import { RefusedError } from '../../src/notify/channels/channel.js';
-import { Pairing } from '../../src/notify/senders/pairing.js';
 import { minutes, seconds, VirtualCluster } from './virtual-cluster.js';
 
 const dbDown = 'db is down: 0 of 1 serving (refused)';
@@ -26,14 +25,11 @@ test('when many nodes share a channel, only one sends each alert and event', asy
   expect(new Set(sendersOf(cluster))).toEqual(new Set(['db-1']));
 });
 
-test('nodes with different channels each send their own, and never reveal them', async () => {
-  const cluster = await VirtualCluster.start((node) => `secret-of-${node.slice(0, 2)}`);
+test('nodes with different channels each send their own', async () => {
+  const cluster = await VirtualCluster.start((node) => node.slice(0, 2));
   cluster.setTags('db-1', { down: 'db' });
   await seconds(12);
   expect(sendersOf(cluster).sort()).toEqual(['balancer', 'db-1', 'web-1']);
-  expect(cluster.traffic.join()).not.toContain('secret');
-  // A value that depends on the secret alone would let a member test guesses offline.
-  expect(new Pairing('secret').share).not.toBe(new Pairing('secret').share);
 });
 
 test('when the sender dies, the next node reports it, and the sender does not repeat the alert', async () => {
@@ -70,7 +66,7 @@ test('the next sender reports the recovery for an alert that the previous one se
 });
 
 test('the only sender neither repeats an alert after a restart, nor misses the recovery', async () => {
-  const cluster = await VirtualCluster.start((node) => (node === 'web-3' ? 'secret' : undefined));
+  const cluster = await VirtualCluster.start((node) => (node === 'web-3' ? 'ops' : undefined));
   await cluster.kill('web-1');
   await minutes(1.5);
   await cluster.stopAgent('web-3');
@@ -87,7 +83,7 @@ test('the only sender neither repeats an alert after a restart, nor misses the r
 });
 
 test('a failed node that the restarted sender has forgotten is reported when it is back, not as removed', async () => {
-  const cluster = await VirtualCluster.start((node) => (node === 'web-3' ? 'secret' : undefined));
+  const cluster = await VirtualCluster.start((node) => (node === 'web-3' ? 'ops' : undefined));
   await cluster.kill('balancer');
   await minutes(1.5);
   const balancer = cluster.node('balancer');
@@ -205,19 +201,12 @@ test('a peer with an entry from the far future cannot silence the others', async
   expect(cluster.takeMessages()).toEqual([dbDown]);
 });
 
-test('a member without the channel gets no ledger, is limited to a few guesses, and cannot split up the senders', async () => {
-  const cluster = await VirtualCluster.start((node) => (node === 'web-3' ? undefined : 'secret'));
+test('a malformed request gets no ledger, and does not split up the senders', async () => {
+  const cluster = await VirtualCluster.start((node) => (node === 'web-3' ? undefined : 'ops'));
   const respond = (text: string) =>
     cluster.node('balancer').agent?.respond({ from: 'web-3', text });
-  const guess = (share: string) =>
-    respond(JSON.stringify({ share, signed: { body: '{}', proof: 'x' } }));
-  const onlyShare = { share: expect.any(String) };
 
-  for (const text of ['', '{', '[]', '{"share":5}']) expect(respond(text)).toEqual(onlyShare);
-  // The first is a low-order point, which would yield a publicly known key.
-  const shares = ['A'.repeat(43), '?', ...Array(58).fill(new Pairing('guess').share)];
-  for (const share of shares) expect(guess(share)).toEqual(onlyShare);
-  expect(() => guess(new Pairing('secret').share)).toThrow('too many invalid proofs');
+  for (const text of ['', '{', '[]', '{"digest":5}']) expect(respond(text)).toBeNull();
 
   cluster.setTags('db-1', { down: 'db' });
   await minutes(3);

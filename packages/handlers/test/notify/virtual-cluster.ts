@@ -25,7 +25,7 @@ interface VirtualNode {
   tags: Record<string, string>;
   services: KnownNode['services'];
   isEphemeral: boolean;
-  /** The secret of its channel. Undefined without the plugin. */
+  /** The ID of its channel. Undefined without the plugin. */
   channel: string | undefined;
   /** If set, its deliveries fail with this error. */
   routeError?: Error | undefined;
@@ -51,15 +51,13 @@ export class VirtualCluster {
   readonly #statuses = new Map<VirtualNode, ClusterStatus>();
   readonly nodes = new Map<string, VirtualNode>();
   readonly delivered: (Report & { readonly from: string; readonly channel: string })[] = [];
-  /** The text of every request and response between nodes. */
-  readonly traffic: string[] = [];
   records: NodeRecord[] = [];
   dropped = 0;
   #taken = 0;
 
-  /** @param channelOf The secret of a node's channel; undefined for a node without the plugin. */
+  /** @param channelOf The ID of a node's channel; undefined for a node without the plugin. */
   static async start(
-    channelOf: (node: string) => string | undefined = () => 'the-secret',
+    channelOf: (node: string) => string | undefined = () => 'ops',
     services: Readonly<Record<string, readonly string[]>> = {
       balancer: [],
       'db-1': ['db'],
@@ -185,7 +183,8 @@ export class VirtualCluster {
     const sender = new Sender(this.#channelOf(node, node.channel), ledger, {
       context: context as unknown as HandlerContext,
       node: name,
-      requestName: 'notify',
+      requestName: node.channel,
+      isShared: true,
       periods: { groupWaitMs: 10_000, failedForMs: 60_000, repeatWindowMs: 300_000 },
       sendsAlerts: true,
       delivered: (result) => {
@@ -205,7 +204,7 @@ export class VirtualCluster {
       type: 'test',
       name: 'test',
       isIncident: false,
-      identity,
+      publicId: identity,
       send: async (report) => {
         if (node.routeError !== undefined) throw node.routeError;
         this.delivered.push({ ...report, from: node.name, channel: identity });
@@ -243,9 +242,9 @@ export class VirtualCluster {
       await new Promise((resolve) => setTimeout(resolve, 3_000));
       throw new RequestError('TIMEOUT', to.name, 'no response');
     }
-    if (to.agent === undefined) throw new RequestError('NO_RESPONDER', to.name, 'no responder');
+    if (to.agent === undefined || to.channel !== from.channel)
+      throw new RequestError('NO_RESPONDER', to.name, 'no responder');
     const response = JSON.stringify(to.agent.respond({ from: from.name, text }));
-    this.traffic.push(text, response);
     return { text: response };
   }
 

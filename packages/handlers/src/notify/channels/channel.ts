@@ -22,8 +22,11 @@ export interface Channel {
   readonly name: string;
   /** Whether it receives a report's incidents instead of its lines. */
   readonly isIncident: boolean;
-  /** Identifies the destination, and is the same on all nodes that send to it. Contains secrets. */
-  readonly identity: string;
+  /**
+   * Distinguishes this destination from others with the same `name`. It contains no secrets, and is
+   * undefined if only a secret would distinguish them.
+   */
+  readonly publicId: string | undefined;
   /**
    * Sends a report. Rejects with a `RefusedError` if retrying the same message is pointless,
    * although a short version may still succeed.

@@ -71,12 +71,12 @@ type MailOptions = z.output<typeof mailOptions>;
 
 /** Sends each message as an email. */
 export function mail(options: MailOptions, node: string): Channel {
-  const { host, port, from, to, subject, user, password } = options;
+  const { host, port, from, to, subject, password } = options;
   return {
     type: 'mail',
     name: `mail (${host.includes(':') ? `[${host}]` : host}:${port})`,
     isIncident: false,
-    identity: JSON.stringify([host, port, user, password, [to].flat().sort()]),
+    publicId: JSON.stringify([to].flat().sort()),
     async send({ lines }, { isShort = false, signal }) {
       const message = messageOf(lines, { limit: isShort ? shortBytes : undefined });
       const { createTransport } = await import('nodemailer');

@@ -51,8 +51,7 @@ export function webhook(type: string, post: Post, node: string): Channel {
     type,
     name: `${type} (${host})`,
     isIncident,
-    // Include the body, because it can hold part of the destination, such as a topic or a chat ID.
-    identity: JSON.stringify([url, headers, post.body({ title: '', text: '', node: '' })]),
+    publicId: post.publicId,
     async send({ lines, incidents }, { isShort = false, signal }) {
       const form = { limit: isShort ? shortBytes : limit, plain };
       if (!isIncident) return send(messageOf(lines, form), signal);

@@ -13,6 +13,8 @@ export interface Post extends Form {
   readonly isIncident?: boolean;
   /** A secret that appears in the body. It is redacted from errors, as are `url` and `headers`. */
   readonly secret?: string;
+  /** See `Channel.publicId`. */
+  readonly publicId?: string | undefined;
 }
 
 const address = z.url({ protocol: /^https?$/, error: 'expected an http or https URL' });
@@ -28,6 +30,8 @@ export const webhooks = {
         url,
         body: ({ text }) => ({ text, mrkdwn: false, unfurl_links: false }),
         limit: 40_000,
+        // The IDs of the workspace and the webhook, without the token that follows them.
+        publicId: /\/services\/(T\w+\/B\w+)\/\w+$/.exec(url)?.[1],
         plain: (text) =>
           text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;'),
       }),
@@ -40,6 +44,8 @@ export const webhooks = {
         // This flag suppresses link previews.
         body: ({ text }) => ({ content: text, allowed_mentions: { parse: [] }, flags: 4 }),
         limit: 2_000,
+        // The ID of the webhook. A query could select another thread, so it must have none.
+        publicId: /\/webhooks\/(\d+)\/[\w-]+$/.exec(url)?.[1],
         plain: (text) => text.replace(/[\\*_~`|>#[\]()<:@]/g, '\\$&'),
       }),
     )
@@ -59,6 +65,8 @@ export const webhooks = {
           link_preview_options: { is_disabled: true },
         }),
         limit: 4_096,
+        // A token starts with the ID of its bot.
+        publicId: `${/^\d+:/.exec(token)?.[0] ?? ''}${chat}`,
       }),
     )
     .describe('Sends messages through a Telegram bot.'),

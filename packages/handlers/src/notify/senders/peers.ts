@@ -1,15 +1,13 @@
 /*
  * The nodes with the same channel find each other and share their ledgers with one request:
  *
- *   first contact   → {}                                        ← { share }
- *   after that      → { share, proof, body: state and nonce }   ← { share, proof, body: state, and the ledger if the digests differ }
+ *   → { state }   ← { state, and the ledger if the digests differ }
  *
- * A response without a proof means that the responder has a different channel, or a new share. A
+ * The request's name identifies the channel, so a member with a different one has no responder. A
  * responder whose digest differs makes the same request in return. So ledgers only travel in
  * responses, which may be large.
  */
 
-import { randomUUID } from 'node:crypto';
 import {
   byCodePoint,
   type HandlerContext,
@@ -19,27 +17,19 @@ import {
   z,
 } from '@tserf/agent/plugin';
 import { type LedgerData, ledgerSchema } from '../alerts/ledger.js';
-import { Pairing } from './pairing.js';
 import { byTurn, fitnesses, type Peer } from './turns.js';
-
-const token = z.string().max(64);
-
-const envelopeSchema = z.object({
-  share: token.optional(),
-  signed: z.object({ body: z.string(), proof: token }).optional(),
-});
-
-type Envelope = z.output<typeof envelopeSchema>;
 
 const stateSchema = z.object({
   fitness: z.enum(fitnesses),
   isSending: z.boolean(),
   /** The hash of the node's ledger. */
-  digest: token,
+  digest: z.string().max(64),
 });
 
-const requestSchema = stateSchema.extend({ nonce: token, isInReturn: z.boolean() });
+const requestSchema = stateSchema.extend({ isInReturn: z.boolean() });
 const responseSchema = stateSchema.extend({ ledger: ledgerSchema.optional() });
+
+type SyncResponse = SenderState & { readonly ledger: LedgerData | undefined };
 
 export type SenderState = z.output<typeof stateSchema>;
 
@@ -54,14 +44,11 @@ export interface PeersHost extends Pick<HandlerContext, 'members' | 'request'> {
 
 /** What this node knows about another member. */
 type Contact =
-  | { readonly type: 'peer'; readonly share: string; readonly peer: Peer }
+  | { readonly type: 'peer'; readonly peer: Peer }
   /** The member did not respond to the first request. */
   | { readonly type: 'uncertain'; readonly askAgainMs: number }
-  /**
-   * The member doesn't have this channel. If `share` is set, the member has a different channel of
-   * the same type.
-   */
-  | { readonly type: 'stranger'; readonly askAgainMs: number; readonly share?: string | undefined };
+  /** The member doesn't have this channel. */
+  | { readonly type: 'stranger'; readonly askAgainMs: number };
 
 /** The number of peers that a node stays in contact with. It picks the highest-ranked ones. */
 export const peerLimit = 4;
@@ -82,25 +69,16 @@ const strangerMs = 600_000;
  */
 const secondChanceMs = 10_000;
 
-/**
- * The maximum number of invalid proofs per minute, since each one may be a guess at the channel's
- * secret. Once the limit is reached, new shares are refused.
- */
-const guessLimit = 60;
-
 /** The other nodes that send to one channel. */
 export class Peers {
   readonly #host: PeersHost;
-  readonly #pairing: Pairing;
   /** By member name. */
   readonly #contacts = new Map<string, Contact>();
   /** The members that are being contacted in the background. */
   readonly #inBackground = new Set<string>();
-  #guessesMs: number[] = [];
 
-  constructor(identity: string, host: PeersHost) {
+  constructor(host: PeersHost) {
     this.#host = host;
-    this.#pairing = new Pairing(identity);
   }
 
   /** Returns the highest-ranked live peers. */
@@ -146,35 +124,17 @@ export class Peers {
   }
 
   /** Responds to a request from any member. */
-  respond({ from, text }: Pick<IncomingRequest, 'from' | 'text'>): Envelope {
-    const { node, state, ledger, members } = this.#host;
-    const ownShare = this.#pairing.share;
-    const { share, signed } = readJson(envelopeSchema, text) ?? {};
-    if (share === undefined || signed === undefined) return { share: ownShare };
-
-    const contact = this.#contacts.get(from);
-    const nowMs = performance.now();
-    this.#guessesMs = this.#guessesMs.filter((atMs) => nowMs - atMs < 60_000);
-    const isPaired = contact?.type === 'peer' && contact.share === share;
-    if (!isPaired && this.#guessesMs.length >= guessLimit)
-      throw new Error('too many invalid proofs');
-    const key = this.#pairing.keyWith(share);
-    const isProven = key?.verifies(signed.proof, ['request', from, node, signed.body]);
-    const request = isProven ? readJson(requestSchema, signed.body) : undefined;
-    if (key === undefined || request === undefined) {
-      if (!isPaired) this.#guessesMs.push(nowMs);
-      return { share: ownShare };
-    }
-
+  respond({ from, text }: Pick<IncomingRequest, 'from' | 'text'>): SyncResponse | null {
+    const { state, ledger, members } = this.#host;
+    const request = readJson(requestSchema, text);
+    if (request === undefined) return null;
     const own = state();
     const isInSync = own.digest === request.digest;
     if (members().some(({ name }) => name === from)) {
-      this.#contacts.set(from, peerContact(from, share, request));
+      this.#contacts.set(from, peerContact(from, request));
       if (!isInSync && !request.isInReturn) this.#contactInBackground(from, true);
     }
-    const body = JSON.stringify({ ...own, ledger: isInSync ? undefined : ledger() });
-    const proof = key.prove(['response', from, node, request.nonce, body]);
-    return { share: ownShare, signed: { body, proof } };
+    return { ...own, ledger: isInSync ? undefined : ledger() };
   }
 
   #liveMembers(): string[] {
@@ -206,7 +166,7 @@ export class Peers {
 
   async #contact(name: string, isInReturn = false): Promise<void> {
     const before = this.#contacts.get(name);
-    const contact = await this.#pair(name, before, isInReturn).catch((error) =>
+    const contact = await this.#exchange(name, isInReturn).catch((error) =>
       contactAfterError(before, error),
     );
     // If this attempt failed, don't overwrite a newer contact record that was created in the
@@ -215,54 +175,20 @@ export class Peers {
     else if (this.#contacts.get(name) === before) this.#contacts.set(name, contact);
   }
 
-  async #pair(name: string, before: Contact | undefined, isInReturn: boolean): Promise<Contact> {
-    let share = before?.type === 'peer' ? before.share : (await this.#request(name, {})).share;
-    let wrongShare = before?.type === 'stranger' ? before.share : undefined;
-    // The second attempt handles a peer that has restarted with a new share.
-    for (let attempt = 0; attempt < 2; attempt += 1) {
-      if (share === undefined || share === wrongShare) break;
-      const result = await this.#exchange(name, share, isInReturn);
-      if ('fitness' in result) return peerContact(name, share, result);
-      wrongShare = share;
-      share = result.share;
-    }
-    return { type: 'stranger', askAgainMs: performance.now() + strangerMs, share: wrongShare };
-  }
-
-  /** Resolves to the member's state, or to the raw response if it has no valid proof. */
-  async #exchange(
-    name: string,
-    share: string,
-    isInReturn: boolean,
-  ): Promise<SenderState | Envelope> {
-    const { node, state, merge } = this.#host;
-    const key = this.#pairing.keyWith(share);
-    if (key === undefined) return {};
-    const nonce = randomUUID();
-    const body = JSON.stringify({ ...state(), nonce, isInReturn });
-    const envelope = await this.#request(name, {
-      share: this.#pairing.share,
-      signed: { body, proof: key.prove(['request', node, name, body]) },
-    });
-    const { signed } = envelope;
-    const isProven =
-      signed && key.verifies(signed.proof, ['response', node, name, nonce, signed.body]);
-    const response = isProven ? readJson(responseSchema, signed.body) : undefined;
-    if (response === undefined) return envelope;
+  async #exchange(name: string, isInReturn: boolean): Promise<Contact> {
+    const { request, requestName, state, merge } = this.#host;
+    const body = JSON.stringify({ ...state(), isInReturn });
+    const { text } = await request(name, requestName, body, { timeoutMs: requestLimitMs });
+    const response = readJson(responseSchema, text);
+    if (response === undefined)
+      return { type: 'stranger', askAgainMs: performance.now() + strangerMs };
     if (response.ledger !== undefined) merge(response.ledger);
-    return response;
-  }
-
-  async #request(name: string, envelope: Envelope): Promise<Envelope> {
-    const { request, requestName } = this.#host;
-    const options = { timeoutMs: requestLimitMs };
-    const { text } = await request(name, requestName, JSON.stringify(envelope), options);
-    return readJson(envelopeSchema, text) ?? {};
+    return peerContact(name, response);
   }
 }
 
-function peerContact(name: string, share: string, { fitness, isSending }: SenderState): Contact {
-  return { type: 'peer', share, peer: { name, fitness, isSending, isSilent: false } };
+function peerContact(name: string, { fitness, isSending }: SenderState): Contact {
+  return { type: 'peer', peer: { name, fitness, isSending, isSilent: false } };
 }
 
 function contactAfterError(before: Contact | undefined, error: unknown): Contact {

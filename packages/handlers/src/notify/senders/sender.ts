@@ -30,6 +30,8 @@ export interface SenderHost {
   readonly node: string;
   /** The name of the request that this channel's senders exchange. */
   readonly requestName: string;
+  /** False if this node cannot tell which others have the channel, and so sends on its own. */
+  readonly isShared: boolean;
   readonly periods: Periods;
   /** False if only notices are sent. */
   readonly sendsAlerts: boolean;
@@ -87,10 +89,10 @@ export class Sender {
     this.#host = host;
     this.#alerter = new Alerter(host.periods);
     this.#notices = new NoticeQueue(host.periods);
-    this.#peers = new Peers(channel.identity, {
+    this.#peers = new Peers({
       node: host.node,
       requestName: host.requestName,
-      members: host.context.members,
+      members: host.isShared ? host.context.members : () => [],
       request: host.context.request,
       state: () => ({
         fitness: this.#self.fitness,
@@ -100,7 +102,8 @@ export class Sender {
       ledger: () => ledger.toJSON(),
       merge: (data) => ledger.merge(withoutFuture(data, Date.now()), Date.now()),
     });
-    host.context.onRequest(host.requestName, (request) => this.#peers.respond(request));
+    if (host.isShared)
+      host.context.onRequest(host.requestName, (request) => this.#peers.respond(request));
     this.#running = this.#run();
   }
 
