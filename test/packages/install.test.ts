@@ -144,9 +144,9 @@ test('an agent-only installation has few third-party packages', async () => {
   const names = Object.keys(JSON.parse(lock).packages);
   const others = names.filter((path) => !/node_modules\/(@tserf\/[^/]+|tserf)$/.test(path));
   // Of these packages, eight encrypt secrets (age-encryption and its dependencies), three are
-  // croner, p-limit and its queue, three are socks and its dependencies, and four read releases and
-  // show diffs (ignore, yauzl, pend and diff).
-  expect(others.length).toBeLessThanOrEqual(45);
+  // croner, p-limit and its queue, and four read releases and show diffs (ignore, yauzl, pend and
+  // diff).
+  expect(others.length).toBeLessThanOrEqual(42);
 });
 
 /** Installs a package into its own directory, once, and returns that directory. */

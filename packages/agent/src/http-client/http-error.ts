@@ -35,6 +35,8 @@ export class HttpError extends Error {
 export function toHttpError(error: unknown, code: HttpErrorCode = 'CONNECTION'): HttpError {
   if (error instanceof HttpError) return error;
   const original = errorCode(error) ?? '';
+  if (original === 'HPE_HEADER_OVERFLOW')
+    return new HttpError('INVALID_RESPONSE', 'the response headers are too large');
   // Parser errors contain raw response bytes, so don't attach them as `cause`.
   if (original.startsWith('HPE_'))
     return new HttpError('INVALID_RESPONSE', 'the response is not valid HTTP');

@@ -1,7 +1,18 @@
-import { request } from 'node:http';
+import { type IncomingMessage, request } from 'node:http';
 import type { Socket } from 'node:net';
-import { headerLimitBytes, type WireRequest, type WireResponse } from './exchange.js';
-import { withRepairedHead } from './repair-head.js';
+
+/** A single request on a dedicated connection. */
+export interface WireRequest {
+  readonly method: string;
+  /** The path and query, or the whole URL for a proxy. */
+  readonly target: string;
+  /** By lowercase name, including `host`. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Uint8Array | undefined;
+}
+
+/** Maximum size of the response headers, as in curl. Node.js defaults to 16 KiB. */
+const headerLimitBytes = 300 * 1_024;
 
 /**
  * Lenient parsing is safe here because request smuggling requires connection reuse, and these
@@ -9,11 +20,11 @@ import { withRepairedHead } from './repair-head.js';
  */
 export const parserOptions = { insecureHTTPParser: true, maxHeaderSize: headerLimitBytes };
 
-export function sendHttp1(socket: Socket, wire: WireRequest): Promise<WireResponse> {
+export function sendHttp1(socket: Socket, wire: WireRequest): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const outgoing = request({
       ...parserOptions,
-      createConnection: () => withRepairedHead(socket),
+      createConnection: () => socket,
       method: wire.method,
       path: wire.target,
       headers: Object.fromEntries(
@@ -23,10 +34,7 @@ export function sendHttp1(socket: Socket, wire: WireRequest): Promise<WireRespon
     outgoing.on('error', reject);
     // After `101 Switching Protocols`, `close` is the only event that fires.
     outgoing.on('close', () => reject(new Error('connection closed without a response')));
-    outgoing.on('response', (response) => {
-      const { statusCode = 0, statusMessage = '', headers } = response;
-      resolve({ status: statusCode, statusText: statusMessage, headers, body: response });
-    });
+    outgoing.on('response', resolve);
     outgoing.end(wire.body);
   });
 }

@@ -3,7 +3,7 @@ import { Networks } from '@tserf/core/internal';
 import { HttpError } from './http-error.js';
 import { type Endpoint, hostOf, type Login, loginOf } from './urls.js';
 
-const schemes = ['http', 'https', 'socks4', 'socks4a', 'socks5', 'socks5h'] as const;
+const schemes = ['http', 'https'] as const;
 
 export interface ProxyServer extends Endpoint {
   readonly scheme: (typeof schemes)[number];
@@ -29,8 +29,7 @@ export function proxyFor(url: URL, environment: Environment): ProxyServer | unde
 
 function parseProxy(variable: string, value: string): ProxyServer {
   const [, given = 'http', rest] = /^(?:([a-z][a-z\d+.-]*):\/\/)?(.*)$/is.exec(value.trim()) ?? [];
-  const name = given.toLowerCase();
-  const scheme = schemes.find((each) => each === (name === 'socks' ? 'socks4' : name));
+  const scheme = schemes.find((each) => each === given.toLowerCase());
   // Use a made-up scheme so that `URL` doesn't drop a default port.
   const text = `proxy://${rest}`;
   const url = URL.canParse(text) ? new URL(text) : undefined;

@@ -8,11 +8,6 @@ import type { ProxyServer } from './proxy-settings.js';
 import { connectTcp } from './tcp.js';
 import { basicAuthorization, type Endpoint } from './urls.js';
 
-/** Whether this is an HTTP proxy, which forwards `http://` requests without a tunnel. */
-export function speaksHttp({ scheme }: ProxyServer): boolean {
-  return scheme === 'http' || scheme === 'https';
-}
-
 export function proxyHeaders({ login }: ProxyServer): Record<string, string> {
   return login === undefined ? {} : { 'proxy-authorization': basicAuthorization(login) };
 }
@@ -40,8 +35,7 @@ export async function openTunnel(
   signal?.addEventListener('abort', abort);
   try {
     signal?.throwIfAborted();
-    if (speaksHttp(proxy)) await requestConnect(socket, proxy, target, userAgent);
-    else await (await import('./socks.js')).requestSocks(socket, proxy, target, signal);
+    await requestConnect(socket, proxy, target, userAgent);
     return socket;
   } catch (error) {
     socket.destroy();

@@ -2,10 +2,9 @@ import { STATUS_CODES, validateHeaderName, validateHeaderValue } from 'node:http
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { errorCode } from '@tserf/core/internal';
-import type { WireRequest } from './exchange.js';
 import { HttpError, incompleteResponse, toHttpError } from './http-error.js';
-import { sendHttp1 } from './http1.js';
-import { connectToProxy, openTunnel, proxyHeaders, speaksHttp } from './proxy.js';
+import { sendHttp1, type WireRequest } from './http1.js';
+import { connectToProxy, openTunnel, proxyHeaders } from './proxy.js';
 import { proxyFor } from './proxy-settings.js';
 import { type Hop, nextHop, siteOf, withLoginAsHeader } from './redirects.js';
 import { connectTcp } from './tcp.js';
@@ -96,18 +95,17 @@ async function send(hop: Hop, options: HttpRequestOptions): Promise<HttpResponse
   try {
     signal?.throwIfAborted();
     const certificateExpiresAtMs = secure && expiryOf(secure);
-    const exchange =
-      secure?.alpnProtocol === 'h2' ? (await import('./http2.js')).sendHttp2 : sendHttp1;
     if (socket.destroyed) throw socket.errored ?? new Error('connection closed without a response');
-    const { status, statusText, headers, body } = await exchange(socket, wire);
+    const response = await sendHttp1(socket, wire);
+    const { statusCode: status = 0, statusMessage, headers } = response;
     return {
       status,
-      statusText: statusText || (STATUS_CODES[status] ?? ''),
+      statusText: statusMessage || (STATUS_CODES[status] ?? ''),
       headers: Object.fromEntries(
         Object.entries(headers).map(([name, value]) => [name, [value].flat().join(', ')]),
       ),
       url: hop.url.href,
-      body: readBody(body, close, signal),
+      body: readBody(response, close, signal),
       responseMs: performance.now() - startMs,
       certificateExpiresAtMs,
       close,
@@ -130,7 +128,7 @@ async function connect(
   const { signal, direct, refusal } = options;
   const wire = wireRequest(hop);
   const proxy = direct || refusal ? undefined : proxyFor(url, process.env);
-  if (proxy !== undefined && speaksHttp(proxy) && url.protocol === 'http:') {
+  if (proxy !== undefined && url.protocol === 'http:') {
     const target = `${url.origin}${wire.target}`;
     const headers = { ...wire.headers, ...proxyHeaders(proxy) };
     return { socket: await connectToProxy(proxy, signal), wire: { ...wire, target, headers } };
@@ -150,7 +148,7 @@ async function prepareTls(hop: Hop, options: HttpRequestOptions) {
   const { startTls, tlsOptions } = await import('./tls.js');
   const settings = await tlsOptions(hostOf(siteOf(hop)), options);
   return (socket: Socket) =>
-    startTls(socket, { ...settings, ALPNProtocols: ['h2', 'http/1.1'] }, options.signal);
+    startTls(socket, { ...settings, ALPNProtocols: ['http/1.1'] }, options.signal);
 }
 
 function wireRequest({ url, query, method, headers, body }: Hop): WireRequest {

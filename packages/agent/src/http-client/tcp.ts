@@ -48,7 +48,7 @@ export async function connectTcp(
   }
 }
 
-export async function addressesOf(host: string, signal?: AbortSignal): Promise<readonly string[]> {
+async function addressesOf(host: string, signal?: AbortSignal): Promise<readonly string[]> {
   if (isLocalhostName(host)) return ['127.0.0.1', '::1'];
   return abortable(signal, () => resolver.addressesOf(host));
 }

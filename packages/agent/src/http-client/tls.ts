@@ -59,16 +59,7 @@ export async function startTls(
 
 function checkIdentity(host: string, certificate: PeerCertificate): Error | undefined {
   const matches = isIP(host)
-    ? isForAddress(host, certificate)
+    ? new X509Certificate(certificate.raw).checkIP(host) !== undefined
     : checkServerIdentity(host, certificate) === undefined;
   return matches ? undefined : new Error(`the certificate is not valid for ${host}`);
-}
-
-/**
- * Whether a certificate is valid for an IP address. Like curl, and unlike Node.js, this accepts the
- * address as the common name if the certificate has no alternative names.
- */
-function isForAddress(address: string, { raw, subject, subjectaltname }: PeerCertificate): boolean {
-  if (subjectaltname === undefined) return subject?.CN === address;
-  return new X509Certificate(raw).checkIP(address) !== undefined;
 }

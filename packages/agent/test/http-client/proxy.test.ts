@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { connect, createServer as createTcpServer, type Socket } from 'node:net';
@@ -20,7 +19,7 @@ test.each([
   ['http', { HTTP_PROXY: 'a', https_proxy: 'b' }, undefined],
   ['https', { https_proxy: 'a:80', HTTPS_PROXY: 'b' }, 'http a 80'],
   ['https', { https_proxy: '', HTTPS_PROXY: 'https://b/' }, 'https b 443'],
-  ['https', { http_proxy: 'a', ALL_PROXY: 'SOCKS5H://[::1]:9' }, 'socks5h ::1 9'],
+  ['https', { http_proxy: 'a', ALL_PROXY: 'HTTP://[::1]:9' }, 'http ::1 9'],
   ['http', { http_proxy: 'a', no_proxy: 'other', NO_PROXY: '*' }, 'http a 1080'],
 ])('for %s, %j selects %s', (scheme, environment, expected) => {
   const proxy = proxyFor(new URL(`${scheme}://site`), environment);
@@ -74,26 +73,6 @@ function httpProxy(server: Server): Promise<number> {
   return listen(server);
 }
 
-/**
- * Starts a SOCKS 5 proxy with the password `p@ss` (RFC 1928, RFC 1929), which records the requested
- * destinations.
- */
-function socksProxy(destinations: string[] = []): Promise<number> {
-  const server = createTcpServer(async (socket) => {
-    const next = async (): Promise<Buffer> => (await once(socket, 'data'))[0];
-    await next();
-    socket.write(Uint8Array.of(5, 2));
-    if (!(await next()).includes('p@ss')) return void socket.end(Uint8Array.of(1, 1));
-    socket.write(Uint8Array.of(1, 0));
-    const request = await next();
-    const isName = request[3] === 3;
-    destinations.push(isName ? `${request.subarray(5, -2)}` : request.subarray(4, -2).join('.'));
-    socket.write(Uint8Array.of(5, 0, 0, 1, 0, 0, 0, 0, 0, 0));
-    tunnel(socket, request.readUInt16BE(request.length - 2));
-  });
-  return listen(server);
-}
-
 test('plain HTTP goes to the proxy with the full URL and the proxy credentials', async () => {
   vi.stubEnv('http_proxy', `ada:p%40ss@127.0.0.1:${await httpProxy(createServer())}`);
 
@@ -113,23 +92,9 @@ test.each(['http', 'https'])(
 );
 
 test.each([
-  ['socks5h', 'site.invalid', 'site.invalid'],
-  ['socks5', 'localhost', '127.0.0.1'],
-])('with %s, the proxy for %s is asked for %s', async (scheme, host, destination) => {
-  const destinations: string[] = [];
-  vi.stubEnv('all_proxy', `${scheme}://ada:p%40ss@127.0.0.1:${await socksProxy(destinations)}`);
-
-  const body = await bodyOf(`https://${host}:${await site()}`, { caFile: certificate.file });
-
-  expect(body).toBe('site undefined');
-  expect(destinations).toEqual([destination]);
-});
-
-test.each([
   ['http', () => httpProxy(createServer()), /^proxy 127\.0\.0\.1:\d+: status 407/],
-  ['socks5h', () => socksProxy(), /^proxy 127\.0\.0\.1:\d+: .*Authentication failed/],
   ['https', async () => 1, /^proxy 127\.0\.0\.1:1: connection refused/],
-  ['ftp', async () => 1, /^the environment variable all_proxy is invalid/],
+  ['socks5', async () => 1, /^the environment variable all_proxy is invalid/],
 ])('a proxy error for %s names the proxy, without its password', async (scheme, start, message) => {
   vi.stubEnv('all_proxy', `${scheme}://ada:S3CRET@127.0.0.1:${await start()}`);
 
@@ -139,7 +104,7 @@ test.each([
   expect(inspect(error, { depth: null })).not.toContain('S3CRET');
 });
 
-test.each(['http', 'socks5h'])(
+test.each(['http', 'https'])(
   'a request to an unresponsive proxy for %s can be aborted',
   async (scheme) => {
     const aborter = new AbortController();

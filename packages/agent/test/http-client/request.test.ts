@@ -122,11 +122,7 @@ describe('a response', () => {
 
   test.each([
     ['bare line feeds', 'HTTP/1.0 200\nA: b\n\nok'],
-    ['an irregular status line', `http/1.1  200 OK\r\n${rest}`],
     ['180 kB of headers', `${ok}${`A: ${'x'.repeat(9_000)}\r\n`.repeat(20)}${rest}`],
-    ['invalid header names', `${ok}A b: c\r\n d\r\n: e\r\nÄ: f\r\nG : h\r\n${rest}`],
-    ['a folded header and control characters', `${ok}A: b\r\n c\x01\rd\r\n${rest}`],
-    ['a repeated length', `${ok}Content-Length: 2, 2\r\n${rest}`],
     [
       'a length and chunks',
       `${ok}Content-Length: 9\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n`,
@@ -135,10 +131,6 @@ describe('a response', () => {
     ['bytes after its end', `${ok}${rest}junk\r\n`],
   ])('with %s is accepted', async (_, response) => {
     expect(await bodyOf(await rawServer(response))).toBe('ok');
-  });
-
-  test('without the empty line after its head is accepted', async () => {
-    expect(await bodyOf(await rawServer(ok))).toBe('');
   });
 
   test.each([
@@ -154,7 +146,7 @@ describe('a response', () => {
       `${ok}Content-Length: 1\r\n${rest}`,
       'the response is not valid HTTP',
     ],
-    ['endless interim responses', 'HTTP/1.1 100 Continue\r\n\r\n'.repeat(13_000), 'too large'],
+    ['400 kB of headers', `${ok}A: ${'x'.repeat(400_000)}\r\n${rest}`, 'too large'],
     ['too few bytes', `${ok}Content-Length: 9\r\n\r\nok`, 'before the response was complete'],
     [
       'no last chunk',

@@ -1,6 +1,5 @@
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { createServer as createPlainServer } from 'node:http';
-import { createSecureServer } from 'node:http2';
 import { createServer } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -120,34 +119,8 @@ test('the certificate must match the host, or the Host header', async () => {
   expect(await bodyOf(url, { ...trusted, headers: { Host: 'localhost' } })).toBe('localhost');
 });
 
-test('accepts an IP address as the common name of a certificate without other names', async () => {
-  const old = issue({ commonName: '127.0.0.1', issuer: root });
-
-  expect(await bodyOf(await serve(old, '127.0.0.1'), trusted)).toBe('false');
-});
-
 test('reports a port that does not support TLS', async () => {
   const url = `https://127.0.0.1:${await listen(createPlainServer())}`;
 
   await expect(httpRequest(url)).rejects.toThrow('the server does not support TLS on this port');
-});
-
-test('reaches a server that speaks only HTTP/2', async () => {
-  const server = createSecureServer(leaf, (request, response) => request.pipe(response));
-  const url = `https://localhost:${await listen(server)}`;
-
-  expect(await bodyOf(url, { ...trusted, method: 'POST', body: 'text' })).toBe('text');
-});
-
-test('notices an incomplete body in HTTP/2', async () => {
-  const server = createSecureServer(leaf, (_, response) => response.write('part'));
-  const sockets: TLSSocket[] = [];
-  server.on('secureConnection', (socket) => sockets.push(socket));
-  const { body } = await httpRequest(`https://localhost:${await listen(server)}`, trusted);
-
-  const reading = async () => {
-    for await (const _ of body) sockets[0]?.destroy();
-  };
-
-  await expect(reading()).rejects.toThrow('before the response was complete');
 });
