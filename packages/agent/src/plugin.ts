@@ -139,6 +139,7 @@ export { connectTcp, httpRequest, tlsOptions } from './http-client/client.js';
 export { HttpError, type HttpErrorCode } from './http-client/http-error.js';
 export type { AddressRefusal } from './http-client/tcp.js';
 export type { HttpRequestOptions, HttpResponse } from './http-client/types.js';
+export { escapeCredentials, httpUrl } from './http-client/url-credentials.js';
 export { redactUrl } from './http-client/urls.js';
 
 // Processes, threads and files.

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { duration } from '../config/duration-schema.js';
+import { httpUrl } from '../http-client/url-credentials.js';
 import { expectedStatusSchema } from './expected-status.js';
 
 /**
@@ -17,11 +18,8 @@ function expandText(value: unknown): unknown {
  * members.
  */
 export const checkTargetShape = {
-  http: z
-    .string()
+  http: httpUrl
     .max(2_048)
-    .regex(/^https?:\/\/./, 'must be http://… or https://…')
-    .refine((text) => URL.canParse(text), 'is not a valid URL')
     .optional()
     .describe('A URL to request. The check passes if the response has the expected `status`.'),
   tcp: z

@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
 import { Networks } from '@tserf/core/internal';
 import { HttpError } from './http-error.js';
+import { escapeCredentials } from './url-credentials.js';
 import { type Endpoint, hostOf, type Login, loginOf } from './urls.js';
 
 const schemes = ['http', 'https'] as const;
@@ -31,7 +32,7 @@ function parseProxy(variable: string, value: string): ProxyServer {
   const [, given = 'http', rest] = /^(?:([a-z][a-z\d+.-]*):\/\/)?(.*)$/is.exec(value.trim()) ?? [];
   const scheme = schemes.find((each) => each === given.toLowerCase());
   // Use a made-up scheme so that `URL` doesn't drop a default port.
-  const text = `proxy://${rest}`;
+  const text = escapeCredentials(`proxy://${rest}`) ?? '';
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (scheme === undefined || url === undefined || url.hostname === '') {
     const expected = `[SCHEME://][USER:PASSWORD@]HOST[:PORT], with one of ${schemes.join(', ')}`;

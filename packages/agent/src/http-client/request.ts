@@ -9,6 +9,7 @@ import { proxyFor } from './proxy-settings.js';
 import { type Hop, nextHop, siteOf, withLoginAsHeader } from './redirects.js';
 import { connectTcp } from './tcp.js';
 import type { HttpRequestOptions, HttpResponse } from './types.js';
+import { ambiguousUrl, escapeCredentials } from './url-credentials.js';
 import { endpointOf, hostOf, queryOf } from './urls.js';
 
 const redirectLimit = 20;
@@ -44,7 +45,9 @@ export async function request(
   throw new HttpError('TOO_MANY_REDIRECTS', `more than ${redirectLimit} redirects`);
 }
 
-function firstHop(text: string, { method = 'GET', headers = {}, body }: HttpRequestOptions): Hop {
+function firstHop(given: string, { method = 'GET', headers = {}, body }: HttpRequestOptions): Hop {
+  const text = escapeCredentials(given);
+  if (text === undefined) throw new HttpError('INVALID_REQUEST', `the URL ${ambiguousUrl}`);
   if (!/^https?:/i.test(text) || !URL.canParse(text))
     throw new HttpError('INVALID_REQUEST', 'not a valid http:// or https:// URL');
   const url = new URL(text);

@@ -1,3 +1,5 @@
+import { escapeCredentials } from './url-credentials.js';
+
 /**
  * Makes a URL safe to display by removing its credentials, query values and fragment. The path is
  * kept.
@@ -8,7 +10,7 @@
  * ```
  */
 export function redactUrl(url: string | URL): string {
-  const text = String(url);
+  const text = escapeCredentials(String(url)) ?? '';
   if (!URL.canParse(text)) return '(invalid URL)';
   const { protocol, host, pathname, search } = new URL(text);
   // Hide a URL that lacks `//`, because its credentials would be parsed as the scheme and path.

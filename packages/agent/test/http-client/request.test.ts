@@ -57,6 +57,8 @@ describe('a request', () => {
     ['ada:100%', 'ada:100%'],
     ['ada:%ff', 'ada:\xff'],
     ['token', 'token:'],
+    ['ada:a/b+c#d?e', 'ada:a/b+c#d?e'],
+    ['ada@example.com:a/b', 'ada@example.com:a/b'],
   ])('sends the credentials %s as Basic authentication', async (login, decoded) => {
     const { headers } = await received(`http://${login}@${await echoHost()}`);
 
@@ -265,6 +267,8 @@ test.each([
   ['https://ada:pw@example.com:8443/a/b#c', 'https://example.com:8443/a/b'],
   ['https://example.com/?a=1&token&dG9rZW4==', 'https://example.com/?a=…&…&…'],
   ['https://example.com/?token', 'https://example.com/?…'],
+  ['https://ada:p/w@example.com/a', 'https://example.com/a'],
+  ['https://ada:12/pw@example.com/a', '(invalid URL)'],
   ['ada:pw@example.com', '(invalid URL)'],
 ])('%s is shown as %s', (url, shown) => {
   expect(redactUrl(url)).toBe(shown);

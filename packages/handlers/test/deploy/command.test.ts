@@ -162,7 +162,9 @@ describe('from a URL', () => {
 
   test.for([
     ['http://ci:secret@192.0.2.1/a.tgz', 'specify the -checksum'],
-    ['http://ci:secret/x@127.0.0.1/a.tgz', 'percent-encode'],
+    ['http://ci:secret/x@192.0.2.1/a.tgz', 'specify the -checksum'],
+    ['http://ci:secret/x@127.0.0.1:1/a.tgz', 'connection refused'],
+    ['http://ci:1/secret@127.0.0.1/a.tgz', 'percent-encode'],
     ['ftp://ci:secret@127.0.0.1/a.tgz', 'cannot download'],
   ])('refuses %s', async ([url = '', message = '']) => {
     const result = await deploy('1', url);

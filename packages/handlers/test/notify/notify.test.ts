@@ -322,7 +322,7 @@ test('sends mail', async () => {
 
 test.each([
   [{}, 'needs a channel: slack, discord, telegram, ntfy, pagerduty, webhook or mail'],
-  [{ slack: 'slack.com' }, 'slack: expected an http or https URL'],
+  [{ slack: 'slack.com' }, 'must be http://… or https://…'],
   [{ webhook: { url: 'http://x', body: ['{{ txt }}'] } }, "webhook.body: unknown variable 'txt'"],
   [{ webhook: { url: 'http://x', body: '{{ text' } }, 'webhook.body: '],
   [
@@ -344,4 +344,8 @@ test.for([
   ['webhook', { url: 'https://example.com/secret' }, undefined],
 ] as const)('other nodes recognize %s with %j by %s', ([type, options, publicId]) => {
   expect(webhooks[type].parse(options).publicId).toBe(publicId);
+});
+
+test("a webhook's password may contain a slash", () => {
+  expect(webhooks.webhook.parse({ url: 'https://ada:p/w@x/' }).url).toBe('https://ada:p%2Fw@x/');
 });

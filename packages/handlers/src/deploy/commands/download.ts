@@ -1,6 +1,6 @@
 import { createWriteStream } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
-import { after, httpRequest, reasonOf, redactUrl } from '@tserf/agent/plugin';
+import { after, escapeCredentials, httpRequest, reasonOf, redactUrl } from '@tserf/agent/plugin';
 import { CommandError, showBytes } from '@tserf/command';
 import type { ProgressBar } from '@tserf/command/terminal';
 
@@ -18,15 +18,6 @@ function isUnprotected(source: string): boolean {
   return protocol === 'http:' && !/^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
 }
 
-/**
- * Whether a URL appears to have an unescaped slash in its password. The slash would terminate the
- * host early, and the rest of the password would be parsed as the path and shown in errors.
- */
-function hasUnescapedCredentials(url: string): boolean {
-  const [, authority = '', rest = ''] = /:\/\/([^/?#]*)(.*)/s.exec(url) ?? [];
-  return authority.includes(':') && /^[^?]*[^/]@/s.test(rest);
-}
-
 interface DownloadOptions {
   readonly limitBytes: number;
   readonly progress: ProgressBar;
@@ -41,15 +32,12 @@ export async function download(url: string, path: string, options: DownloadOptio
     if (!isChecked && isUnprotected(each))
       throw new Error('plain HTTP can be tampered with, so specify the -checksum of the archive');
   };
-  if (hasUnescapedCredentials(url))
-    throw new CommandError(
-      'the URL is ambiguous: percent-encode @ / ? and # in its credentials, and @ in its path (%40 %2F %3F %23)',
-    );
   const stalled = new AbortController();
   const watch = () => after(stallMs, () => stalled.abort(new Error('the download has stalled')));
   let timer = watch();
   try {
-    refuseUnprotected(url);
+    // `httpRequest` refuses an ambiguous URL, and explains why.
+    refuseUnprotected(escapeCredentials(url) ?? '');
     const response = await httpRequest(url, {
       signal: stalled.signal,
       onRedirect: refuseUnprotected,

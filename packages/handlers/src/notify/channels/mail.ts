@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { unescape as percentDecode } from 'node:querystring';
-import { connectTcp, reasonOf, tlsOptions, z } from '@tserf/agent/plugin';
+import { connectTcp, escapeCredentials, reasonOf, tlsOptions, z } from '@tserf/agent/plugin';
 import { type Channel, RefusedError, shortBytes } from './channel.js';
 import { messageOf } from './message.js';
 import { render, template } from './template.js';
@@ -130,20 +130,18 @@ function isToThisMachine({ localAddress, remoteAddress }: Socket): boolean {
   );
 }
 
-/**
- * Parses the server URL. The credentials extend to the last `@`, because providers issue user names
- * with `@` and passwords with `/`, and people paste them unescaped.
- */
 function parseServer(text: string) {
-  const [, scheme, login, address] = /^(smtps?):\/\/(?:(.*)@)?([^@/?#]+)\/?$/is.exec(text) ?? [];
-  if (scheme === undefined || !URL.canParse(`http://${address}`)) return undefined;
-  const [, user, password] = /^([^:]+)(?::(.*))?$/s.exec(login ?? '') ?? [];
-  const port = /:(\d+)$/.exec(address ?? '')?.[1];
+  const [, scheme, authority] =
+    /^(smtps?):\/\/([^/?#]+)\/?$/i.exec(escapeCredentials(text) ?? '') ?? [];
+  // Parse as `http`, because `URL` doesn't convert internationalized names for unknown schemes.
+  if (scheme === undefined || !URL.canParse(`http://${authority}`)) return undefined;
+  const { hostname, username, password } = new URL(`http://${authority}`);
+  const port = /:(\d+)$/.exec(authority ?? '')?.[1];
   return {
     isSmtps: scheme.toLowerCase() === 'smtps',
-    host: new URL(`http://${address}`).hostname.replace(/^\[|\]$/g, ''),
+    host: hostname.replace(/^\[|\]$/g, ''),
     port: port === undefined ? undefined : Number(port),
-    user: user && percentDecode(user),
-    password: password && percentDecode(password),
+    user: percentDecode(username) || undefined,
+    password: percentDecode(password) || undefined,
   };
 }

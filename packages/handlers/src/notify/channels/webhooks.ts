@@ -1,4 +1,4 @@
-import { z } from '@tserf/agent/plugin';
+import { httpUrl, z } from '@tserf/agent/plugin';
 import type { IncidentChange } from './channel.js';
 import type { Form } from './message.js';
 import { render, template, type Variables } from './template.js';
@@ -17,14 +17,13 @@ export interface Post extends Form {
   readonly publicId?: string | undefined;
 }
 
-const address = z.url({ protocol: /^https?$/, error: 'expected an http or https URL' });
 const server = (byDefault: string) =>
-  address.default(byDefault).transform((url) => url.replace(/\/+$/, ''));
+  httpUrl.default(byDefault).transform((url) => url.replace(/\/+$/, ''));
 const word = z.string().regex(/^\S+$/, 'expected a string without spaces');
 
 /** The services that messages can be posted to, keyed by option name. */
 export const webhooks = {
-  slack: address
+  slack: httpUrl
     .transform(
       (url): Post => ({
         url,
@@ -37,7 +36,7 @@ export const webhooks = {
       }),
     )
     .describe('The URL of a Slack incoming webhook.'),
-  discord: address
+  discord: httpUrl
     .transform(
       (url): Post => ({
         url,
@@ -116,7 +115,7 @@ export const webhooks = {
     .describe('Opens and resolves a PagerDuty incident for each alert. Events are not sent.'),
   webhook: z
     .strictObject({
-      url: address.describe(
+      url: httpUrl.describe(
         'The URL to post to. Credentials in the URL are sent using Basic authentication.',
       ),
       body: template
