@@ -1,5 +1,6 @@
 import { realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { escapeCredentials } from '../../http-client/url-credentials.js';
 import { secretKeysIn } from '../../node/provider-address.js';
 import { type Settings, settingRows } from './agent-config.js';
 
@@ -33,7 +34,8 @@ function secretsIn(settings: Settings): string[] {
 }
 
 function secretOptions(value: unknown, path: string): string[] {
-  if (typeof value === 'string') return urlWithPassword.test(value) ? [path] : [];
+  if (typeof value === 'string')
+    return urlWithPassword.test(escapeCredentials(value) ?? value) ? [path] : [];
   return Object.entries(value ?? {}).flatMap(([key, inner]) =>
     // Skip keys that are file paths, such as those of the config-push plugin.
     secretOption.test(key) && !key.includes('/') && typeof inner !== 'boolean'
