@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { type CheckFilesOptions, checkConfigFiles } from '../../../src/main/config/check-files.js';
+import { exposedSecrets } from '../../../src/main/config/exposed-secrets.js';
 import { protocolSource } from '../../plugins/inline-protocol.js';
 
 // Plugins are loaded in threads, which take a while to start from source on a busy machine.
@@ -297,6 +298,8 @@ test('world-readable secrets cause a warning that does not reveal them', async (
     `${file}: Warning: every user on this machine can read 'rpc_auth' (run: chmod o= ${file})`,
     `${file}: Warning: every user on this machine can read the keys (run: chmod o= ${keys})`,
   ]);
+  const handlers = [{ use: 'a', with: { url: 'smtp://ada@example.com:p/w@host' } }];
+  expect(await exposedSecrets(file, { handlers } as never)).toHaveLength(1);
   expect(await warnings(0o750, 0o644)).toEqual([]);
   expect(await warnings(0o755, 0o640)).toEqual([]);
 });

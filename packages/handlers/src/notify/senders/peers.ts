@@ -31,7 +31,7 @@ const responseSchema = stateSchema.extend({ ledger: ledgerSchema.optional() });
 
 type SyncResponse = SenderState & { readonly ledger: LedgerData | undefined };
 
-export type SenderState = z.output<typeof stateSchema>;
+type SenderState = z.output<typeof stateSchema>;
 
 export interface PeersHost extends Pick<HandlerContext, 'members' | 'request'> {
   readonly node: string;
