@@ -51,6 +51,7 @@ export async function simulatedTarget(
   const host: RolloutHost = {
     self,
     leases,
+    inventory: async () => [],
     stoppedMembers: async () => new Set<string>(),
     kind: { plugin, command: plugin, action: plugin },
     log: { debug: ignore, info: ignore, warn: console.error, error: console.error },

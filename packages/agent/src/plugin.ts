@@ -80,14 +80,16 @@ export { warningNames, warnTag } from './node/tags/warn-tag.js';
 
 export { clusterStatus } from './status/cluster-status.js';
 export type { KnownNode, StatusFacts } from './status/facts.js';
+export { nodesWithPlugin, nodesWithRelease, nodesWithService } from './status/find-nodes.js';
 export {
   type ClusterStatus,
   clusterStatusSchema,
+  type InventoryNode,
   type NodeSummary,
   type ServiceInstance,
   type ServiceSummary,
 } from './status/protocol.js';
-export { readStatus } from './status/read-status.js';
+export { readInventory, readStatus } from './status/read-status.js';
 
 // Leases on services.
 

@@ -48,11 +48,13 @@ export async function startHandlers(
   const status: NodeStatus = new NodeStatus(agent, {
     records: () => records.table.inEffect(Date.now()),
     services: () => services.list(),
+    plugins: () => handlers.plugins.names(),
     arePluginsRunning: () => handlers.plugins.areRunning(),
   });
   const maintenance = new MaintenanceService(agent, {
     store: records,
     services,
+    inventory: () => status.nodes(),
     knownNodes: () => status.knownNodes(),
     operators() {
       if (!agent.config.operators) return undefined;
@@ -63,6 +65,7 @@ export async function startHandlers(
   });
   const handlers = new Handlers({
     status: () => status.read(),
+    inventory: () => status.nodes(),
     services,
     leases,
     localNode: () => agent.local,
@@ -156,7 +159,7 @@ export async function startHandlers(
 }
 
 function isStatusRequest({ plugin, name }: Pick<PluginRequest, 'plugin' | 'name'>): boolean {
-  return plugin === agentPlugin && name === 'status';
+  return plugin === agentPlugin && (name === 'status' || name === 'inventory');
 }
 
 function bytesOf(payload: Payload): Uint8Array | undefined {

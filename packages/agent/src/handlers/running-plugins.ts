@@ -97,6 +97,13 @@ export class RunningPlugins {
     return runner && findCall(runner.shape.protocol, 'request', request.name)?.permission;
   }
 
+  /** The names of the plugins whose `where` matches this node, even if they have crashed. */
+  names(): string[] {
+    return this.#entries().flatMap(({ plugin, mismatch }) =>
+      plugin !== undefined && mismatch() === undefined ? plugin.shape.name : [],
+    );
+  }
+
   services(): ServiceStatus[] {
     return this.#runners().flatMap(({ services }) => services.list());
   }

@@ -9,8 +9,11 @@ import { statusProtocol } from '../status/protocol.js';
  * status exceeds the query size limit.
  */
 export function answerStatusRequest(request: PluginRequest, status: NodeStatus): Promise<Outcome> {
-  const target = builtInTarget(statusProtocol, { requests: { status: () => status.read() } });
-  const { kind, name, permission } = statusProtocol.requests.status;
+  const target = builtInTarget(statusProtocol, {
+    requests: { status: () => status.read(), inventory: () => status.nodes() },
+  });
+  const { kind, name, permission } =
+    statusProtocol.requests[request.name === 'inventory' ? 'inventory' : 'status'];
   return target.answer(
     { ...request, kind, from: '' },
     { kind, name, permission, signedAction: undefined },

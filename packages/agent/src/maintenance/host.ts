@@ -2,6 +2,7 @@ import type { Asker, InputOf, OutputOf, Reply, TwoWayQuery } from '@tserf/client
 import type { SerfMember } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
 import type { TimelineNote } from '../node/timeline.js';
+import type { InventoryNode } from '../status/protocol.js';
 import type { Log } from '../system/log/log-record.js';
 import type { RecordStore } from './record-store.js';
 
@@ -17,6 +18,8 @@ export interface MaintenanceHost {
   readonly signal: AbortSignal;
   readonly ask: Asker['ask'];
   members(): readonly Pick<SerfMember, 'name' | 'status'>[];
+  /** The nodes that are alive or expected back, and what they run. */
+  inventory(): Promise<readonly InventoryNode[]>;
   /**
    * The nodes that the cluster status lists, including those that are no longer in the member list.
    */

@@ -18,7 +18,8 @@ import { setOwnTags } from './own-record.js';
  */
 const recheckMs = 10_000;
 
-interface MaintenanceParts extends Pick<MaintenanceHost, 'store' | 'operators' | 'knownNodes'> {
+interface MaintenanceParts
+  extends Pick<MaintenanceHost, 'store' | 'operators' | 'inventory' | 'knownNodes'> {
   readonly services: NodeServices;
 }
 
@@ -87,7 +88,7 @@ export class MaintenanceService {
 
   #host(): MaintenanceHost {
     const agent = this.#agent;
-    const { store, services, operators, knownNodes } = this.#parts;
+    const { store, services, operators, inventory, knownNodes } = this.#parts;
     const { node: self, encryptionKey, keyringFile } = agent.config;
     const isEncrypted = encryptionKey !== undefined || keyringFile !== undefined;
     return {
@@ -99,6 +100,7 @@ export class MaintenanceService {
       signal: agent.leaving,
       ask: agent.ask,
       members: () => agent.members(),
+      inventory,
       knownNodes,
       services: () => services.names(),
       applyOwnRecord: () => this.#applyOwnRecord(),

@@ -17,7 +17,7 @@ import type { Operators } from '@tserf/signing';
 import type { Services } from '../health/services.js';
 import type { LocalLeases } from '../leases/lease-table.js';
 import type { TimelineNote } from '../node/timeline.js';
-import type { ClusterStatus } from '../status/protocol.js';
+import type { ClusterStatus, InventoryNode } from '../status/protocol.js';
 
 /** Writes to the agent's log. Each line is prefixed with the handler's name. */
 export interface HandlerLog {
@@ -105,6 +105,14 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
    * Don't modify the result.
    */
   status(): Promise<ClusterStatus>;
+  /**
+   * Returns the nodes that are alive or expected back, sorted by name, with their plugins and
+   * services. It is computed locally, so a change on another node takes a moment to appear.
+   *
+   * @example
+   * const peers = nodesWithPlugin(await context.inventory(), 'cache').filter((node) => node.isAlive);
+   */
+  inventory(): Promise<readonly InventoryNode[]>;
   /**
    * The leases that coordinators hold on this node through `leaseProtocol`. Undefined with
    * `thread: true`.

@@ -26,7 +26,7 @@ import { askerOf } from '../node/declared-queries.js';
 import type { HandlerEvent } from '../node/events/event-pattern.js';
 import type { Peers } from '../node/peers.js';
 import { type TimelineEntry, timelineEntry } from '../node/timeline.js';
-import type { ClusterStatus } from '../status/protocol.js';
+import type { ClusterStatus, InventoryNode } from '../status/protocol.js';
 import { createDir } from '../system/create-dir.js';
 import { reasonOf, stackOf, withPlace } from '../system/reason-of.js';
 import {
@@ -61,6 +61,7 @@ export interface PluginHost {
   setTag(plugin: object, name: string, value: string | undefined): Promise<void>;
   readonly services: NodeServices;
   status(): Promise<ClusterStatus>;
+  inventory(): Promise<readonly InventoryNode[]>;
   readonly leases?: LocalLeases;
   operators?(): Operators | undefined;
   timeline?(entry: TimelineEntry): void;
@@ -186,6 +187,7 @@ export class PluginRunner {
       },
       services: { watch, report, warn, remove, list, declare, check },
       status: () => host.status(),
+      inventory: () => host.inventory(),
       leases: host.leases,
       timeline(note) {
         const entry = timelineEntry(note, name, host.self().name);

@@ -269,6 +269,7 @@ const context: HandlerContext = {
     check: (name) => limited(() => agent.runChecks(name)),
   },
   status: () => limited(() => agent.status()),
+  inventory: () => limited(() => agent.inventory()),
   timeline(note) {
     const entry = timelineEntry(note, '', known.self.name);
     limited(() => agent.timeline(entry)).catch(() => undefined);

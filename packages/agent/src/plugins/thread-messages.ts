@@ -83,7 +83,10 @@ export interface ThreadFunctions {
 
 /** Functions that a thread calls in the agent. */
 export interface AgentFunctions
-  extends Pick<HandlerContext, 'count' | 'gauge' | 'problem' | 'timeline' | 'status'> {
+  extends Pick<
+    HandlerContext,
+    'count' | 'gauge' | 'problem' | 'timeline' | 'status' | 'inventory'
+  > {
   /** Resolves to a snapshot that has the new tags. */
   setTag(name: string, value: string | undefined): Promise<Snapshot>;
   watchService(name: string, options: WatchOptions): void;

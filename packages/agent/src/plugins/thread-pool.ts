@@ -242,6 +242,7 @@ export class PluginThreads {
       runChecks: services.check,
       authorize: async (id, resource) => this.#hooks.get(id)?.authorize(resource),
       status: this.#context.status,
+      inventory: this.#context.inventory,
       timeline,
       count,
       gauge,

@@ -7,7 +7,13 @@ import { isDrained } from '../node/tags/drain-tag.js';
 import { warningNames } from '../node/tags/warn-tag.js';
 import { type Absence, absenceOf, type StatusFacts } from './facts.js';
 import { headlineOf } from './headline.js';
-import type { ClusterStatus, NodeSummary, ServiceInstance, ServiceSummary } from './protocol.js';
+import type {
+  ClusterStatus,
+  InventoryNode,
+  NodeSummary,
+  ServiceInstance,
+  ServiceSummary,
+} from './protocol.js';
 import { instanceStates, nodeStates, serviceStates } from './states.js';
 
 /**
@@ -35,12 +41,26 @@ export function clusterStatus(facts: StatusFacts): ClusterStatus {
   };
 }
 
+/** Returns what the nodes that `clusterStatus` lists are running, sorted by name. */
+export function inventoryNodes(facts: StatusFacts): InventoryNode[] {
+  return nodesOf(facts)
+    .filter(({ isExempt }) => !isExempt)
+    .map(({ name, absence, plugins, services }) => ({
+      name,
+      isAlive: absence === undefined,
+      plugins,
+      services,
+    }))
+    .sort((one, other) => byCodePoint(one.name, other.name));
+}
+
 /** The facts about one node, from all sources. */
 interface Node {
   readonly name: string;
   /** Empty unless the node is alive. */
   readonly tags: Tags;
   readonly services: readonly LocalService[];
+  readonly plugins: readonly string[] | undefined;
   readonly isEphemeral: boolean;
   readonly absence: Absence | undefined;
   readonly maintenance: Extract<NodeRecord, { type: 'maintenance' }> | undefined;
@@ -85,6 +105,8 @@ function nodesOf(facts: StatusFacts): Node[] {
         name,
         tags,
         services: withDownServices(known?.services ?? [], tags),
+        // A live node with a tombstone has come back, and its new entry has not arrived yet.
+        plugins: known?.isRemoved ? undefined : known && (known.plugins ?? []),
         isEphemeral,
         absence,
         maintenance: record?.type === 'maintenance' ? record : undefined,

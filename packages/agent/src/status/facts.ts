@@ -28,6 +28,7 @@ export interface StatusMember {
 export interface KnownNode {
   readonly node: string;
   readonly services: readonly LocalService[];
+  readonly plugins?: readonly string[];
   readonly isEphemeral?: boolean;
   /** Whether the node has left permanently and should not be reported as missing. */
   readonly isRemoved?: boolean;

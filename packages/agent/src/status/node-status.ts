@@ -6,13 +6,18 @@ import type { Warnings } from '../health/warnings.js';
 import type { Agent } from '../node/agent.js';
 import { askerOf } from '../node/declared-queries.js';
 import { dataDirOf } from '../system/data-dir.js';
-import { clusterStatus } from './cluster-status.js';
+import { clusterStatus, inventoryNodes } from './cluster-status.js';
+import type { StatusFacts } from './facts.js';
+import { realClock } from './inventory/clock.js';
 import type { Inventory, InventoryHost } from './inventory/inventory.js';
-import type { ClusterStatus } from './protocol.js';
+import type { ClusterStatus, InventoryNode } from './protocol.js';
 import type { StatusConfig } from './settings.js';
 
 /** What the status needs from the other parts of an agent. */
-export type StatusSources = Pick<InventoryHost, 'records' | 'services' | 'arePluginsRunning'>;
+export type StatusSources = Pick<
+  InventoryHost,
+  'records' | 'services' | 'plugins' | 'arePluginsRunning'
+>;
 
 /**
  * Gathers the facts for `clusterStatus` on a running agent. An agent opens the inventory only if it
@@ -41,6 +46,12 @@ export class NodeStatus {
   async read(): Promise<ClusterStatus> {
     await this.#inventoryIfAny();
     return this.#compute();
+  }
+
+  /** The nodes that are alive or expected back, and what they run. */
+  async nodes(): Promise<InventoryNode[]> {
+    await this.#inventoryIfAny();
+    return inventoryNodes(this.#facts());
   }
 
   /** The nodes in the status, including ephemeral ones that are listed only for a service. */
@@ -104,6 +115,7 @@ export class NodeStatus {
       ...askerOf((name, payload, options) => agent.query(name, payload, options)),
       self: agent.config.node,
       log: agent.log,
+      clock: realClock,
       signal: this.#stopping.signal,
       leaving: agent.leaving,
       config: () => agent.config,
@@ -131,7 +143,12 @@ export class NodeStatus {
   }
 
   #compute(): ClusterStatus {
-    this.#previous = clusterStatus({
+    this.#previous = clusterStatus(this.#facts());
+    return this.#previous;
+  }
+
+  #facts(): StatusFacts {
+    return {
       nowMs: Date.now(),
       graceMs: this.#agent.config.shutdownGraceMs,
       members: this.#agent.members(),
@@ -139,7 +156,6 @@ export class NodeStatus {
       records: this.#sources.records(),
       isSettled: this.#inventory?.isSettled ?? true,
       previous: this.#previous,
-    });
-    return this.#previous;
+    };
   }
 }

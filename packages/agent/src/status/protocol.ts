@@ -116,6 +116,29 @@ export const clusterStatusSchema = z.object({
   nodes: z.array(nodeSummarySchema),
 });
 
+const inventoryNodeSchema = z.object({
+  name: z.string(),
+  /** False if the node is absent but expected back. It may no longer be in the member list. */
+  isAlive: z.boolean(),
+  /**
+   * The names of the node's active plugins. Undefined if that is unknown, because the member has no
+   * entry: it is a Serf agent or an embedded member, or it has only just joined.
+   */
+  plugins: z.array(z.string()).readonly().optional(),
+  services: z
+    .array(
+      z.object({
+        name: z.string(),
+        /** `empty` means that the service is configured, but has no release. */
+        condition: z.enum(['ready', 'empty', 'starting']),
+        version: z.string().optional(),
+      }),
+    )
+    .readonly(),
+});
+
+/** A node that is alive or expected back, and what it runs. */
+export type InventoryNode = z.output<typeof inventoryNodeSchema>;
 export type ClusterStatus = z.output<typeof clusterStatusSchema>;
 export type ServiceSummary = z.output<typeof serviceSummarySchema>;
 export type ServiceInstance = z.output<typeof serviceInstanceSchema>;
@@ -126,5 +149,6 @@ export const statusProtocol = defineProtocol({
   plugin: agentPlugin,
   requests: {
     status: { permission: 'read', input: z.object({}), output: clusterStatusSchema },
+    inventory: { permission: 'read', input: z.object({}), output: z.array(inventoryNodeSchema) },
   },
 });

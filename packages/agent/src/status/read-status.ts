@@ -1,6 +1,6 @@
 import type { Client } from '@tserf/client';
 import { clusterStatus } from './cluster-status.js';
-import { type ClusterStatus, statusProtocol } from './protocol.js';
+import { type ClusterStatus, type InventoryNode, statusProtocol } from './protocol.js';
 
 /**
  * Fetches the cluster status from a client's agent. It needs only the `read` permission. A Serf
@@ -17,4 +17,12 @@ export async function readStatus(
   const members = await client.members();
   const facts = { nowMs: Date.now(), graceMs: 0, members, inventory: [], records: [] };
   return { status: clusterStatus(facts), isSerfAgent };
+}
+
+/**
+ * Fetches what `context.inventory()` returns from a client's agent, which must not be a Serf agent.
+ * It needs only the `read` permission.
+ */
+export function readInventory(client: Pick<Client, 'call'>): Promise<InventoryNode[]> {
+  return client.call(statusProtocol.requests.inventory, {});
 }

@@ -166,7 +166,7 @@ export class TestHandler {
       query: (name, payload, options) => this.#queries.send(name, payload, options),
       operators: () => this.#operators?.verifier,
       timeline: (entry) => this.#timeline.add(entry),
-      status: testStatus(allMembers, given.status),
+      ...testStatus(allMembers, given.status),
       setTag,
       services,
       leases,

@@ -1,24 +1,29 @@
 import type { SerfMember } from '@tserf/core';
-import { clusterStatus } from '../status/cluster-status.js';
+import type { HandlerContext } from '../plugins/handler-context.js';
+import { clusterStatus, inventoryNodes } from '../status/cluster-status.js';
 import type { StatusFacts } from '../status/facts.js';
 import type { ClusterStatus } from '../status/protocol.js';
 
-/** Implements `context.status` for simulated members. */
+/** Implements `context.status` and `context.inventory` for simulated members. */
 export function testStatus(
   members: () => readonly SerfMember[],
   facts: () => Partial<StatusFacts> = () => ({}),
-): () => Promise<ClusterStatus> {
+): Pick<HandlerContext, 'status' | 'inventory'> {
   let previous: ClusterStatus | undefined;
-  return async () => {
-    previous = clusterStatus({
-      nowMs: Date.now(),
-      graceMs: 300_000,
-      members: members(),
-      inventory: [],
-      records: [],
-      previous,
-      ...facts(),
-    });
-    return previous;
+  const allFacts = (): StatusFacts => ({
+    nowMs: Date.now(),
+    graceMs: 300_000,
+    members: members(),
+    inventory: [],
+    records: [],
+    previous,
+    ...facts(),
+  });
+  return {
+    async status() {
+      previous = clusterStatus(allFacts());
+      return previous;
+    },
+    inventory: async () => inventoryNodes(allFacts()),
   };
 }

@@ -31,6 +31,7 @@ test('maintenance that expires while the agent starts does not leave it drained'
     store,
     services,
     operators: () => undefined,
+    inventory: async () => [],
     knownNodes: async () => [],
   }).target();
 

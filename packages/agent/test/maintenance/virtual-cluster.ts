@@ -85,6 +85,7 @@ export class VirtualNode {
       ask: cluster.askerFor(this.name).ask,
       members: () =>
         cluster.nodes.flatMap(({ name, status }) => (status === 'pruned' ? [] : { name, status })),
+      inventory: async () => [],
       knownNodes: async () => [],
       operators: () => (cluster.signatures === 'none' ? undefined : operators),
       isOpenToNetwork: cluster.isOpenToNetwork,

@@ -5,6 +5,7 @@ import type { Asker } from '@tserf/client';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { LocalService } from '../../src/health/service-report.js';
 import { clusterStatus } from '../../src/status/cluster-status.js';
+import { realClock } from '../../src/status/inventory/clock.js';
 import { Inventory } from '../../src/status/inventory/inventory.js';
 import { inventoryLimits, inventoryProtocol } from '../../src/status/inventory/protocol.js';
 import { InventoryTable } from '../../src/status/inventory/table.js';
@@ -44,6 +45,8 @@ class Network {
       config: () => ({ isEphemeral, shutdownGraceMs: graceMs, startupGraceMs: 0 }),
       members: () => (hasJoined ? this.#members : []),
       warn: (message) => this.unchecked.set(self, message),
+      clock: realClock,
+      plugins: () => ['deploy'],
       records: () => [],
       services: () => own.services,
       arePluginsRunning: () => own.arePluginsRunning,
@@ -280,7 +283,14 @@ test('one departed ephemeral node is kept for a service that has no other nodes,
   expect(services()).toMatchObject([{ name: 'notes' }]);
 });
 
-const entry = { node: 'other', revision: 1, isEphemeral: false, isRemoved: false, services: [] };
+const entry = {
+  node: 'other',
+  revision: 1,
+  isEphemeral: false,
+  isRemoved: false,
+  plugins: [],
+  services: [],
+};
 
 test.each([
   { revision: 0 },

@@ -1,6 +1,7 @@
 import {
   type HandlerLog,
   type InputOf,
+  type InventoryNode,
   type LocalLeases,
   type leaseProtocol,
   type OutputOf,
@@ -54,6 +55,8 @@ export interface RolloutHost {
   members(): readonly Member[];
   /** Looks up a member of any status in constant time. */
   member(name: string): Member | undefined;
+  /** Returns the nodes that are alive or expected back, and what they run. */
+  inventory(): Promise<readonly InventoryNode[]>;
   /**
    * Returns the members that have shut down and are expected back, as opposed to removed or
    * ephemeral ones.

@@ -1,13 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { InputOf } from '@tserf/client';
-import { after, pause, type Timer } from '@tserf/core/internal';
+import type { Timer } from '@tserf/core/internal';
 import { serviceLimit } from '../../health/protocol.js';
 import type { LocalService } from '../../health/service-report.js';
 import type { NodeRecord } from '../../node/node-record.js';
 import type { KnownNode } from '../facts.js';
 import type { StatusConfig } from '../settings.js';
 import { InventoryFile } from './inventory-file.js';
-import type { inventoryProtocol } from './protocol.js';
+import { type inventoryProtocol, pluginLimits } from './protocol.js';
 import { Replicator, type ReplicatorHost } from './replicator.js';
 import { InventoryTable, releasesOf } from './table.js';
 
@@ -19,6 +19,8 @@ export interface InventoryHost extends Omit<ReplicatorHost, 'merged'> {
   readonly leaving: AbortSignal;
   config(): StatusConfig;
   records(): readonly NodeRecord[];
+  /** The names of the plugins that are active on this node. */
+  plugins(): readonly string[];
   services(): readonly LocalService[];
   /**
    * Whether every plugin is running. If not, a service that is missing from `services` may belong
@@ -80,11 +82,11 @@ export class Inventory {
   readonly #file: InventoryFile;
   /** For each service that this node no longer runs, the time at which it was dropped. */
   readonly #dropped = new Map<string, number>();
-  readonly #openedMs = performance.now();
+  readonly #openedMs: number;
   #isAnnounced = false;
   #uncheckedSinceMs: number | undefined;
-  #updateTimer: Timer | undefined;
-  #saveTimer: Timer | undefined;
+  #updateTimer: Pick<Timer, 'cancel'> | undefined;
+  #saveTimer: Pick<Timer, 'cancel'> | undefined;
 
   /** Restores the table from the file at `path`, and starts to replicate it. Never rejects. */
   static async open(path: string, host: InventoryHost): Promise<Inventory> {
@@ -97,6 +99,7 @@ export class Inventory {
 
   private constructor(path: string, host: InventoryHost) {
     this.#host = host;
+    this.#openedMs = host.clock.nowMs();
     this.#table = new InventoryTable(host.self);
     this.#file = new InventoryFile(path, this.#table, host.log);
     this.replicator = new Replicator(this.#table, { ...host, merged: () => this.changed() });
@@ -107,7 +110,8 @@ export class Inventory {
    * yet.
    */
   get isSettled(): boolean {
-    if (this.replicator.hasSynced || performance.now() - this.#openedMs > settleMs) return true;
+    if (this.replicator.hasSynced || this.#host.clock.nowMs() - this.#openedMs > settleMs)
+      return true;
     return this.#table.missing().length === 0;
   }
 
@@ -120,7 +124,7 @@ export class Inventory {
   /** Call this when the members or this node's services may have changed. */
   changed(delayMs = batchMs): void {
     if (this.#host.signal.aborted) return;
-    this.#updateTimer ??= after(delayMs, () => {
+    this.#updateTimer ??= this.#host.clock.after(delayMs, () => {
       this.#updateTimer = undefined;
       this.#update();
     });
@@ -148,11 +152,11 @@ export class Inventory {
   #update(): void {
     const host = this.#host;
     if (host.leaving.aborted) return;
-    const nowMs = Date.now();
+    const nowMs = this.#host.clock.clockMs();
     this.#updateOwnEntry(nowMs);
     this.#table.observe(host.members(), nowMs);
     if (this.isSettled) this.#removeWhatIsGone(nowMs);
-    this.#saveTimer ??= after(saveMs, () => {
+    this.#saveTimer ??= this.#host.clock.after(saveMs, () => {
       this.#saveTimer = undefined;
       void this.#file.save();
     });
@@ -183,7 +187,11 @@ export class Inventory {
     const services = [...new Map(all.map((service) => [service.name, service])).values()]
       .sort((a, b) => (a.name < b.name ? -1 : 1))
       .slice(0, serviceLimit);
-    const content = { isEphemeral: host.config().isEphemeral, isRemoved: false, services };
+    const plugins = [...new Set(host.plugins())]
+      .filter((name) => name.length <= pluginLimits.nameLength)
+      .sort()
+      .slice(0, pluginLimits.count);
+    const content = { isEphemeral: host.config().isEphemeral, isRemoved: false, plugins, services };
     // Bump the revision at every start, so that agents that were offline learn that this node came
     // back in the meantime.
     if (this.#isAnnounced && isDeepStrictEqual({ ...before, ...content }, before)) return;
@@ -205,7 +213,7 @@ export class Inventory {
   #warnOfUnchecked(kept: readonly LocalService[], current: readonly LocalService[]): void {
     const checked = new Set(current.map(({ name }) => name));
     const [first, ...others] = releasesOf({ services: kept }).filter((name) => !checked.has(name));
-    const nowMs = performance.now();
+    const nowMs = this.#host.clock.nowMs();
     this.#uncheckedSinceMs = first === undefined ? undefined : (this.#uncheckedSinceMs ?? nowMs);
     const isLasting = nowMs - (this.#uncheckedSinceMs ?? nowMs) >= uncheckedMs;
     const names = others.length === 0 ? first : `${first} and ${others.length} more`;
@@ -217,7 +225,7 @@ export class Inventory {
     const { signal, leaving } = this.#host;
     while (!leaving.aborted && !signal.aborted) {
       this.replicator.round();
-      await pause(roundMs * (0.5 + Math.random()), signal);
+      await this.#host.clock.pause(roundMs * (0.5 + this.#host.clock.random()), signal);
       this.#update();
     }
   }

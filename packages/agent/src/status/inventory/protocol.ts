@@ -9,6 +9,9 @@ import { serviceNamePattern } from '../../node/tags/down-tag.js';
 /** Maximum number of nodes in an inventory, and of services across all nodes. */
 export const inventoryLimits = { nodes: 20_000, services: 100_000 };
 
+/** Maximum number of plugins in an entry, and the maximum length of their names. */
+export const pluginLimits = { count: 100, nameLength: 128 };
+
 /** The number of hashes in a digest. */
 export const bucketCount = 64;
 
@@ -19,6 +22,7 @@ const entrySchema = z.object({
   isEphemeral: z.boolean(),
   /** Makes the entry a tombstone. */
   isRemoved: z.boolean(),
+  plugins: z.array(z.string().max(pluginLimits.nameLength)).max(pluginLimits.count).readonly(),
   services: z
     .array(
       z.object({

@@ -1,14 +1,15 @@
 import type { Asker, InputOf, OutputOf } from '@tserf/client';
-import { pause } from '@tserf/core/internal';
 import type { Log } from '../../system/log/log-record.js';
 import { reasonOf } from '../../system/reason-of.js';
 import type { StatusMember } from '../facts.js';
+import type { InventoryClock } from './clock.js';
 import { bucketCount, inventoryProtocol, type SharedEntry } from './protocol.js';
 import type { InventoryTable } from './table.js';
 
 export interface ReplicatorHost extends Asker {
   readonly self: string;
   readonly log: Log;
+  readonly clock: InventoryClock;
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
   members(): readonly StatusMember[];
@@ -79,7 +80,7 @@ export class Replicator {
   /** Sends pending announcements. Never rejects. */
   async flush(): Promise<void> {
     if (this.#host.signal.aborted || this.#peers().length === 0) return;
-    const entries = this.#table.share(Date.now(), this.#unannounced);
+    const entries = this.#table.share(this.#host.clock.clockMs(), this.#unannounced);
     this.#unannounced.clear();
     const [only] = entries;
     if (only === undefined) return;
@@ -95,7 +96,8 @@ export class Replicator {
     this.announce([]);
     const chance = greeterCount / this.#peers().length;
     for (const peer of joined)
-      if (peer !== this.#host.self && Math.random() < chance) void this.#syncWith(peer, false);
+      if (peer !== this.#host.self && this.#host.clock.random() < chance)
+        void this.#syncWith(peer, false);
   }
 
   /**
@@ -107,7 +109,7 @@ export class Replicator {
     const peers = this.#peers();
     for (const hasEntry of [true, false]) {
       const group = peers.filter((peer) => (this.#table.entryOf(peer) !== undefined) === hasEntry);
-      const peer = group[Math.floor(Math.random() * group.length)];
+      const peer = group[Math.floor(this.#host.clock.random() * group.length)];
       if (peer !== undefined) void this.#syncWith(peer, false);
     }
   }
@@ -123,11 +125,14 @@ export class Replicator {
     const isSame = table.digest.every((hash, bucket) => hash === input.digest[bucket]);
     if (!isSame && !input.isFollowUp) void this.#syncWith(from, true);
     // Start at a random bucket, so that truncated replies don't always contain the same buckets.
-    const nodes = table.differing(input.digest, Math.floor(Math.random() * bucketCount));
+    const nodes = table.differing(
+      input.digest,
+      Math.floor(this.#host.clock.random() * bucketCount),
+    );
     const missing = input.wantsMissing ? table.missing().map(({ node }) => node) : [];
     const entries: SharedEntry[] = [];
     let sizeBytes = 0;
-    for (const entry of table.share(Date.now(), new Set([...nodes, ...missing]))) {
+    for (const entry of table.share(this.#host.clock.clockMs(), new Set([...nodes, ...missing]))) {
       sizeBytes += Buffer.byteLength(JSON.stringify(entry));
       if (sizeBytes > replyLimitBytes) return { entries, isTruncated: true };
       entries.push(entry);
@@ -165,7 +170,7 @@ export class Replicator {
 
   /** Returns whether any entry was new. */
   #merge(entries: readonly SharedEntry[]): boolean {
-    const nowMs = Date.now();
+    const nowMs = this.#host.clock.clockMs();
     const outcomes = entries.map((entry) => this.#table.merge(entry, nowMs));
     if (outcomes.includes('refuted')) this.announce([this.#host.self]);
     this.#host.merged();
@@ -181,7 +186,7 @@ export class Replicator {
 
   #spread(): Promise<void> {
     const spreadMs = Math.min(spreadLimitMs, spreadPerMemberMs * this.#host.members().length);
-    return pause(Math.random() * spreadMs, this.#host.signal);
+    return this.#host.clock.pause(this.#host.clock.random() * spreadMs, this.#host.signal);
   }
 
   #logFailure(error: unknown): void {

@@ -125,7 +125,7 @@ export class InventoryTable {
     const row = this.#rows.get(node);
     if (row === undefined || row.entry.isRemoved) return false;
     const revision = row.entry.revision + tombstoneRevisionGap;
-    this.#put({ ...row.entry, revision, isRemoved: true, services: [] }, row.absence);
+    this.#put({ ...row.entry, revision, isRemoved: true, plugins: [], services: [] }, row.absence);
     return true;
   }
 
@@ -221,9 +221,9 @@ function compare(entry: Entry, row: Row): number {
   return entry.revision - row.entry.revision || hashOfEntry(entry) - row.hash;
 }
 
-function hashOfEntry({ node, revision, isEphemeral, isRemoved, services }: Entry): number {
+function hashOfEntry({ node, revision, isEphemeral, isRemoved, plugins, services }: Entry): number {
   const fields = services.map(({ name, condition, version }) => [name, condition, version]);
-  return hashOf(JSON.stringify([node, revision, isEphemeral, isRemoved, fields]));
+  return hashOf(JSON.stringify([node, revision, isEphemeral, isRemoved, plugins, fields]));
 }
 
 function hashOf(text: string): number {
