@@ -38,12 +38,16 @@ export { problemText } from './plugins/problem-text.js';
 
 export {
   type Asker,
+  type AskMembersOptions,
   type AskOptions,
+  askMembers,
   CallError,
   type CallErrorCode,
   defineProtocol,
   type InputOf,
+  type MemberReplies,
   type OutputOf,
+  outputsOf,
   type Protocol,
   type Reply,
   type Schema,

@@ -1,4 +1,10 @@
 export {
+  type AskMembersOptions,
+  askMembers,
+  type MemberReplies,
+  outputsOf,
+} from './calls/ask-members.js';
+export {
   type CallSpec,
   type DeclaredQuery,
   type DeclaredRequest,

@@ -1,4 +1,5 @@
 // `@tserf/command`: write commands for the tserf CLI. See docs/guides/writing-commands.md.
+export { askMembers, outputsOf } from '@tserf/client';
 export {
   type Connect,
   connectToAgent,

@@ -1,9 +1,12 @@
 import {
+  type AskMembersOptions,
+  askMembers,
   type HandlerLog,
   type InputOf,
   type InventoryNode,
   type LocalLeases,
   type leaseProtocol,
+  type MemberReplies,
   type OutputOf,
   reasonOf,
   type ServiceDeclaration,
@@ -160,6 +163,24 @@ export function isInMaintenance(host: RolloutHost, name: string): boolean {
 
 export function liveNames(host: RolloutHost): string[] {
   return host.members().flatMap(({ name, status }) => (status === 'alive' ? name : []));
+}
+
+/**
+ * Runs `askMembers` over `host.ask` or `host.askAgent`, which address one member at a time. A
+ * member that lacks the plugin or is incompatible has replied, with that `failure`.
+ */
+export function askEach<Reply>(
+  names: Iterable<string>,
+  ask: (name: string) => Promise<Answer<Reply>>,
+  { tries }: Pick<AskMembersOptions, 'tries'>,
+): Promise<MemberReplies<Answer<Reply>>> {
+  async function* askBatch(nodes: readonly string[]) {
+    for (const from of nodes) {
+      const answer = await ask(from);
+      if (answer.failure !== 'silent') yield { from, ...answer };
+    }
+  }
+  return askMembers(names, askBatch, { tries, batchSize: 1 });
 }
 
 /** Sends a message to all live members. Resolves to the replies that arrived in time, by member. */

@@ -1,4 +1,11 @@
-import { type HandlerContext, memberSelector, type Reply, z } from '@tserf/agent/plugin';
+import {
+  askMembers,
+  type HandlerContext,
+  memberSelector,
+  outputsOf,
+  type Reply,
+  z,
+} from '@tserf/agent/plugin';
 import type { Spec } from '@tserf/rollout';
 
 export const publicKeySchema = z.string().regex(/^age1\w{58}$/);
@@ -20,6 +27,8 @@ export type Claim = z.output<typeof claimSchema>;
 export const claimedKeysSchema = z.object({
   cluster: z.string(),
   claims: z.array(claimSchema.extend({ node: z.string() })),
+  /** The live members that may accept the secret, but were silent or replied with an error. */
+  silent: z.array(z.object({ node: z.string(), reason: z.string() })),
 });
 
 export type ClaimedKeys = z.output<typeof claimedKeysSchema>;
@@ -34,16 +43,22 @@ const timeoutMs = 10_000;
 export async function askForKeys(
   context: HandlerContext,
   to: Spec['to'],
-  ask: (options: { nodes: string[]; timeoutMs: number }) => AsyncIterable<Reply<Claim | null>>,
+  ask: (options: {
+    nodes: readonly string[];
+    timeoutMs: number;
+  }) => AsyncIterable<Reply<Claim | null>>,
 ): Promise<ClaimedKeys> {
   const isSelected = await memberSelector(to);
-  const nodes = context
+  const names = context
     .members()
     .filter((member) => member.status === 'alive' && isSelected(member))
     .map(({ name }) => name);
-  const claims: ClaimedKeys['claims'] = [];
-  for await (const reply of ask({ nodes, timeoutMs }))
-    if (reply.status === 'ok' && reply.output !== null)
-      claims.push({ node: reply.from, ...reply.output });
-  return { cluster: context.operators?.policy.trustDomain ?? '', claims };
+  const { outputs, unknown } = outputsOf(
+    await askMembers(names, (nodes) => ask({ nodes, timeoutMs }), { tries: 2 }),
+  );
+  return {
+    cluster: context.operators?.policy.trustDomain ?? '',
+    claims: [...outputs].flatMap(([node, claim]) => (claim === null ? [] : { node, ...claim })),
+    silent: [...unknown].map(([node, reason]) => ({ node, reason })),
+  };
 }
