@@ -21,6 +21,5 @@
  */
 
 export { freeBytes } from '@tserf/core/free-bytes';
-export { errorCode, errorText, systemErrorText } from '@tserf/core/internal';
+export { errorCode, errorText, syncDirSync, systemErrorText } from '@tserf/core/internal';
 export { isDiskFull, withDiskFullContext } from './system/disk-full.js';
-export { syncDirSync } from './system/durable.js';

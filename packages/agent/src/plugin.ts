@@ -148,6 +148,13 @@ export type { HttpRequestOptions, HttpResponse } from './http-client/types.js';
 export { escapeCredentials, httpUrl } from './http-client/url-credentials.js';
 export { redactUrl } from './http-client/urls.js';
 
+// State on disk.
+
+export { listFormat, type StateFormat, validEntries } from './state/format.js';
+export { type StateFile, StateFileError, type StateFileErrorCode } from './state/state-file.js';
+export { StateFiles, type StateReporter, stateWarning } from './state/state-files.js';
+export type { StateStorage } from './state/storage.js';
+
 // Processes, threads and files.
 
 export { freeBytes } from '@tserf/core/free-bytes';
@@ -160,7 +167,7 @@ export {
 export { createDir } from './system/create-dir.js';
 export { diskUsage, removeDir, withDiskTimeout } from './system/disk.js';
 export { isDiskFull, withDiskFullContext } from './system/disk-full.js';
-export { createPublicDir, syncDir, syncTree } from './system/durable.js';
+export { createPublicDir, syncTree } from './system/durable.js';
 export { memoryUsage } from './system/memory.js';
 export {
   type CommandOptions,
@@ -194,6 +201,7 @@ export {
   replaceFile,
   shellPath,
   shellWord,
+  syncDir,
   systemErrorText,
   type Timer,
   within,

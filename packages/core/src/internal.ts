@@ -57,6 +57,7 @@ export { checkReplaceable, isDirRefusal, replaceFile } from './common/replace-fi
 export { type RetryOptions, retry } from './common/retry.js';
 export { wireEvent, wireMember } from './common/serf-records.js';
 export { shellPath, shellWord } from './common/shell-word.js';
+export { syncDir, syncDirSync } from './common/sync-dir.js';
 export {
   abortable,
   after,

@@ -17,6 +17,8 @@ import type { Operators } from '@tserf/signing';
 import type { Services } from '../health/services.js';
 import type { LocalLeases } from '../leases/lease-table.js';
 import type { TimelineNote } from '../node/timeline.js';
+import type { StateFormat } from '../state/format.js';
+import type { StateFile } from '../state/state-file.js';
 import type { ClusterStatus, InventoryNode } from '../status/protocol.js';
 
 /** Writes to the agent's log. Each line is prefixed with the handler's name. */
@@ -139,6 +141,18 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
    * restarts.
    */
   readonly dir: string;
+  /**
+   * Opens a JSON file that holds state across restarts. An unreadable file is kept, logged and
+   * shown in `tserf status`. Opening a file again rereads it, and returns the same object. A plugin
+   * with several threads can't have state files, because they would overwrite each other's changes.
+   *
+   * @param path Relative to `dir`, or absolute.
+   * @example
+   * const format = { version: 1, kind: 'record', schema: z.int(), empty: 0 } as const;
+   * const starts = await context.stateFile('starts.json', format);
+   * await starts.update((count) => count + 1);
+   */
+  stateFile<Value>(path: string, format: StateFormat<Value>): Promise<StateFile<Value>>;
   /**
    * Verifies signed commands, for plugins that need more than `signed` in their protocol. Such
    * plugins must set `takesSignedCommands`. Undefined without the `operators` setting, or with

@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events';
+import { resolve } from 'node:path';
 import type { GaugeRecord } from '@tserf/client';
 import type {
   EventOptions,
@@ -26,6 +27,7 @@ import { askerOf } from '../node/declared-queries.js';
 import type { HandlerEvent } from '../node/events/event-pattern.js';
 import type { Peers } from '../node/peers.js';
 import { type TimelineEntry, timelineEntry } from '../node/timeline.js';
+import { StateFiles, stateWarning } from '../state/state-files.js';
 import type { ClusterStatus, InventoryNode } from '../status/protocol.js';
 import { createDir } from '../system/create-dir.js';
 import { reasonOf, stackOf, withPlace } from '../system/reason-of.js';
@@ -142,6 +144,10 @@ export class PluginRunner {
       created = dir;
       return dir;
     };
+    const stateFiles = new StateFiles({
+      warn: (message) => this.services.warn(stateWarning, message),
+      logError: log.error,
+    });
     this.services = new ServiceTracker(
       {
         log,
@@ -171,6 +177,7 @@ export class PluginRunner {
       get dir() {
         return ownDir();
       },
+      stateFile: async (path, format) => stateFiles.open(resolve(ownDir(), path), format),
       self: liveMember(() => host.self()),
       log,
       members: () => host.members(),

@@ -1,3 +1,4 @@
+import { resolve } from 'node:path';
 import { MessageChannel, parentPort, workerData } from 'node:worker_threads';
 import { QueryEvent, QueryResponse, RequestError, UserEvent } from '@tserf/core';
 import { abortable, Ownership, RunningQuery } from '@tserf/core/internal';
@@ -12,6 +13,7 @@ import {
 import { askerOf } from '../node/declared-queries.js';
 import type { HandlerEvent } from '../node/events/event-pattern.js';
 import { timelineEntry } from '../node/timeline.js';
+import { StateFiles, stateWarning } from '../state/state-files.js';
 import { createDir } from '../system/create-dir.js';
 import { reasonOf, withPlace } from '../system/reason-of.js';
 import { type Dispatch, dispatcher, failure, implementationProblem } from './calls.js';
@@ -37,7 +39,7 @@ import type {
 // Piscina loads this module into each thread of a plugin with `thread: true`, and calls the
 // functions that it exports.
 
-const { dir, memoryLimitMb } = workerData as ThreadData;
+const { dir, memoryLimitMb, threads } = workerData as ThreadData;
 const stopping = new AbortController();
 const calls = new Map<number, AbortController>();
 const queries = new Map<number, RunningQuery>();
@@ -208,6 +210,11 @@ function log(level: keyof HandlerContext['log'], text: string): void {
   limited(() => agent.log(level, String(text))).catch(() => undefined);
 }
 
+const stateFiles = new StateFiles({
+  warn: (message) => context.services.warn(stateWarning, message),
+  logError: (text) => log('error', text),
+});
+
 const context: HandlerContext = {
   get options() {
     return plugin.options;
@@ -278,6 +285,10 @@ const context: HandlerContext = {
   get dir() {
     createDir(dir, 0o700);
     return dir;
+  },
+  async stateFile(path, format) {
+    if (threads > 1) throw new Error('a plugin with state files cannot run in several threads');
+    return stateFiles.open(resolve(context.dir, path), format);
   },
   count: (counter, by = 1) => void limited(() => agent.count(counter, by)).catch(() => undefined),
   gauge(name, value, labels) {

@@ -23,6 +23,7 @@ import type { PluginShape } from './plugin-shape.js';
 /** The data that a thread receives at startup. */
 export interface ThreadData {
   readonly dir: string;
+  readonly threads: number;
   readonly memoryLimitMb: number;
 }
 

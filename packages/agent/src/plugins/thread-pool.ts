@@ -49,7 +49,7 @@ export interface ThreadedOptions {
 
 export async function openPool(threads: number, dir: string): Promise<Piscina> {
   const { Piscina } = await import('piscina');
-  const workerData: ThreadData = { dir, memoryLimitMb };
+  const workerData: ThreadData = { dir, memoryLimitMb, threads };
   const pool = new Piscina({
     // This path works in the sources, in `dist` and in the bundle, where the file is always a
     // sibling.

@@ -1,42 +1,9 @@
 // Helpers that make writes survive a power failure. For a single file, use `replaceFile`.
 
 import { execFile } from 'node:child_process';
-import { closeSync, fsyncSync, openSync } from 'node:fs';
 import { chmod, mkdir, open, readdir, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { errorCode } from '@tserf/core/internal';
-
-/**
- * Windows and some network file systems cannot sync a directory, and a write-only directory cannot
- * be opened.
- */
-const unsupportedCodes = ['EINVAL', 'ENOTSUP', 'EPERM', 'EISDIR', 'EACCES', 'EBADF'];
-
-/**
- * Flushes a directory so that created, renamed and deleted entries survive a power failure. Rejects
- * if the disk reports an error.
- */
-export async function syncDir(path: string): Promise<void> {
-  try {
-    const dir = await open(path, 'r');
-    await dir.sync().finally(() => dir.close());
-  } catch (error) {
-    if (!unsupportedCodes.includes(errorCode(error) ?? '')) throw error;
-  }
-}
-
-/** Synchronous version of `syncDir`, for use in jobs. */
-export function syncDirSync(path: string): void {
-  let dir: number | undefined;
-  try {
-    dir = openSync(path, 'r');
-    fsyncSync(dir);
-  } catch (error) {
-    if (!unsupportedCodes.includes(errorCode(error) ?? '')) throw error;
-  } finally {
-    if (dir !== undefined) closeSync(dir);
-  }
-}
+import { errorCode, syncDir } from '@tserf/core/internal';
 
 /**
  * Flushes everything under a directory so that it survives a power failure. On Linux it syncs the

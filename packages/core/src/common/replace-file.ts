@@ -11,6 +11,7 @@ import {
 } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { errorCode } from './error-text.js';
+import { syncDir } from './sync-dir.js';
 
 interface Owner {
   readonly uid: number;
@@ -24,7 +25,7 @@ interface Owner {
  * can't be replaced, such as one that is bind-mounted into a container, is written in place.
  *
  * Rejects with the system error. The old contents are then intact, unless an in-place write failed
- * midway.
+ * midway or the disk failed to flush the directory.
  */
 export async function replaceFile(path: string, content: string, mode: number): Promise<void> {
   const target = await realpath(path).catch(() => path);
@@ -112,19 +113,6 @@ async function setOwner(file: FileHandle, owner: Owner | undefined): Promise<voi
 
 function isRoot(): boolean {
   return process.geteuid?.() === 0;
-}
-
-/**
- * Syncs a directory on a best-effort basis. Some systems can't open directories, and there the
- * rename reaches the disk a little later.
- */
-async function syncDir(path: string): Promise<void> {
-  try {
-    const dir = await open(path, 'r');
-    await dir.sync().finally(() => dir.close());
-  } catch {
-    return;
-  }
 }
 
 /**
