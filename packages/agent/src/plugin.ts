@@ -98,6 +98,7 @@ export { readInventory, readStatus } from './status/read-status.js';
 // Leases on services.
 
 export type {
+  ObservedAvailability,
   ServiceAvailability,
   ServiceDeclaration,
   ServiceReport,
@@ -111,6 +112,15 @@ export {
   serviceKey,
 } from './leases/holder.js';
 export { type LocalLeases, leaseTtlMs } from './leases/lease-table.js';
+export {
+  describeOtherNodes,
+  isOutOfService,
+  isUnsettled,
+  mayGoDown,
+  type OtherNode,
+  type Takedown,
+  type TakedownVerdict,
+} from './leases/may-go-down.js';
 export {
   type LeaseHolder,
   leaseHolderSchema,

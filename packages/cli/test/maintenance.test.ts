@@ -56,7 +56,9 @@ test('maintenance drains a node across restarts, does not count as downtime, and
 
   expect(await run('web-1')).toMatchObject({
     code: 1,
-    stdout: expect.stringContaining('web-1 is the last node that serves shop (web-2 is drained)'),
+    stdout: expect.stringContaining(
+      'web-1 is the last node that serves shop (web-2 is in maintenance)',
+    ),
   });
 
   await two.stop();

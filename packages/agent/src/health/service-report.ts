@@ -35,6 +35,12 @@ export const versionLimit = 100;
  */
 export type ServiceAvailability = 'serving' | 'pending' | 'down' | 'drained' | 'empty' | 'changing';
 
+/**
+ * An availability as another node sees it. `unknown` means that there is no current report. `gone`
+ * means that the node has failed, left, or been unresponsive for too long.
+ */
+export type ObservedAvailability = ServiceAvailability | 'unknown' | 'gone';
+
 /** The availability of one service on one node. */
 export interface ServiceReport {
   readonly name: string;

@@ -1,12 +1,12 @@
 // See docs/internals/protocol/rollouts.md, "Maintenance".
 
 import { byCodePoint } from '@tserf/core/internal';
-import type { ServiceAvailability } from '../health/service-report.js';
+import type { ObservedAvailability, ServiceAvailability } from '../health/service-report.js';
 import { type LeaseAsker, type LeaseScope, NodeLease, serviceKey } from '../leases/holder.js';
 import { leaseLimits } from '../leases/limits.js';
+import { describeOtherNodes, mayGoDown, type OtherNode, shortList } from '../leases/may-go-down.js';
 import { type LeaseHolder, leaseProtocol } from '../leases/protocol.js';
 import { askEach, askOne, liveNames, type MaintenanceHost } from './host.js';
-import { lastServingObstacle, type ServiceNodes } from './last-serving.js';
 import type { Obstacle } from './protocol.js';
 
 /**
@@ -14,6 +14,14 @@ import type { Obstacle } from './protocol.js';
  * reveal that a chosen node has stopped serving.
  */
 const witnessLimit = 3;
+
+/** The availability that a service's nodes have reported. */
+interface ServiceNodes {
+  readonly service: string;
+  /** Availability on the node that is being taken out of service. */
+  readonly own: ObservedAvailability;
+  readonly others: readonly OtherNode[];
+}
 
 /**
  * Up to 16 of the node's services (as many as one lease can cover), and the nodes that run them.
@@ -125,20 +133,27 @@ export class Clearance {
     const names = members.filter((name) => name !== this.#node).sort(byCodePoint);
     return services.map((service) => ({
       service,
-      own: reportOf(this.#node, service),
+      own: reportOf(this.#node, service) ?? 'unknown',
       others: names.flatMap((name) => {
-        const reported = reportOf(name, service);
-        if (reported === undefined) return [];
-        // Treat a node with a record as drained, because a node that has just come back may not
-        // have received its own record yet.
-        const hasRecord = this.#host.store.effectOn(name) !== undefined;
-        return { name, availability: hasRecord ? 'drained' : reported } as const;
+        const availability = reportOf(name, service);
+        const recordType = this.#host.store.effectOn(name)?.type;
+        return availability === undefined ? [] : { name, availability, recordType };
       }),
     }));
   }
 
   #obstacleAmong(services: readonly ServiceNodes[]): Obstacle | undefined {
-    return this.#allowDowntime ? undefined : lastServingObstacle(this.#node, services);
+    const allowDowntime = this.#allowDowntime;
+    const verdicts = services.map((nodes) => ({
+      ...nodes,
+      ...mayGoDown({ ...nodes, purpose: 'maintenance', allowDowntime }),
+    }));
+    const lost = verdicts.filter(({ answer }) => answer === 'no');
+    if (lost.length > 0) return lastServing(this.#node, lost);
+    const delays = verdicts
+      .filter((verdict) => verdict.answer === 'wait')
+      .map(({ service, unsettled }) => delayFor(service, unsettled));
+    return delays.find(({ status }) => status === 'waiting') ?? delays[0];
   }
 }
 
@@ -151,9 +166,26 @@ function waitingFor({ description }: LeaseHolder): Obstacle {
   return { status: 'waiting', reason: `${description} is in progress` };
 }
 
+function lastServing(node: string, services: readonly ServiceNodes[]): Obstacle {
+  const described = services.map(
+    ({ service, others }) =>
+      `${service} (${describeOtherNodes(others) || 'no other live node runs it'})`,
+  );
+  const reason = `${node} is the last node that serves ${shortList(described)}. Bring another node up first, or repeat the command with -allow-downtime`;
+  return { status: 'refused', reason };
+}
+
+function delayFor(service: string, unsettled: readonly OtherNode[]): Obstacle {
+  if (unsettled.some(({ availability }) => availability === 'changing'))
+    return { status: 'waiting', reason: `another node that runs ${service} is being updated` };
+  const reason = `no other node that runs ${service} has passed its check yet (${describeOtherNodes(unsettled)})`;
+  return { status: 'unsettled', reason };
+}
+
 function witnessesOf({ others }: ServiceNodes): string[] {
+  const eligible = others.filter(({ recordType }) => recordType === undefined);
   const withState = (state: ServiceAvailability) =>
-    others.flatMap(({ name, availability }) => (availability === state ? name : []));
+    eligible.flatMap(({ name, availability }) => (availability === state ? name : []));
   return [...withState('serving'), ...withState('pending')].slice(0, witnessLimit);
 }
 

@@ -13,6 +13,7 @@ import {
 import { readProgress } from '../client/requests.js';
 import type { RolloutKind } from '../protocol/kind.js';
 import type { NodeState, Progress } from '../protocol/progress.js';
+import { failureLimit } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
 import { rolloutJson } from './json.js';
 import { openRolloutView, pauseText, resultText, unknownNote } from './progress-text.js';
@@ -143,7 +144,7 @@ export function rolloutResult(progress: Progress, isCanceling = false): Result {
 function isComplete(progress: Progress): boolean {
   const { action, end, spec } = progress;
   // A rollback keeps going when nodes fail, but it only counts as complete if none of them did.
-  const allowed = action === 'rollback' ? 0 : spec.plan.maxFailures;
+  const allowed = action === 'rollback' ? 0 : failureLimit(spec.plan);
   return (
     end?.result === 'succeeded' &&
     end.code === undefined &&

@@ -2,6 +2,7 @@ import type { Io, TextSink } from '@tserf/command';
 import { alignColumns, countNodes, printLine, showText, showValue } from '@tserf/command';
 import type { RolloutKind } from '../protocol/kind.js';
 import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
+import { failureLimit } from '../protocol/spec.js';
 
 /** The label for each state, shown when a node reports no phase. */
 const stateLabels: Readonly<Record<NodeState, string>> = {
@@ -217,7 +218,7 @@ function outlookOf({ nodes, end, version, action, spec }: Progress): readonly st
     if (!isBehind) return [];
     const outlook = `Nodes that lack ${showValue(version)} will catch up automatically.`;
     const failed = count(nodes, 'failed', 'still-down');
-    if (action === 'rollback' || failed <= spec.plan.maxFailures) return [outlook];
+    if (action === 'rollback' || failed <= failureLimit(spec.plan)) return [outlook];
     return [
       outlook,
       `Exiting with 1 because some live nodes do not have this version. To tolerate this, use -max-failures ${failed}.`,

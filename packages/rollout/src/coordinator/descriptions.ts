@@ -1,8 +1,8 @@
-import type { LeaseHolder } from '@tserf/agent/plugin';
-import { isInMaintenance, type RolloutHost } from '../host/host.js';
+import { describeOtherNodes, type LeaseHolder } from '@tserf/agent/plugin';
+import type { RolloutHost } from '../host/host.js';
 import { hashOfJson } from '../protocol/hash.js';
 import { actionOf, type Spec } from '../protocol/spec.js';
-import type { Availability, FailureCode } from './plan.js';
+import type { FailureCode } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import type { Roster } from './roster.js';
 
@@ -63,7 +63,6 @@ export function admissionFailure(roster: Roster, spec: Spec): RolloutError | und
 
 /** Converts the planner's failure decision into an error for the operator. */
 export function failureOf(
-  host: RolloutHost,
   { code, node: name }: { readonly code: FailureCode; readonly node?: string | undefined },
   roster: Roster,
   { version, isRestart }: Spec,
@@ -84,11 +83,9 @@ export function failureOf(
   const others = roster.all.flatMap((other) => {
     const availability = other.availability(node?.service);
     if (other === node || availability === undefined) return [];
-    if (isInMaintenance(host, other.name)) return `${other.name} is in maintenance`;
-    return `${other.name} ${availabilityTexts[availability] ?? 'is not serving'}`;
+    return { name: other.name, availability, recordType: other.recordType };
   });
-  const listed = others.slice(0, 3).join(', ') + (others.length > 3 ? ', …' : '');
-  const problem = `${name} is the last node that serves ${node?.service} (${listed})`;
+  const problem = `${name} is the last node that serves ${node?.service} (${describeOtherNodes(others)})`;
   const [tried] = roster.inState('still-down');
   const doubt =
     tried && roster.inState('done').length === 0
@@ -97,10 +94,3 @@ export function failureOf(
   const remedy = 'Bring another node back first, or repeat the command with -allow-downtime';
   return new RolloutError('failed', code, `${problem}${doubt}. ${remedy}`);
 }
-
-const availabilityTexts: Partial<Record<Availability, string>> = {
-  down: 'is down',
-  drained: 'is drained',
-  empty: 'has nothing to serve',
-  gone: 'is unreachable',
-};

@@ -9,10 +9,11 @@ import { type MigrationProgress, migrationSchema, versionKey } from '../protocol
 import type { NodeProgress } from '../protocol/progress.js';
 import { actionOf, type Spec } from '../protocol/spec.js';
 import type { Census } from './census.js';
-import { type Participant, pluginSilenceMs, type RolloutContext, retryMs } from './participant.js';
+import type { Participant, RolloutContext } from './participant.js';
 import { chooseMigrator } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import type { Roster } from './roster.js';
+import { type EndedStep, pluginSilenceMs } from './step-machine.js';
 
 export const migrationRecordSchema = z.union([
   z.object({ state: z.literal('due') }),
@@ -190,8 +191,17 @@ export class Migration {
   }
 
   async #run(node: Participant, sources: readonly string[]): Promise<void> {
-    const outcome = await this.#drive(node, sources);
-    if (outcome === undefined || this.#record?.state !== 'running') return;
+    // Retrying is safe, because a node runs the migration at most once per rollout.
+    const end = await node.drive('migrate', {
+      sources,
+      isRepeated: true,
+      isWanted: () => this.#record?.state === 'running',
+      onReply: (reply) => {
+        if (reply.status === 'running') this.#phase = reply.phase && clipReason(reply.phase);
+      },
+    });
+    if (end === undefined || this.#record?.state !== 'running') return;
+    const outcome = outcomeOf(end);
     if (outcome.status === 'done') {
       this.#record = { state: 'succeeded', node: node.name };
       return this.#announce();
@@ -199,43 +209,6 @@ export class Migration {
     const state = outcome.isInterrupted ? 'unknown' : 'failed';
     this.#record = { state, node: node.name, reason: clipReason(outcome.reason) };
     this.#output = outcome.output;
-  }
-
-  /**
-   * Drives the migration step on a node. Retrying is safe, because a node runs the migration at
-   * most once per rollout. Resolves to undefined if `close` is called in the meantime.
-   */
-  async #drive(node: Participant, sources: readonly string[]): Promise<StepOutcome | undefined> {
-    const { host, spec } = this.#context;
-    const name = { resource: spec.resource, rollout: spec.id, step: 'migrate' } as const;
-    let lastHeardMs = host.nowMs();
-    while (this.#record?.state === 'running') {
-      const polled = await host.ask(node.name, 'poll', name);
-      const { reply } =
-        polled.reply?.status === 'not-started' && this.#record.state === 'running'
-          ? await host.ask(node.name, 'step', {
-              ...name,
-              ...node.grant('migrate'),
-              sources: [...sources],
-            })
-          : polled;
-      if (reply !== undefined) lastHeardMs = host.nowMs();
-      if (reply?.status === 'done' || reply?.status === 'failed') return reply;
-      if (reply?.status === 'rejected' && reply.code !== 'lease-expired')
-        return { status: 'failed', reason: reply.message, isInterrupted: true };
-      if (reply === undefined && (node.isGone || host.nowMs() - lastHeardMs > pluginSilenceMs))
-        return {
-          status: 'failed',
-          reason: 'the node stopped responding during the migration',
-          isInterrupted: true,
-        };
-      if (reply?.status === 'running') this.#phase = reply.phase && clipReason(reply.phase);
-      else if (reply?.status !== 'started') {
-        node.refresh();
-        await host.pause(retryMs);
-      }
-    }
-    return undefined;
   }
 
   /**
@@ -251,4 +224,14 @@ export class Migration {
       nodes: roster.all,
     });
   }
+}
+
+/** Unless the node reports an outcome, there is no telling how far the migration got. */
+function outcomeOf(end: EndedStep): StepOutcome {
+  if (end.status === 'finished') return end.outcome;
+  const reason =
+    end.status === 'rejected'
+      ? end.rejection.message
+      : 'the node stopped responding during the migration';
+  return { status: 'failed', reason, isInterrupted: true };
 }

@@ -1,36 +1,41 @@
 import {
+  isUnsettled,
   type LeaseHolder,
   type LeaseResult,
   type LeaseScope,
   leaseTtlMs,
   NodeLease,
+  type ObservedAvailability,
   renewMs,
   z,
 } from '@tserf/agent/plugin';
-import { inBackground, type RolloutHost } from '../host/host.js';
+import { type Answer, inBackground, type RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
 import { clipReason } from '../protocol/limits.js';
 import type { Rejection, StepName, StepOutcome } from '../protocol/messages.js';
 import { type NodeProgress, type NodeState, nodeStates } from '../protocol/progress.js';
 import type { RolloutKey } from '../protocol/rollout-key.js';
 import type { Spec } from '../protocol/spec.js';
-import type { Availability, NodeStep, PlanNode } from './plan.js';
+import type { NodeStep, PlanNode } from './plan.js';
 import { RolloutError } from './rollout-error.js';
+import {
+  type ActiveStep,
+  type EndedStep,
+  initialStepState,
+  nextStepState,
+  pluginSilenceMs,
+  type StepEvent,
+  type StepReply,
+} from './step-machine.js';
 
 /** Maximum age of a node's report for it to be used when deciding to start a step. */
 const recentMs = 3_000;
 
 /** Polling interval for a node that is unresponsive, busy, or about to change state. */
-export const retryMs = 500;
+const retryMs = 500;
 
 /** Grace period for a node that has left, since it may just be restarting its agent. */
 const restartMs = 10_000;
-
-/**
- * How long to tolerate an unresponsive plugin on a node whose lease is still valid. A separate
- * timeout is needed because the agent renews leases even if the plugin has stopped.
- */
-export const pluginSilenceMs = 2 * leaseTtlMs;
 
 const runningStates = {
   prepare: 'preparing',
@@ -45,9 +50,6 @@ const finishedStates = {
   check: { done: 'done', failed: 'failed' },
   undo: { done: 'undone', failed: 'undo-failed' },
 } as const satisfies Record<NodeStep, Record<StepOutcome['status'], NodeState>>;
-
-/** For each step that takes a service down, the state that a node is in before the step starts. */
-const statesBefore: Partial<Record<NodeStep, NodeState>> = { apply: 'waiting', undo: 'done' };
 
 /** The coordinator's record of a node, which persists across restarts. */
 export const participantSchema = z.object({
@@ -84,6 +86,14 @@ export interface RolloutContext {
   changed(): void;
   /** Stops the rollout because it cannot continue. */
   interrupt(error: RolloutError): void;
+}
+
+interface DriveOptions {
+  readonly sources: readonly string[];
+  /** Whether the node may already have received the request for this step. */
+  readonly isRepeated: boolean;
+  isWanted(): boolean;
+  onReply(reply: StepReply): void;
 }
 
 /**
@@ -156,6 +166,10 @@ export class Participant implements PlanNode {
     );
   }
 
+  get recordType(): PlanNode['recordType'] {
+    return this.#context.host.leases.recordOf(this.name)?.type;
+  }
+
   get isRecent(): boolean {
     return this.#context.host.nowMs() - this.lease.confirmedMs < recentMs;
   }
@@ -177,7 +191,7 @@ export class Participant implements PlanNode {
     return silentMs > (mayReturn ? leaseTtlMs : restartMs);
   }
 
-  availability(service: string | undefined): Availability | undefined {
+  availability(service: string | undefined): ObservedAvailability | undefined {
     const { lease, state } = this;
     const isOwn = state !== undefined && service === this.service;
     const reported =
@@ -221,7 +235,7 @@ export class Participant implements PlanNode {
   }
 
   /** Returns the fencing token and proof that bind a message to the node's current lease. */
-  grant(type: 'admit' | StepName) {
+  #grant(type: 'admit' | StepName) {
     const { key, spec } = this.#context;
     const fencingToken = this.lease.token ?? 'none';
     return { fencingToken, proof: key.prove(spec.id, { type, node: this.name, fencingToken }) };
@@ -231,7 +245,7 @@ export class Participant implements PlanNode {
   async admit(): Promise<'answered' | 'verifying' | 'silent'> {
     const { host, spec } = this.#context;
     const verifies = this.state === 'queued';
-    const input = { envelope: spec.envelope, verifies, ...this.grant('admit') };
+    const input = { envelope: spec.envelope, verifies, ...this.#grant('admit') };
     const { reply } = await host.ask(this.name, 'admit', input);
     if (reply === undefined) return 'silent';
     if (reply.status === 'verifying') return 'verifying';
@@ -275,8 +289,25 @@ export class Participant implements PlanNode {
    */
   run(sources: readonly string[], { isRepeated = false } = {}): void {
     const { step } = this;
-    if (step !== undefined)
-      inBackground(this.#context.host, this.#drive(step, sources, isRepeated));
+    if (step !== undefined) inBackground(this.#context.host, this.#run(step, sources, isRepeated));
+  }
+
+  /**
+   * Performs the tasks of the step machine until the step ends. Resolves to undefined if the
+   * participant is stopped or the step is no longer wanted before then.
+   */
+  async drive(
+    step: StepName,
+    { sources, isRepeated, isWanted, onReply }: DriveOptions,
+  ): Promise<EndedStep | undefined> {
+    let state = initialStepState(step, isRepeated);
+    while (!this.#isStopped && isWanted()) {
+      if (state.status !== 'active') return state;
+      const event = await this.#perform(state, sources);
+      if (event.type === 'replied' && isWanted()) onReply(event.reply);
+      state = nextStepState(state, event);
+    }
+    return undefined;
   }
 
   /**
@@ -285,7 +316,7 @@ export class Participant implements PlanNode {
    * service later, either the plugin is restarting or a reload removed the plugin or the resource,
    * so the node cannot be relied on.
    */
-  get #assumedAvailability(): Availability {
+  get #assumedAvailability(): ObservedAvailability {
     if (this.#unreportedMs === undefined) return 'serving';
     return this.#context.host.nowMs() - this.#unreportedMs > pluginSilenceMs ? 'empty' : 'pending';
   }
@@ -294,76 +325,68 @@ export class Participant implements PlanNode {
     return this.state === 'done' || this.state === 'unchanged';
   }
 
-  async #drive(step: NodeStep, sources: readonly string[], isRepeated: boolean): Promise<void> {
-    const { host, spec } = this.#context;
-    const name = { resource: spec.resource, rollout: spec.id, step };
-    const stateBefore = statesBefore[step];
-    // Disruptive steps are not retried blindly, because other nodes may have stopped serving since
-    // the decision was made.
-    const isGuarded = stateBefore !== undefined;
-    let isPolling = isGuarded && isRepeated;
-    let wasStarted = false;
-    let isFencedOff = false;
-    let silentSinceMs: number | undefined;
-    while (!this.#isStopped && this.step === step) {
-      const { reply } = isPolling
-        ? await host.ask(this.name, 'poll', name)
-        : await host.ask(this.name, 'step', {
-            ...name,
-            ...this.grant(step),
-            sources: [...sources],
-          });
-      if (this.step !== step) break;
-      silentSinceMs = reply === undefined ? (silentSinceMs ?? host.nowMs()) : undefined;
-      const isUnresponsive =
-        silentSinceMs !== undefined && host.nowMs() - silentSinceMs > pluginSilenceMs;
-      if (reply?.status === 'done' || reply?.status === 'failed') {
-        // The next decision needs the service's state as of after the step. Renew the lease twice,
-        // because the first call may reuse a request that was sent before the step finished.
-        if (step !== 'prepare') await this.keepLease().then(() => this.keepLease());
-        this.#finish(step, reply);
-      } else if (reply?.status === 'started' || reply?.status === 'running') {
-        isPolling = true;
-        wasStarted = true;
+  async #run(step: NodeStep, sources: readonly string[], isRepeated: boolean): Promise<void> {
+    const end = await this.drive(step, {
+      sources,
+      isRepeated,
+      isWanted: () => this.step === step,
+      onReply: (reply) => {
         if (reply.status === 'running') this.#phase = reply.phase && clipReason(reply.phase);
-      } else if (reply?.status === 'rejected' && reply.code !== 'lease-expired') {
-        this.#reject(reply);
-      } else if (reply === undefined && (this.isGone || isUnresponsive)) {
-        // If a node dies in the middle of a change, count that as a failure, since the change may
-        // have caused it.
-        const reason = 'it stopped responding during the change';
-        if (wasStarted && step !== 'prepare') this.#finish(step, { status: 'failed', reason });
-        else this.skip();
-      } else if (reply?.status === 'not-started' && isGuarded) {
-        // Resend the step if the service can still spare this node. Otherwise, replace the lease to
-        // invalidate the earlier request, and withdraw the step only if it still has not started
-        // after that.
-        if (await this.#context.canSpare(this)) {
-          isPolling = false;
-          isFencedOff = false;
-        } else if (!isFencedOff) isFencedOff = await this.#replaceLease();
-        else if (this.step === step) this.state = stateBefore;
-      } else {
-        isPolling = isGuarded || (isPolling && reply === undefined);
-        if (reply?.status === 'busy') this.#phase = 'finishing an earlier change';
-        this.refresh();
-        await host.pause(retryMs);
-      }
-    }
+        if (reply.status === 'busy') this.#phase = 'finishing an earlier change';
+      },
+    });
+    if (end !== undefined) await this.#conclude(step, end);
     this.refresh();
     this.#context.changed();
   }
 
-  /**
-   * Acquires a new fencing token, so that a delayed or replayed step can no longer start. Resolves
-   * to true on success.
-   */
-  async #replaceLease(): Promise<boolean> {
-    await this.lease.release();
-    if (!this.#isStopped) await this.keepLease();
-    if (this.lease.isFresh) return true;
-    await this.#context.host.pause(retryMs);
-    return false;
+  async #perform({ step, task }: ActiveStep, sources: readonly string[]): Promise<StepEvent> {
+    const { host, spec } = this.#context;
+    const name = { resource: spec.resource, rollout: spec.id, step };
+    const eventOf = ({ reply }: Answer<StepReply>): StepEvent =>
+      reply === undefined
+        ? { type: 'silent', nowMs: host.nowMs(), isGone: this.isGone }
+        : { type: 'replied', reply };
+    switch (task.type) {
+      case 'send': {
+        const input = { ...name, ...this.#grant(step), sources: [...sources] };
+        return eventOf(await host.ask(this.name, 'step', input));
+      }
+      case 'poll':
+        return eventOf(await host.ask(this.name, 'poll', name));
+      case 'decide':
+        return { type: 'decided', isSpare: await this.#context.canSpare(this) };
+      case 'fence':
+        await this.lease.release();
+        if (!this.#isStopped) await this.keepLease();
+        return { type: 'fenced', isFenced: this.lease.isFresh };
+      case 'pause':
+        this.refresh();
+        await host.pause(retryMs);
+        return { type: 'paused' };
+    }
+  }
+
+  async #conclude(step: NodeStep, end: EndedStep): Promise<void> {
+    switch (end.status) {
+      case 'finished':
+        // The next decision needs the service's state as of after the step. Renew the lease twice,
+        // because the first call may reuse a request that was sent before the step finished.
+        if (step !== 'prepare') await this.keepLease().then(() => this.keepLease());
+        return this.#finish(step, end.outcome);
+      case 'rejected':
+        return this.#reject(end.rejection);
+      case 'lost':
+        if (!end.wasStarted || step === 'prepare') return this.skip();
+        // If a node dies in the middle of a change, count that as a failure, since the change may
+        // have caused it.
+        return this.#finish(step, {
+          status: 'failed',
+          reason: 'it stopped responding during the change',
+        });
+      case 'withdrawn':
+        this.state = step === 'undo' ? 'done' : 'waiting';
+    }
   }
 
   #finish(step: NodeStep, outcome: StepOutcome): void {
@@ -425,8 +448,4 @@ export class Participant implements PlanNode {
       changed();
     }
   }
-}
-
-function isUnsettled(availability: Availability | undefined): boolean {
-  return availability === 'pending' || availability === 'changing';
 }

@@ -1,15 +1,16 @@
 // The coordinator's decision logic, as pure functions. See docs/internals/protocol/rollouts.md,
 // "Availability" and "Order of the steps".
 
-import type { ServiceAvailability } from '@tserf/agent/plugin';
+import {
+  isUnsettled,
+  mayGoDown,
+  type ObservedAvailability,
+  type OtherNode,
+  type Takedown,
+  type TakedownVerdict,
+} from '@tserf/agent/plugin';
 import type { StepName } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';
-
-/**
- * `unknown` means that the node did not respond to its last renewal. `gone` means that it has
- * failed, left, or been unresponsive for too long.
- */
-export type Availability = ServiceAvailability | 'unknown' | 'gone';
 
 export interface PlanNode {
   readonly name: string;
@@ -28,17 +29,19 @@ export interface PlanNode {
   readonly wasGone: boolean;
   /** Whether the node's last report is recent enough to be used when deciding to start a step. */
   readonly isRecent: boolean;
+  readonly recordType: OtherNode['recordType'];
   /**
    * Returns undefined if the node does not run the service. If there is no service, a reachable
    * target counts as `serving`.
    */
-  availability(service: string | undefined): Availability | undefined;
+  availability(service: string | undefined): ObservedAvailability | undefined;
 }
 
 export interface Limits {
   readonly canary: number;
   /** Maximum number of nodes that may be out of service at the same time. */
   readonly batch: number;
+  /** May be infinite. */
   readonly maxFailures: number;
   readonly allowDowntime: boolean;
   /** Whether to pause after the canaries. */
@@ -73,7 +76,7 @@ export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): Update
   const failed = inState(nodes, 'failed');
   const fatal = failed.length > limits.maxFailures ? failed[0] : failed.find((n) => n.isCanary);
   if (fatal !== undefined) return { type: 'fail', code: 'node-failed', node: fatal.name };
-  const last = limits.allowDowntime ? undefined : irreplaceableNode(nodes);
+  const last = irreplaceableNode(limits, nodes);
   if (last !== undefined) return { type: 'fail', code: 'last-serving-node', node: last.name };
 
   // Don't change any node until all nodes have accepted the content, except that nodes that are
@@ -149,7 +152,8 @@ export function decideUndo(limits: Limits, nodes: readonly PlanNode[]): UndoDeci
 export function chooseMigrator<Node extends PlanNode>(
   candidates: readonly Node[],
 ): Node | undefined {
-  const first = (availability: Availability) => candidates.find((node) => isIn(node, availability));
+  const first = (availability: ObservedAvailability) =>
+    candidates.find((node) => isIn(node, availability));
   return (
     first('serving') ??
     first('drained') ??
@@ -171,9 +175,13 @@ export function witnessFor<Node extends PlanNode>(
  * yet.
  */
 export function isSpare(node: PlanNode, nodes: readonly PlanNode[]): boolean {
-  if (node.service === undefined || serversOf(nodes, node.service).length < 2) return true;
-  if (node.isRecent && isIn(node, 'down', 'drained', 'empty')) return true;
-  return witnessFor(node, nodes)?.isRecent ?? false;
+  const { service } = node;
+  if (service === undefined) return true;
+  const recent = (each: PlanNode) => (each.isRecent && each.availability(service)) || 'unknown';
+  const others = serversOf(nodes, service)
+    .filter((other) => other !== node)
+    .map((other) => asOther(other, isChanging(other) ? 'changing' : recent(other)));
+  return mayRestart({ own: recent(node), others, allowDowntime: false }).answer === 'yes';
 }
 
 /**
@@ -201,7 +209,8 @@ function nextBatch(
   const taking = new Set(starting);
   for (const node of isOthersTurn ? [] : candidates.filter((each) => isIn(each, 'serving'))) {
     if (room(Math.max(1, batch - servers.outOfService(node.service, taking))) === 0) break;
-    if (!allowDowntime && servers.isLast(node, taking)) continue;
+    const others = servers.others(node.service, taking, node);
+    if (mayRestart({ own: 'serving', others, allowDowntime }).answer !== 'yes') continue;
     starting.push(node);
     taking.add(node);
   }
@@ -218,7 +227,7 @@ function nextBatch(
   return ready.length > 0 ? act(step, ready) : act('refresh', [...new Set(starting.map(reliedOn))]);
 }
 
-/** Indexes the nodes of each service by whether they are serving. */
+/** Indexes the nodes of each service, starting with those that have a recent report. */
 class Servers {
   readonly #nodes: readonly PlanNode[];
   readonly #known = new Map<string | undefined, ServerLists>();
@@ -232,13 +241,24 @@ class Servers {
    * recent report.
    */
   witness(service: string | undefined, taking: ReadonlySet<PlanNode>): PlanNode | undefined {
-    return this.#of(service).serving.find((node) => !taking.has(node));
+    const others = this.others(service, taking);
+    const verdict = mayRestart({ own: 'serving', others, allowDowntime: false });
+    if (verdict.answer !== 'yes') return undefined;
+    return this.#of(service).all.find(({ name }) => name === verdict.witness);
   }
 
-  isLast(node: PlanNode, taking: ReadonlySet<PlanNode>): boolean {
-    const { all, serving } = this.#of(node.service);
-    if (node.service === undefined || all.length < 2) return false;
-    return !serving.some((other) => other !== node && !taking.has(other));
+  /** Yields a service's nodes as they will be while those in `taking` change. */
+  *others(
+    service: string | undefined,
+    taking: ReadonlySet<PlanNode>,
+    except?: PlanNode,
+  ): Generator<OtherNode> {
+    if (service === undefined) return;
+    for (const node of this.#of(service).all) {
+      if (node === except) continue;
+      const isTaken = taking.has(node) || isChanging(node);
+      yield asOther(node, isTaken ? 'changing' : node.availability(service));
+    }
   }
 
   /** Counts the nodes that are unavailable for reasons other than this rollout's steps. */
@@ -253,8 +273,7 @@ class Servers {
     const stable = all.filter((node) => !isChanging(node));
     const isServing = (node: PlanNode) => node.availability(service) === 'serving';
     const lists = {
-      all,
-      serving: stable.filter(isServing).sort((a, b) => Number(b.isRecent) - Number(a.isRecent)),
+      all: all.toSorted((a, b) => Number(b.isRecent) - Number(a.isRecent)),
       out: stable.filter((node) => !isServing(node) && !node.wasGone),
     };
     this.#known.set(service, lists);
@@ -262,7 +281,7 @@ class Servers {
   }
 }
 
-type ServerLists = Readonly<Record<'all' | 'serving' | 'out', readonly PlanNode[]>>;
+type ServerLists = Readonly<Record<'all' | 'out', readonly PlanNode[]>>;
 
 /** The nodes that run a service. A bystander without a release does not count. */
 function serversOf(nodes: readonly PlanNode[], service: string | undefined): PlanNode[] {
@@ -276,20 +295,42 @@ function serversOf(nodes: readonly PlanNode[], service: string | undefined): Pla
  * Finds a target that still has to be changed but cannot be taken out of service, because no other
  * node of its service is serving or might start serving.
  */
-function irreplaceableNode(nodes: readonly PlanNode[]): PlanNode | undefined {
+function irreplaceableNode(
+  { allowDowntime }: Limits,
+  nodes: readonly PlanNode[],
+): PlanNode | undefined {
   for (const service of new Set(nodes.flatMap((node) => node.service ?? []))) {
-    const servers = serversOf(nodes, service);
-    const [only, second] = servers.filter((node) => mayServe(node, service));
-    if (servers.length < 2 || only === undefined || second !== undefined) continue;
-    if (isUnstarted(only) && only.service === service && isIn(only, 'serving')) return only;
+    const due = nodes.filter(
+      (node) => node.service === service && isUnstarted(node) && isIn(node, 'serving'),
+    );
+    // Checking one of them is enough, provided that it can be the witness for the rest.
+    const next = due.find(({ recordType }) => recordType === undefined) ?? due[0];
+    const others = serversOf(nodes, service)
+      .filter((node) => node !== next)
+      .map((node) =>
+        asOther(node, mayBeRepaired(node, service) ? 'changing' : node.availability(service)),
+      );
+    if (next && mayRestart({ own: 'serving', others, allowDowntime }).answer === 'no') return next;
   }
   return undefined;
 }
 
-function mayServe(node: PlanNode, service: string): boolean {
+function mayRestart(takedown: Omit<Takedown, 'purpose'>): TakedownVerdict {
+  return mayGoDown({ ...takedown, purpose: 'restart' });
+}
+
+function asOther(
+  { name, recordType }: PlanNode,
+  availability: ObservedAvailability = 'unknown',
+): OtherNode {
+  return { name, availability, recordType };
+}
+
+/** Whether a running or future step of this rollout may leave the node serving. */
+function mayBeRepaired(node: PlanNode, service: string): boolean {
   const availability = node.availability(service);
   if (availability === 'gone') return false;
-  if (availability === 'serving' || isUnsettled(availability) || isChanging(node)) return true;
+  if (isChanging(node)) return true;
   // A node that is down may still recover once it gets the new version. A canary that has gone down
   // also counts for now, so that its health check runs first and fails the rollout for the right
   // reason.
@@ -328,13 +369,9 @@ function inState(nodes: readonly PlanNode[], ...states: readonly NodeState[]): P
   return nodes.filter(({ state }) => state !== undefined && states.includes(state));
 }
 
-function isIn(node: PlanNode, ...availabilities: readonly Availability[]): boolean {
+function isIn(node: PlanNode, ...availabilities: readonly ObservedAvailability[]): boolean {
   const availability = node.availability(node.service);
   return availability !== undefined && availabilities.includes(availability);
-}
-
-function isUnsettled(availability: Availability | undefined): boolean {
-  return availability === 'pending' || availability === 'changing' || availability === 'unknown';
 }
 
 /** Whether a target has yet to start its change. */

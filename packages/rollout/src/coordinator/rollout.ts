@@ -9,7 +9,7 @@ import type { HistoryEntry } from '../protocol/history.js';
 import { type Acknowledgment, sourcesLimit } from '../protocol/messages.js';
 import type { Outcome, Progress } from '../protocol/progress.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
-import { batchSize, type Envelope, type Spec } from '../protocol/spec.js';
+import { batchSize, type Envelope, failureLimit, type Spec } from '../protocol/spec.js';
 import { admissionFailure, failureOf, holderOf } from './descriptions.js';
 import { Migration } from './migration.js';
 import type { Participant } from './participant.js';
@@ -229,8 +229,7 @@ export class Rollout {
       if (this.#hasQuorum() && !isBusy) {
         const decision = decideUpdate(this.#limits, this.#roster.all);
         if (decision.type === 'commit') return;
-        if (decision.type === 'fail')
-          throw failureOf(this.#host, decision, this.#roster, this.spec);
+        if (decision.type === 'fail') throw failureOf(decision, this.#roster, this.spec);
         if (decision.type === 'pause') await this.#holdForPromotion();
         else if (decision.type === 'apply' && this.#migration.isDue)
           await this.#migration.advance(this.#state.sources);
@@ -351,7 +350,7 @@ export class Rollout {
     return {
       canary: plan.canary,
       batch: batchSize(plan, leased.length),
-      maxFailures: plan.maxFailures,
+      maxFailures: failureLimit(plan),
       allowDowntime: plan.allowDowntime ?? false,
       pauses: plan.pauseMs !== undefined && !this.#state.isPromoted,
     };

@@ -9,7 +9,7 @@ import { bareResult, type DryRun, dryRunLimits, type NodePreview } from '../prot
 import { clipReason, sampleOf, takeFitting } from '../protocol/limits.js';
 import type { NodeState } from '../protocol/progress.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
-import { batchSize, type Envelope, readDryRun, type Spec } from '../protocol/spec.js';
+import { batchSize, type Envelope, failureLimit, readDryRun, type Spec } from '../protocol/spec.js';
 import { predictBatches } from './prediction.js';
 
 /** Maximum number of targets that fetch and validate concurrently, as in a rollout. */
@@ -67,7 +67,7 @@ export class DryRuns {
     try {
       const census = await this.#census.take(spec);
       const previews = await this.#previewAll(spec, new RolloutKey(privateKey), census);
-      const dryRun = { ...groupsOf(previews), ...batchesOf(spec, census, previews) };
+      const dryRun = { ...groupsOf(previews), ...batchesOf(this.#host, spec, census, previews) };
       return { ...dryRun, migration: migrationOf(spec, census, dryRun) };
     } finally {
       this.#running.delete(spec);
@@ -142,15 +142,21 @@ function migrationOf(spec: Spec, census: Census, { groups, batches }: DryRun): D
     (sum, { result, nodes }) => sum + (result === 'failed' ? nodes.count : 0),
     0,
   );
-  return batches.length === 0 || failures > spec.plan.maxFailures ? 'blocked' : 'due';
+  return batches.length === 0 || failures > failureLimit(spec.plan) ? 'blocked' : 'due';
 }
 
-function batchesOf({ plan }: Spec, census: Census, previews: ReadonlyMap<string, NodePreview>) {
+function batchesOf(
+  host: RolloutHost,
+  { plan }: Spec,
+  census: Census,
+  previews: ReadonlyMap<string, NodePreview>,
+) {
   const nodes = census.nodes.map(({ name, service, reports }) => {
     const result = previews.get(name)?.result;
     return {
       name,
       service,
+      recordType: host.leases.recordOf(name)?.type,
       state: result && statesByResult[result],
       reports: reports && new Map(reports.map((each) => [each.name, each.availability])),
     };
@@ -158,7 +164,7 @@ function batchesOf({ plan }: Spec, census: Census, previews: ReadonlyMap<string,
   const limits = {
     canary: plan.canary,
     batch: batchSize(plan, census.nodes.filter(({ role }) => role === 'target').length),
-    maxFailures: plan.maxFailures,
+    maxFailures: failureLimit(plan),
     allowDowntime: plan.allowDowntime ?? false,
     pauses: false,
   };

@@ -1,15 +1,11 @@
-import {
-  type Availability,
-  decideUpdate,
-  type Limits,
-  type PlanNode,
-} from '../coordinator/plan.js';
+import type { ObservedAvailability } from '@tserf/agent/plugin';
+import { decideUpdate, type Limits, type PlanNode } from '../coordinator/plan.js';
 import type { NodeState } from '../protocol/progress.js';
 
 /** A participant's state at the time of a dry run. */
-export interface PredictedNode extends Pick<PlanNode, 'name' | 'state' | 'service'> {
+export interface PredictedNode extends Pick<PlanNode, 'name' | 'state' | 'service' | 'recordType'> {
   /** Keyed by service. Undefined for a node that is down or unresponsive. */
-  readonly reports: ReadonlyMap<string, Availability> | undefined;
+  readonly reports: ReadonlyMap<string, ObservedAvailability> | undefined;
 }
 
 export interface Prediction {
@@ -51,21 +47,23 @@ class IdealNode implements PlanNode {
   readonly name: string;
   readonly service: string | undefined;
   readonly wasGone: boolean;
+  readonly recordType: PlanNode['recordType'];
   readonly isCanary = false;
   readonly isConfirmed = true;
   readonly isRecent = true;
   state: NodeState | undefined;
   readonly #reports: PredictedNode['reports'];
 
-  constructor({ name, state, service, reports }: PredictedNode) {
+  constructor({ name, state, service, recordType, reports }: PredictedNode) {
     this.name = name;
     this.state = state;
     this.service = service;
     this.wasGone = reports === undefined;
+    this.recordType = recordType;
     this.#reports = reports;
   }
 
-  availability(service: string | undefined): Availability | undefined {
+  availability(service: string | undefined): ObservedAvailability | undefined {
     const isOwn = this.state !== undefined && service === this.service;
     if (this.#reports === undefined)
       return isOwn || (this.state === undefined && service !== undefined) ? 'gone' : undefined;

@@ -3,7 +3,7 @@ import type { Executor } from '../executor/executor.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { takeFitting } from '../protocol/limits.js';
 import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
-import { batchSize, type Spec } from '../protocol/spec.js';
+import { batchSize, failureLimit, type Spec } from '../protocol/spec.js';
 import type { ResourceState } from '../protocol/status.js';
 import { type View, viewedNodesLimit, viewedResourcesLimit } from '../protocol/view.js';
 
@@ -73,7 +73,8 @@ function rolloutOf(progress: Progress): ResourceView['rollout'] {
   const { id, action, version, by, coordinator, spec, nodes, end } = progress;
   const counts: Partial<Record<NodeState, number>> = {};
   for (const { state } of nodes) counts[state] = (counts[state] ?? 0) + 1;
-  const { canary, maxFailures } = spec.plan;
+  const { canary } = spec.plan;
+  const maxFailures = Math.min(failureLimit(spec.plan), nodes.length);
   return {
     id,
     action,

@@ -130,7 +130,7 @@ const signingRuleSchema = z.object({ action: z.string(), signatures: z.enum(['re
  * version being replaced is assumed to be worse.
  */
 export function rollbackPlan(batch = '25%', allowDowntime = false): Plan {
-  return { canary: 0, batch, maxFailures: 1_000_000, allowDowntime };
+  return { canary: 0, batch, maxFailures: 'unlimited', allowDowntime };
 }
 
 /**

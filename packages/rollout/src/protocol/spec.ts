@@ -53,7 +53,7 @@ export const planSchema = z.object({
     .string()
     .regex(/^[1-9]\d{0,5}%?$/, 'must be a number of nodes or a percentage: 3 or 25%'),
   /** The number of failed nodes that the rollout tolerates. */
-  maxFailures: z.int().nonnegative('must be 0 or more'),
+  maxFailures: z.union([z.int().nonnegative('must be 0 or more'), z.literal('unlimited')]),
   /** Whether a step may take down the last serving node of a service. */
   allowDowntime: z.boolean().optional(),
   /**
@@ -244,4 +244,9 @@ export function hasSameTargets(one: Pick<Spec, 'to'>, other: Pick<Spec, 'to'>): 
 export function batchSize({ batch }: Pick<Plan, 'batch'>, targetCount: number): number {
   const number = Number.parseInt(batch, 10);
   return Math.max(1, batch.endsWith('%') ? Math.ceil((number / 100) * targetCount) : number);
+}
+
+/** The number of failed nodes that a plan tolerates, which may be infinite. */
+export function failureLimit({ maxFailures }: Plan): number {
+  return maxFailures === 'unlimited' ? Number.POSITIVE_INFINITY : maxFailures;
 }

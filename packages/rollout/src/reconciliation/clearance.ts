@@ -1,9 +1,13 @@
 // See docs/internals/protocol/rollouts.md, "Reconciliation".
 
 import {
+  isOutOfService,
+  isUnsettled,
   type LeaseHolder,
   type LeaseScope,
+  mayGoDown,
   NodeLease,
+  type OtherNode,
   renewMs,
   type ServiceAvailability,
 } from '@tserf/agent/plugin';
@@ -31,7 +35,7 @@ const pendingLimitMs = 5_000;
 const pendingPollMs = 500;
 
 /** Why a node may not change right now. */
-export interface Obstacle {
+export interface Deferral {
   readonly code: 'busy' | 'last-serving-node';
   readonly reason: string;
 }
@@ -49,7 +53,7 @@ interface Escort {
  * a time. At least one escort must be serving, so the service stays up. This takes a constant
  * number of messages, no matter how many nodes are behind.
  */
-export class Clearance {
+export class ReconciliationLeases {
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
   readonly #spec: Spec;
@@ -96,11 +100,11 @@ export class Clearance {
   async run(
     change: () => Promise<void>,
     first?: () => Promise<void>,
-  ): Promise<Obstacle | undefined> {
+  ): Promise<Deferral | undefined> {
     try {
       if (first !== undefined && (await this.#own.keep()).status === 'granted') await first();
-      const obstacle = await this.#acquire();
-      if (obstacle !== undefined) return obstacle;
+      const deferral = await this.#acquire();
+      if (deferral !== undefined) return deferral;
       inBackground(this.#host, this.#keepRenewing());
       await change();
       return undefined;
@@ -112,26 +116,46 @@ export class Clearance {
     }
   }
 
-  async #acquire(): Promise<Obstacle | undefined> {
+  async #acquire(): Promise<Deferral | undefined> {
     const service = this.#service;
     const own = await this.#settled(this.#own);
     if (typeof own === 'object') return own;
-    if (own === 'changing' || own === 'pending') return busy(`${service} to settle on this node`);
-    if (this.#isLocal || (own !== undefined && own !== 'serving')) return undefined;
+    if (isUnsettled(own)) return busy(`${service} to settle on this node`);
+    if (this.#isLocal || isOutOfService(own)) return undefined;
 
     const found = await this.#findEscorts();
     if ('code' in found) return found;
     this.#escorts = found.escorts.map(({ name, offer }) => this.#leaseOn(name, offer));
     const results = await Promise.all(this.#escorts.map((lease) => this.#settled(lease)));
-    const obstacle = results.find((result) => typeof result === 'object');
-    if (obstacle !== undefined) return obstacle;
-    if (service === undefined || !found.isShared || results.includes('serving')) return undefined;
+    const deferral = results.find((result) => typeof result === 'object');
+    if (deferral !== undefined) return deferral;
+    if (service === undefined) return undefined;
+
+    const others = [
+      ...this.#escorts.map((lease) =>
+        this.#other(lease.node, lease.availability(service) ?? 'unknown'),
+      ),
+      ...found.lost.map((name) => this.#other(name, 'gone')),
+    ];
+    // The spec's `allowDowntime` applied to its rollout, and not to an unattended restart later on.
+    const { answer } = mayGoDown({
+      purpose: 'restart',
+      allowDowntime: false,
+      own: own ?? 'unknown',
+      others,
+    });
+    if (answer === 'yes') return undefined;
+    if (answer === 'wait') return busy(`${service} to settle on another node`);
     const reason = `waiting, because this is the last node that serves ${service} (bring another node back, or roll out ${this.#spec.version} with -allow-downtime)`;
     return { code: 'last-serving-node', reason };
   }
 
+  #other(name: string, availability: OtherNode['availability']): OtherNode {
+    return { name, availability, recordType: this.#host.leases.recordOf(name)?.type };
+  }
+
   /** Acquires a lease, and resolves to the availability of the service on that node. */
-  async #settled(lease: NodeLease): Promise<ServiceAvailability | Obstacle | undefined> {
+  async #settled(lease: NodeLease): Promise<ServiceAvailability | Deferral | undefined> {
     const untilMs = this.#host.nowMs() + pendingLimitMs;
     for (;;) {
       const result = await lease.keep();
@@ -145,10 +169,12 @@ export class Clearance {
   }
 
   /**
-   * Surveys random members until there are enough escorts. `isShared` is true if other nodes, even
-   * dead ones, also run the service.
+   * Surveys random members until there are enough escorts. If there are none, `lost` lists the
+   * unreachable nodes that also run the service.
    */
-  async #findEscorts(): Promise<{ escorts: readonly Escort[]; isShared: boolean } | Obstacle> {
+  async #findEscorts(): Promise<
+    { escorts: readonly Escort[]; lost: readonly string[] } | Deferral
+  > {
     const host = this.#host;
     const service = this.#service;
     const others = host.members().filter(({ name }) => name !== host.self.name);
@@ -178,23 +204,24 @@ export class Clearance {
         if (holder !== undefined && !holder.isPreemptible) return busy(holder.description);
         const availability = service === undefined ? 'serving' : services[0]?.availability;
         if (availability === undefined || (availability === 'empty' && !isTarget(member))) continue;
-        found.push({ name: member.name, offer, isServing: availability === 'serving' });
+        const isServing = availability === 'serving' && !host.leases.recordOf(member.name);
+        found.push({ name: member.name, offer, isServing });
       }
     }
     found.sort((one, other) => Number(other.isServing) - Number(one.isServing));
-    const isShared = found.length > 0 || (await this.#hasLostPeers(answered));
-    return { escorts: found.slice(0, wanted), isShared };
+    const lost = found.length > 0 ? [] : await this.#lostPeers(answered);
+    return { escorts: found.slice(0, wanted), lost };
   }
 
   /**
-   * Whether a failed, stopped or unresponsive member also runs the service. Removed members don't
+   * The failed, stopped or unresponsive members that also run the service. Removed members don't
    * count.
    */
-  async #hasLostPeers(answered: ReadonlySet<string>): Promise<boolean> {
+  async #lostPeers(answered: ReadonlySet<string>): Promise<string[]> {
     const host = this.#host;
     const { reply } = await host.askAgent(host.self.name, 'survey', this.#scope);
     const stopped = await host.stoppedMembers();
-    return (reply?.peers ?? []).some((name) => {
+    return (reply?.peers ?? []).filter((name) => {
       const status = host.member(name)?.status;
       const isExpected = status === 'alive' || status === 'failed' || isInMaintenance(host, name);
       return (isExpected || stopped.has(name)) && !answered.has(name);
@@ -216,6 +243,6 @@ export class Clearance {
   }
 }
 
-function busy(what: string): Obstacle {
+function busy(what: string): Deferral {
   return { code: 'busy', reason: clipReason(`waiting for ${what}`) };
 }

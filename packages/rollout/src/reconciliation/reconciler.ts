@@ -14,7 +14,7 @@ import { auxiliaryTitle } from '../protocol/auxiliary.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
 import { compare, type Spec } from '../protocol/spec.js';
-import { Clearance } from './clearance.js';
+import { ReconciliationLeases } from './clearance.js';
 import { introduce } from './introduce.js';
 
 /**
@@ -179,15 +179,15 @@ export class Reconciler {
       if (!progress.isPrepared) return;
       this.#prefetchPrevious(spec, progress);
     }
-    const clearance = new Clearance(this.#host, store, spec);
+    const leases = new ReconciliationLeases(this.#host, store, spec);
     const change = async () => {
-      if ((await this.#mustWait(executor)) || !isStillDue() || !clearance.isValid) return;
+      if ((await this.#mustWait(executor)) || !isStillDue() || !leases.isValid) return;
       progress.isPrepared = false;
       if (!(await executor.reconcile(spec, 'apply'))) return;
       inBackground(this.#host, this.#introduce(spec));
       await this.#record(spec, 'succeeded', beganMs);
     };
-    await this.#whenCleared(executor, clearance, progress, change, () => antiEntropy.sync());
+    await this.#whenCleared(executor, leases, progress, change, () => antiEntropy.sync());
   }
 
   /**
@@ -225,9 +225,9 @@ export class Reconciler {
     // A file without a drain period only triggers a reload, which interrupts nothing, so don't wait
     // for other nodes. Delaying the reload could leave a load balancer pointing at dead servers.
     const isLocal = resource.drainMs === undefined && resource.isEmpty === undefined;
-    const clearance = new Clearance(this.#host, this.#parts.store, actual, { isLocal });
-    await this.#whenCleared(executor, clearance, progress, async () => {
-      if (executor.actual !== actual || !isFree(executor) || !clearance.isValid) return;
+    const leases = new ReconciliationLeases(this.#host, this.#parts.store, actual, { isLocal });
+    await this.#whenCleared(executor, leases, progress, async () => {
+      if (executor.actual !== actual || !isFree(executor) || !leases.isValid) return;
       this.#maybeStale.delete(executor);
       const beganMs = this.#host.nowMs();
       const error = await executor.refresh(actual);
@@ -245,22 +245,22 @@ export class Reconciler {
    */
   async #whenCleared(
     executor: Executor,
-    clearance: Clearance,
+    leases: ReconciliationLeases,
     progress: SpecProgress,
     change: () => Promise<void>,
     first?: () => Promise<void>,
   ): Promise<void> {
     const host = this.#host;
-    const obstacle = await clearance.run(async () => {
+    const deferral = await leases.run(async () => {
       executor.waitingFor = undefined;
       progress.waits = 0;
       await change();
     }, first);
-    if (obstacle === undefined) return;
-    this.#noteWait(executor, obstacle.reason);
+    if (deferral === undefined) return;
+    this.#noteWait(executor, deferral.reason);
     // Only increase the backoff if this is the last serving node, because each retry may then query
     // all members. Retrying is cheap if a lease is merely held by another node.
-    if (obstacle.code === 'last-serving-node') progress.waits += 1;
+    if (deferral.code === 'last-serving-node') progress.waits += 1;
     const backoffMs = Math.min(waitMs.longest, waitMs.first * 2 ** progress.waits);
     progress.notBeforeMs = host.nowMs() + backoffMs * host.random();
   }

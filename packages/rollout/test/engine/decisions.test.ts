@@ -1,6 +1,6 @@
+import type { ObservedAvailability } from '@tserf/agent/plugin';
 import { describe, expect, test } from 'vitest';
 import {
-  type Availability,
   decideUndo,
   decideUpdate,
   type Limits,
@@ -8,8 +8,15 @@ import {
 } from '../../src/coordinator/plan.js';
 import { authorize, type Facts, rejected } from '../../src/protocol/authorize.js';
 import { type NodeState, nodeStates } from '../../src/protocol/progress.js';
+import { rollbackPlan } from '../../src/protocol/requests.js';
 import { RolloutKey, type Statement } from '../../src/protocol/rollout-key.js';
-import { readSpec, remember, type Spec, specsLimit } from '../../src/protocol/spec.js';
+import {
+  failureLimit,
+  readSpec,
+  remember,
+  type Spec,
+  specsLimit,
+} from '../../src/protocol/spec.js';
 
 const limits: Limits = { canary: 1, batch: 2, maxFailures: 0, allowDowntime: false, pauses: false };
 
@@ -31,8 +38,10 @@ function nodesOf(list: string): PlanNode[] {
       isCanary: words.includes('canary') || words.includes('confirmed'),
       isConfirmed: words.includes('confirmed'),
       wasGone: state === 'skipped',
+      recordType: words.find((word) => word === 'maintenance'),
       isRecent: !words.includes('stale'),
-      availability: (service) => (service === 'shop' ? (availability as Availability) : undefined),
+      availability: (service) =>
+        service === 'shop' ? (availability as ObservedAvailability) : undefined,
     };
   });
 }
@@ -52,6 +61,17 @@ describe('an update', () => {
       'apply a',
     ],
     ['does not commit without that node', 'done confirmed, preparing changing', 'wait'],
+    [
+      'does not rely on a node that has yet to learn of its maintenance',
+      'waiting, bystander maintenance',
+      'fail last-serving-node a',
+    ],
+    [
+      'goes on after any number of failures if they are unlimited',
+      'failed, failed, waiting, waiting',
+      'apply c',
+      { maxFailures: failureLimit(rollbackPlan()) },
+    ],
     ['starts with one canary', 'waiting, waiting, waiting', 'apply a'],
     ['waits for the canary', 'applying canary changing, waiting, waiting', 'wait'],
     ['rechecks the canary', 'done canary, waiting, waiting', 'check a'],

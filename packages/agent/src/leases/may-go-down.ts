@@ -1,0 +1,98 @@
+// The availability rule. See docs/internals/protocol/rollouts.md, "The last serving node".
+
+import type { ObservedAvailability } from '../health/service-report.js';
+import type { NodeRecord } from '../node/node-record.js';
+
+/** Another node that runs the service. */
+export interface OtherNode {
+  readonly name: string;
+  readonly availability: ObservedAvailability;
+  /**
+   * Set if the deciding node has a maintenance or retirement record for it. This overrides its
+   * report, because a node that has just come back may not have received its own record yet.
+   */
+  readonly recordType: NodeRecord['type'] | undefined;
+}
+
+/** A proposal to take one service down on one node. */
+export interface Takedown {
+  /**
+   * A service's only node may `restart`, because it could never be updated otherwise. It may not go
+   * into `maintenance`, which lasts until further notice.
+   */
+  readonly purpose: 'restart' | 'maintenance';
+  /** Whether the operator has accepted an outage. */
+  readonly allowDowntime: boolean;
+  /** The availability on the node that would go down. */
+  readonly own: ObservedAvailability;
+  /** In order of preference as a witness. They are read only as far as the first witness. */
+  readonly others: Iterable<OtherNode>;
+}
+
+export type TakedownVerdict =
+  /** `witness` is the node that keeps serving, if the answer depends on one. */
+  | { readonly answer: 'yes'; readonly witness?: string }
+  /** No other node is serving, but the `unsettled` ones may be soon. */
+  | { readonly answer: 'wait'; readonly unsettled: readonly OtherNode[] }
+  | { readonly answer: 'no' };
+
+/**
+ * Decides whether a service can do without a node. Rollouts, reconciliation and maintenance all use
+ * this pure function. The answer holds only while the caller has leases on the node and its witness.
+ *
+ * @example
+ * const others = [{ name: 'web-2', availability: 'down', recordType: undefined }] as const;
+ * mayGoDown({ purpose: 'restart', allowDowntime: false, own: 'serving', others }); // { answer: 'no' }
+ */
+export function mayGoDown({ purpose, allowDowntime, own, others }: Takedown): TakedownVerdict {
+  if (allowDowntime || isOutOfService(own)) return { answer: 'yes' };
+  const unsettled: OtherNode[] = [];
+  let isOnlyNode = true;
+  for (const other of others) {
+    isOnlyNode = false;
+    if (other.recordType !== undefined) continue;
+    if (other.availability === 'serving') return { answer: 'yes', witness: other.name };
+    if (isUnsettled(other.availability)) unsettled.push(other);
+  }
+  if (isOnlyNode && purpose === 'restart') return { answer: 'yes' };
+  return unsettled.length > 0 ? { answer: 'wait', unsettled } : { answer: 'no' };
+}
+
+/** Whether a node has reported that it gets no requests. An unreachable one may still get some. */
+export function isOutOfService(availability: ObservedAvailability | undefined): boolean {
+  return availability === 'down' || availability === 'drained' || availability === 'empty';
+}
+
+/** Whether an availability is expected to change without anyone's intervention. */
+export function isUnsettled(availability: ObservedAvailability | undefined): boolean {
+  return availability === 'pending' || availability === 'changing' || availability === 'unknown';
+}
+
+/** Explains a refusal, as in `web-2 is down, web-3 is in maintenance`. Names up to three nodes. */
+export function describeOtherNodes(others: readonly OtherNode[]): string {
+  return shortList(
+    others.map(
+      ({ name, availability, recordType }) => `${name} ${stateTexts[recordType ?? availability]}`,
+    ),
+  );
+}
+
+export function shortList(texts: readonly string[]): string {
+  const more = texts.length > shownLimit ? ` and ${texts.length - shownLimit} more` : '';
+  return texts.slice(0, shownLimit).join(', ') + more;
+}
+
+const shownLimit = 3;
+
+const stateTexts: Record<ObservedAvailability | NodeRecord['type'], string> = {
+  maintenance: 'is in maintenance',
+  retired: 'is retired',
+  serving: 'is serving',
+  pending: 'has not passed its check yet',
+  down: 'is down',
+  drained: 'is drained',
+  empty: 'has nothing to serve',
+  changing: 'is being updated',
+  unknown: 'is not responding',
+  gone: 'is unreachable',
+};
