@@ -1,6 +1,6 @@
 // See docs/internals/protocol/content.md, "Transfer".
 
-import { freeBytes, pause } from '@tserf/agent/plugin';
+import { freeBytes, leaseTtlMs, pause } from '@tserf/agent/plugin';
 import type { Batch } from '../manifest/batches.js';
 import type { BatchReply, BatchRequest } from '../protocol/content.js';
 import type { FetchOptions } from '../resource/files.js';
@@ -49,6 +49,12 @@ const waitMs = { later: 20_000, missing: 1_000 };
 /** A fetch fails if it makes no progress for this long. */
 const stallTimeoutMs = 60_000;
 
+/**
+ * How long to wait for the first member in `from` if no other has the content. That member is
+ * usually the coordinator, which may be down for as long as its leases last, and then has to rejoin.
+ */
+const sourceRestartMs = leaseTtlMs + 10_000;
+
 interface FetchParts extends FetchOptions {
   readonly manifest: string;
   readonly jobs: StoreJobs;
@@ -70,6 +76,8 @@ export class Fetch {
   readonly #damaged = new Set<string>();
   /** Members in `from` that stopped delivering. They are not waited for again. */
   readonly #exhausted = new Set<string>();
+  /** When the first member in `from` became unreachable. Reset when it delivers again. */
+  #sourceLostMs: number | undefined;
 
   constructor(parts: FetchParts) {
     this.#parts = parts;
@@ -107,17 +115,26 @@ export class Fetch {
     }
     while (this.#queue.length > 0) {
       const holders = await findHolders(host, manifest, { except: this.#damaged });
-      if (holders.length === 0) throw this.#unavailable();
+      if (holders.length === 0 && !this.#maySourceReturn) throw this.#unavailable();
       for (const name of holders) await this.#askOne(name, { mayWait: false });
       if (this.#queue.length === 0) return;
-      if (holders.every((name) => this.#damaged.has(name))) continue;
-      if (performance.now() - this.#progressAtMs > stallTimeoutMs)
+      if (holders.length > 0 && holders.every((name) => this.#damaged.has(name))) continue;
+      if (holders.length > 0 && performance.now() - this.#progressAtMs > stallTimeoutMs)
         throw new ContentUnavailableError(
           `no member has sent the content for ${stallTimeoutMs / 1_000} s (asked: ${holders.join(', ')})`,
         );
       await pause(pollMs.longest, signal);
       signal.throwIfAborted();
     }
+  }
+
+  get #maySourceReturn(): boolean {
+    const lostMs = this.#sourceLostMs;
+    return lostMs !== undefined && performance.now() - lostMs < sourceRestartMs;
+  }
+
+  #noteUnreachable(name: string): void {
+    if (name === this.#parts.from[0]) this.#sourceLostMs ??= performance.now();
   }
 
   #unavailable(): ContentUnavailableError {
@@ -134,8 +151,9 @@ export class Fetch {
    * member is still fetching them.
    */
   async #askOne(name: string, { mayWait }: { readonly mayWait: boolean }): Promise<void> {
-    const { signal, manifest, jobs, host } = this.#parts;
-    if (!host.members().some((each) => each.name === name && each.status === 'alive')) return;
+    const { signal, manifest, jobs, host, from } = this.#parts;
+    if (!host.members().some((each) => each.name === name && each.status === 'alive'))
+      return this.#noteUnreachable(name);
     let replies: Promise<BatchReply | undefined>[] = [];
     let backoffMs = pollMs.first;
     for (let batch = this.#queue[0]; batch !== undefined; batch = this.#queue[0]) {
@@ -146,12 +164,13 @@ export class Fetch {
       for (const next of this.#queue.slice(replies.length, inFlight))
         replies.push(this.#ask(name, next));
       const reply = await replies.shift();
-      if (reply === undefined) return;
+      if (reply === undefined) return this.#noteUnreachable(name);
       if (reply.status === 'sent') {
         const isStored = await jobs.run('writeBatch', { manifest, batch, bytes: reply.bytes });
         freeBytes(reply.bytes);
         if (!isStored) return void this.#damaged.add(name);
         this.#advance();
+        if (name === from[0]) this.#sourceLostMs = undefined;
         backoffMs = pollMs.first;
         continue;
       }

@@ -3,10 +3,11 @@ import type { Migrations } from '../desired-state/migrations.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import { orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
+import { ownerOf } from '../protocol/auxiliary.js';
 import { clipReason } from '../protocol/limits.js';
 import type { MessageReply, StepName } from '../protocol/messages.js';
 import { isSame, type Spec } from '../protocol/spec.js';
-import { StepError } from '../resource/resource.js';
+import { ContentUnavailableError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import { Admission, outcomeOf } from './admission.js';
 import { afterFailure, type Failure } from './backoff.js';
@@ -168,6 +169,16 @@ export class Executor {
   get failure(): Failure | undefined {
     const { desired } = this;
     return this.has(desired) ? undefined : this.#failureOf(desired?.id);
+  }
+
+  /** Describes `failure` for the operator, with the remedy if retrying may never help. */
+  get failureText(): string | undefined {
+    const { kind } = this.#host;
+    const error = this.failure?.error;
+    // Auxiliary resources have their own commands.
+    const isAuxiliary = ownerOf(kind, this.name) !== undefined;
+    if (isAuxiliary || !(error instanceof ContentUnavailableError)) return error?.message;
+    return `${error.message}; unless a member that has it comes back, send it again with "tserf ${kind.command}"`;
   }
 
   /** Resets the backoff after a configuration change. */

@@ -182,9 +182,8 @@ export class Executors {
    */
   async #problemOf(executor: Executor, isCurrent: boolean): Promise<string | undefined> {
     if (isCurrent) return executor.condition.damage();
-    const { failure, integrity, actual } = executor;
-    const obstacle =
-      failure?.error.message ?? (await this.refusal(executor)) ?? executor.waitingFor;
+    const { failureText, integrity, actual } = executor;
+    const obstacle = failureText ?? (await this.refusal(executor)) ?? executor.waitingFor;
     const reasons = [integrity.findingFor(actual)?.damage, obstacle];
     return reasons.filter((reason) => reason !== undefined).join('; ') || undefined;
   }

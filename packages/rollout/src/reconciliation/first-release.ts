@@ -38,6 +38,6 @@ async function lackingResource(
     return desired?.content !== undefined && !executor.has(desired);
   });
   if (lacking === undefined) return executors.waitForExpired(isNeeded);
-  const problem = lacking.failure?.error.message ?? (await executors.refusal(lacking));
+  const problem = lacking.failureText ?? (await executors.refusal(lacking));
   return clipReason(`waiting for ${lacking.name}${problem === undefined ? '' : `: ${problem}`}`);
 }

@@ -135,7 +135,7 @@ export class Reconciler {
     const nowMs = this.#host.nowMs();
     if (failure !== undefined && !progress.isAlerted && shouldAlert(failure)) {
       progress.isAlerted = true;
-      inBackground(this.#host, this.#record(spec, 'failed', nowMs, failure.error.message));
+      inBackground(this.#host, this.#record(spec, 'failed', nowMs, executor.failureText));
     }
     if (desired !== undefined && executor.has(desired)) this.#prefetchPrevious(spec, progress);
     if (nowMs < progress.notBeforeMs || this.#active.size >= parallelLimit) return;
@@ -325,8 +325,8 @@ export class Reconciler {
   }
 
   #reportFailures(): void {
-    const problems = this.#parts.executors.all.flatMap(({ name, failure }) =>
-      failure === undefined ? [] : `${name}: ${failure.error.message}`,
+    const problems = this.#parts.executors.all.flatMap(({ name, failureText }) =>
+      failureText === undefined ? [] : `${name}: ${failureText}`,
     );
     this.#host.report(problems);
   }

@@ -46,7 +46,8 @@ export interface FetchOptions {
    * The members that have the content or are currently fetching it. If all nodes list them in the
    * same order, they form a distribution tree, so the first member, which should have the content,
    * only has to send it twice. If none of the listed members delivers, the content is fetched from
-   * any other member that has it.
+   * any other member that has it. If there is none and the first member is unreachable, the fetch
+   * waits up to 40 seconds for it.
    */
   readonly from: readonly string[];
   /** Aborts the fetch. A later fetch resumes where it stopped. */

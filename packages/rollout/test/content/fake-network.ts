@@ -27,6 +27,8 @@ export class FakeNetwork {
   readonly asked: (BatchRequest & { readonly to: string })[] = [];
   /** Members whose next reply to a `locate` query is lost. */
   readonly losesReply = new Set<string>();
+  /** The number of `locate` queries that have finished. */
+  searches = 0;
   readonly #dir = tempDir();
   readonly #sentBytes = new Map<string, number>();
   readonly #responders = new Map<string, Responder>();
@@ -46,6 +48,7 @@ export class FakeNetwork {
     });
     onTestFinished(() => store.stop());
     this.#stores.set(name, store);
+    this.#dead.delete(name);
     this.answer(name, (request, from) => store.transfer.read(request, from));
     return store;
   }
@@ -80,6 +83,7 @@ export class FakeNetwork {
           const state = await this.#stores.get(name)?.transfer.stateFor(manifest, self);
           if (state !== undefined && !this.losesReply.delete(name)) states.set(name, state);
         }
+        this.searches += 1;
         return states;
       },
       askBatch: async (to, request) => {

@@ -1,9 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import type { runJob } from '@tserf/agent/plugin';
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { ContentStore } from '../../src/content/content-store.js';
 import { chunkBytes } from '../../src/manifest/manifest.js';
 import type { FetchOptions } from '../../src/resource/files.js';
+import { ContentUnavailableError } from '../../src/resource/resource.js';
 import { compress } from '../../src/store/pack.js';
 import { FakeNetwork, signal } from './fake-network.js';
 import { fileSet, flipByte, packsIn, runInline, upload } from './test-store.js';
@@ -142,13 +143,47 @@ test('a member whose threads are busy still reports that it has the files', asyn
   expect(await db.transfer.locate(manifest)).toEqual(['web']);
 });
 
-test('a fetch fails immediately if only dead members have the files', async () => {
+test('a fetch without a source fails immediately if only dead members have the files', async () => {
   const manifest = await add(await network.start('web'), randomBytes(9));
   const db = await network.start('db');
   network.kill('web');
 
   expect(await db.transfer.locate(manifest)).toEqual([]);
-  await expect(fetch(db, manifest)).rejects.toThrow('no live member has the content');
+  await expect(fetch(db, manifest, { from: [] })).rejects.toThrow('no live member has the content');
+});
+
+test.for(['failed', 'silent'])(
+  'a fetch waits for its source, which is %s while it restarts',
+  async (state) => {
+    const content = randomBytes(9);
+    const manifest = await add(await network.start('web'), content);
+    await network.start('web', { mayRead: () => false });
+    if (state === 'failed') network.kill('web');
+    else network.answer('web', async () => undefined);
+    await network.start('cache');
+    const db = await network.start('db');
+
+    const fetching = fetch(db, manifest).catch((error) => error);
+    await vi.waitUntil(() => network.searches > 0, 10_000);
+    await network.start('web');
+
+    expect(await fetching).toEqual(content);
+  },
+);
+
+test('a fetch gives up on its source once a coordinator could no longer resume', async () => {
+  const manifest = await add(await network.start('web'), randomBytes(9));
+  const db = await network.start('db');
+  network.kill('web');
+  vi.useFakeTimers({ toFake: ['performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  await network.start('cache');
+
+  const fetching = fetch(db, manifest).catch((error) => error);
+  await vi.waitUntil(() => network.searches > 0, 10_000);
+  vi.advanceTimersByTime(60_000);
+
+  expect(await fetching).toBeInstanceOf(ContentUnavailableError);
 });
 
 test('corrupt copies neither hide an intact one nor delay the failure if there is none', async () => {

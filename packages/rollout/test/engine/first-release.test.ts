@@ -31,6 +31,20 @@ describe('the first release on a node', () => {
     expect(service.started).toEqual(['a', '1']);
   });
 
+  test('names a file that was lost with its machines, and starts once it is pushed again', async () => {
+    const { world, web, ops, begin, problem, versions } = await withNewNode();
+    for (const machine of web) machine.recreate(second);
+    ops.disk.content.delete('files a');
+    await world.clock.run(2 * minute);
+    expect(await problem()).toBe(
+      'waiting for shop.conf: no live member has the content; unless a member that has it comes back, send it again with "tserf files"',
+    );
+
+    await world.finish(begin('shop.conf', 'a'));
+
+    await world.until(() => versions().every((version) => version === '1'), minute);
+  });
+
   test('waits until the other plugin knows which files exist', async () => {
     const { world, web, service, problem } = await withNewNode();
     world.network.drops = ({ plugin, from, name }) =>

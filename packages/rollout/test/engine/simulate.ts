@@ -74,6 +74,7 @@ class Simulation {
     await this.#watch(30 * second);
     await this.#settle();
     world.network.loss = 0;
+    await this.#replaceLostFile('shop');
     await this.#deployWithoutFaults(['shop']);
     await this.#settle();
     return { violations: Object.fromEntries(world.violations), counts: world.counts };
@@ -96,16 +97,32 @@ class Simulation {
       world.violate(invariant, detail);
   }
 
-  async #deployWithoutFaults(services: readonly string[]): Promise<void> {
+  /**
+   * An app cannot start if its file was lost with all the machines that had it. The operator does
+   * only what the status of the app says.
+   */
+  async #replaceLostFile(service: string): Promise<void> {
+    const world = this.#world;
+    const file = resourceOf('files', service);
+    await this.#watch(30 * second);
+    const { requests } = new Client(world.machine('ops'));
+    const { resources } = await world.finish(requests.status({ resource: service }));
+    const advice = new RegExp(`waiting for ${file}: .*send it again`);
+    if (!resources[0]?.nodes.some(({ problem = '' }) => advice.test(problem))) return;
+    world.count('lost file pushed again', file);
+    await this.#deployWithoutFaults([file]);
+  }
+
+  async #deployWithoutFaults(resources: readonly string[]): Promise<void> {
     const world = this.#world;
     await world
-      .finish(Promise.all(services.map((service) => this.#mustDeploy(service))))
+      .finish(Promise.all(resources.map((resource) => this.#mustDeploy(resource))))
       .catch((error) => world.violate('a deploy without faults never ends', reasonOf(error)));
   }
 
-  async #mustDeploy(service: string): Promise<void> {
-    const client = new Client(this.#world.machine('ops'));
-    const started = client.update(service, this.#newVersion(), { plan: { batch: '50%' } });
+  async #mustDeploy(resource: string): Promise<void> {
+    const client = new Client(this.#world.machine('ops'), pluginOf(resource));
+    const started = client.update(resource, this.#newVersion(), { plan: { batch: '50%' } });
     const end = await client.follow(started).then(
       ({ end }) => end,
       (error) => ({ result: 'error', reason: reasonOf(error) }),
