@@ -97,12 +97,12 @@ export { readInventory, readStatus } from './status/read-status.js';
 
 // Leases on services.
 
+export type { ServiceDeclaration, ServiceReport } from './health/service-report.js';
 export type {
   ObservedAvailability,
   ServiceAvailability,
-  ServiceDeclaration,
-  ServiceReport,
-} from './health/service-report.js';
+  ServiceCondition,
+} from './health/vocabulary.js';
 export {
   type LeaseAsker,
   type LeaseResult,

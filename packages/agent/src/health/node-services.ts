@@ -4,6 +4,7 @@ import { downServices } from '../node/tags/down-tag.js';
 import { drainAll, drainTag, isDrained } from '../node/tags/drain-tag.js';
 import { TagsSizeError } from '../node/tags/local-tags.js';
 import type { CheckResult } from './check.js';
+import type { CheckState } from './check-state.js';
 import { FreshChecks } from './fresh-checks.js';
 import {
   type FreshCheck,
@@ -14,7 +15,7 @@ import {
   type ServiceReport,
   serviceReport,
 } from './service-report.js';
-import type { ServiceState } from './service-state.js';
+import type { ServiceCondition } from './vocabulary.js';
 
 /** The checks of one plugin. */
 export interface ServiceChecks {
@@ -25,7 +26,7 @@ export interface ServiceChecks {
   /** Resolves once every starting service has been checked once. */
   firstChecks(): Promise<void>;
   /** Undefined if the plugin neither watches nor reports the service. */
-  stateOf(name: string): ServiceState | undefined;
+  stateOf(name: string): CheckState | undefined;
   /**
    * Runs the check now without recording the result. Resolves to undefined if there is no check or
    * it is inconclusive. Never rejects.
@@ -295,7 +296,7 @@ export class NodeServices {
   }
 
   /** Undefined if no plugin watches, reports or declares the service. */
-  #conditionOf(name: string): ServiceDeclaration['condition'] | undefined {
+  #conditionOf(name: string): ServiceCondition | undefined {
     const declared = [...this.#declarations.values()].map((each) => each.get(name)?.condition);
     if (declared.includes('changing')) return 'changing';
     if (declared.includes('empty')) return 'empty';
@@ -329,7 +330,7 @@ export class NodeServices {
     return this.#drainSent;
   }
 
-  #statesOf(name: string): ServiceState[] {
+  #statesOf(name: string): CheckState[] {
     return [...this.#plugins].flatMap((plugin) => plugin.stateOf(name) ?? []);
   }
 

@@ -1,11 +1,14 @@
+import type {
+  PublishedCondition,
+  ServiceAvailability,
+  ServiceCondition,
+  ServiceHealth,
+} from './vocabulary.js';
+
 /** What a plugin knows about a service that it manages. See `Services.declare`. */
 export interface ServiceDeclaration {
   readonly name: string;
-  /**
-   * `empty`: the node has nothing to serve yet. `changing`: the plugin is updating the service, so
-   * its scheduled checks are skipped.
-   */
-  readonly condition: 'ready' | 'empty' | 'changing';
+  readonly condition: ServiceCondition;
   /** Whether to list the service in this node's `drain` tag. */
   readonly isDrained: boolean;
   /**
@@ -18,28 +21,12 @@ export interface ServiceDeclaration {
 /** One of this node's services, as published to other members. */
 export interface LocalService {
   readonly name: string;
-  /**
-   * `starting` means that no check has passed since the agent started, and `startup_grace` has not
-   * expired.
-   */
-  readonly condition: 'ready' | 'empty' | 'starting';
+  readonly condition: PublishedCondition;
   readonly version?: string | undefined;
 }
 
 /** Maximum length of a service's version. */
 export const versionLimit = 100;
-
-/**
- * Whether a node serves a service; `pending` means "ask again soon". See
- * docs/internals/protocol/rollouts.md, "Availability".
- */
-export type ServiceAvailability = 'serving' | 'pending' | 'down' | 'drained' | 'empty' | 'changing';
-
-/**
- * An availability as another node sees it. `unknown` means that there is no current report. `gone`
- * means that the node has failed, left, or been unresponsive for too long.
- */
-export type ObservedAvailability = ServiceAvailability | 'unknown' | 'gone';
 
 /** The availability of one service on one node. */
 export interface ServiceReport {
@@ -64,9 +51,9 @@ export type FreshCheck =
 export interface ServiceFacts {
   readonly name: string;
   /** The most severe condition that a plugin declares. */
-  readonly condition: ServiceDeclaration['condition'];
+  readonly condition: ServiceCondition;
   /** The worst state that the scheduled checks of any plugin have found. */
-  readonly health: 'up' | 'down' | 'flapping';
+  readonly health: ServiceHealth;
   /** Reason for the most recent failure of a scheduled check. */
   readonly reason: string | undefined;
   /**

@@ -3,10 +3,11 @@ import { serviceNamePattern } from '../node/tags/down-tag.js';
 import { reasonOf } from '../system/reason-of.js';
 import { Availability, type AvailabilityHost } from './availability.js';
 import type { CheckResult } from './check.js';
+import { newService } from './check-state.js';
 import type { NodeServices } from './node-services.js';
 import { reasonLimit, type ServiceStatus, serviceLimit, type Warning } from './protocol.js';
 import { type ServiceDeclaration, versionLimit } from './service-report.js';
-import { newService } from './service-state.js';
+import { serviceConditions } from './vocabulary.js';
 import { Warnings } from './warnings.js';
 import { type Service, Watcher, type WatcherHost } from './watcher.js';
 
@@ -298,7 +299,7 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
     checkName(name);
     if (names.has(name)) throw new TypeError(`the service "${name}" is declared twice`);
     names.add(name);
-    if (!['ready', 'empty', 'changing'].includes(condition))
+    if (!serviceConditions.includes(condition))
       throw new TypeError(
         `the condition of the service "${name}" must be ready, empty or changing, got ${condition}`,
       );

@@ -3,8 +3,8 @@ import { downTag } from '../node/tags/down-tag.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { CheckResult } from './check.js';
 import type { Check } from './check-schema.js';
+import { afterChange, afterCheck, type CheckState, newService } from './check-state.js';
 import type { HealthGauge } from './gauges.js';
-import { afterChange, afterCheck, newService, type ServiceState } from './service-state.js';
 
 /** A service to be watched. */
 export interface Service extends Pick<Check, 'every' | 'failures' | 'recoveries'> {
@@ -55,7 +55,7 @@ const slotMs = 1_000;
  */
 export class Watcher {
   /** States by service name. May be seeded with persisted state before calling `watch`. */
-  readonly states = new Map<string, ServiceState>();
+  readonly states = new Map<string, CheckState>();
   readonly #host: WatcherHost;
   readonly #onResult: (name: string, result: CheckResult, everyMs: number) => void;
   readonly #watched = new Map<string, Watched>();
@@ -123,7 +123,7 @@ export class Watcher {
   }
 
   /** The state of a service; undefined if it is not watched. */
-  stateOf(name: string): ServiceState | undefined {
+  stateOf(name: string): CheckState | undefined {
     return this.#watched.has(name) ? (this.states.get(name) ?? newService) : undefined;
   }
 

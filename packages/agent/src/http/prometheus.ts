@@ -1,9 +1,10 @@
 import type { Metric } from '@tserf/core/internal';
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import { healthGauges } from '../health/gauges.js';
+import { serviceStates } from '../health/vocabulary.js';
 import type { Agent } from '../node/agent.js';
+import { nodeStates } from '../status/node-states.js';
 import { type ClusterStatus, statusProtocol } from '../status/protocol.js';
-import { nodeStates, serviceStates } from '../status/states.js';
 import { type FamilyName, families } from './prometheus-families.js';
 
 type Labels = Readonly<Record<string, string>>;

@@ -1,5 +1,6 @@
 import type { InputOf, OutputOf } from '@tserf/client';
-import type { ServiceAvailability, ServiceReport } from '../health/service-report.js';
+import type { ServiceReport } from '../health/service-report.js';
+import type { ServiceAvailability } from '../health/vocabulary.js';
 import { leaseTtlMs } from './lease-table.js';
 import { leaseLimits } from './limits.js';
 import type { LeaseHolder, leaseProtocol } from './protocol.js';

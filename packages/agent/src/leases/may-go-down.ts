@@ -1,6 +1,6 @@
 // The availability rule. See docs/internals/protocol/rollouts.md, "The last serving node".
 
-import type { ObservedAvailability } from '../health/service-report.js';
+import type { ObservedAvailability } from '../health/vocabulary.js';
 import type { NodeRecord } from '../node/node-record.js';
 
 /** Another node that runs the service. */

@@ -1,6 +1,7 @@
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
 import { reportReasonLimit } from '../health/service-report.js';
+import { availabilities } from '../health/vocabulary.js';
 import { agentPlugin } from '../node/declared-queries.js';
 import { serviceNamePattern } from '../node/tags/down-tag.js';
 import { leaseLimits } from './limits.js';
@@ -40,7 +41,7 @@ export type LeaseHolder = Readonly<z.output<typeof leaseHolderSchema>>;
 /** The schema of a `ServiceReport`. */
 export const serviceReportSchema = z.object({
   name: serviceName,
-  availability: z.enum(['serving', 'pending', 'down', 'drained', 'empty', 'changing']),
+  availability: z.enum(availabilities),
   reason: z.string().max(reportReasonLimit).optional(),
 });
 

@@ -1,7 +1,7 @@
 // See docs/internals/protocol/rollouts.md, "Maintenance".
 
 import { byCodePoint } from '@tserf/core/internal';
-import type { ObservedAvailability, ServiceAvailability } from '../health/service-report.js';
+import type { ObservedAvailability, ServiceAvailability } from '../health/vocabulary.js';
 import { type LeaseAsker, type LeaseScope, NodeLease, serviceKey } from '../leases/holder.js';
 import { leaseLimits } from '../leases/limits.js';
 import { describeOtherNodes, mayGoDown, type OtherNode, shortList } from '../leases/may-go-down.js';

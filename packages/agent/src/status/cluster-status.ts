@@ -1,12 +1,14 @@
 import type { Tags } from '@tserf/core';
 import { byCodePoint } from '@tserf/core/internal';
 import type { LocalService } from '../health/service-report.js';
+import { instanceStates, serviceStates } from '../health/vocabulary.js';
 import type { NodeRecord } from '../node/node-record.js';
 import { downServices } from '../node/tags/down-tag.js';
 import { isDrained } from '../node/tags/drain-tag.js';
 import { warningNames } from '../node/tags/warn-tag.js';
 import { type Absence, absenceOf, type StatusFacts } from './facts.js';
 import { headlineOf } from './headline.js';
+import { nodeStates } from './node-states.js';
 import type {
   ClusterStatus,
   InventoryNode,
@@ -14,7 +16,6 @@ import type {
   ServiceInstance,
   ServiceSummary,
 } from './protocol.js';
-import { instanceStates, nodeStates, serviceStates } from './states.js';
 
 /**
  * Computes the state of every service and node. The CLI, the dashboard, the metrics and alerts all

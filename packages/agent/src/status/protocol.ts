@@ -1,7 +1,8 @@
 import { defineProtocol } from '@tserf/client';
 import { z } from 'zod';
+import { instanceStates, publishedConditions, serviceStates } from '../health/vocabulary.js';
 import { agentPlugin } from '../node/declared-queries.js';
-import { instanceStates, nodeStates, serviceStates } from './states.js';
+import { nodeStates } from './node-states.js';
 
 /** Milliseconds since the epoch, by the clock of the agent that was asked. */
 const time = z.number();
@@ -130,7 +131,7 @@ const inventoryNodeSchema = z.object({
       z.object({
         name: z.string(),
         /** `empty` means that the service is configured, but has no release. */
-        condition: z.enum(['ready', 'empty', 'starting']),
+        condition: z.enum(publishedConditions),
         version: z.string().optional(),
       }),
     )

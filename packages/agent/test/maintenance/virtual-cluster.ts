@@ -4,7 +4,7 @@ import { askerOver, decodeQuery, encodeFailure, parseWireName } from '@tserf/cli
 import { pause } from '@tserf/core/internal';
 import { type AuditEntry, Operators, parseTrust } from '@tserf/signing';
 import { onTestFinished, vi } from 'vitest';
-import type { ServiceAvailability } from '../../src/health/service-report.js';
+import type { ServiceAvailability } from '../../src/health/vocabulary.js';
 import { LeaseTable } from '../../src/leases/lease-table.js';
 import { leaseProtocol } from '../../src/leases/protocol.js';
 import { Maintenance } from '../../src/maintenance/maintenance.js';

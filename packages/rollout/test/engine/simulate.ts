@@ -2,7 +2,7 @@ import { reasonOf } from '@tserf/agent/plugin';
 import { controlVerbs } from '../../src/protocol/control.js';
 import type { RolloutRef } from '../../src/protocol/status.js';
 import { StepError } from '../../src/resource/resource.js';
-import { Client } from './world/client.js';
+import { Client, type UpdateOptions } from './world/client.js';
 import { Clock, minute, second } from './world/clock.js';
 import { Convergence } from './world/convergence.js';
 import { Faults } from './world/faults.js';
@@ -108,21 +108,30 @@ class Simulation {
     const { requests } = new Client(world.machine('ops'));
     const { resources } = await world.finish(requests.status({ resource: service }));
     const advice = new RegExp(`waiting for ${file}: .*send it again`);
-    if (!resources[0]?.nodes.some(({ problem = '' }) => advice.test(problem))) return;
-    world.count('lost file pushed again', file);
-    await this.#deployWithoutFaults([file]);
+    for (const { name, problem = '' } of resources[0]?.nodes ?? []) {
+      if (!advice.test(problem)) continue;
+      world.count('lost file pushed again', `${file} to ${name}`);
+      // A push to all nodes might have to restart the last one that is serving.
+      await this.#deployWithoutFaults([file], { to: { name } });
+    }
   }
 
-  async #deployWithoutFaults(resources: readonly string[]): Promise<void> {
+  async #deployWithoutFaults(
+    resources: readonly string[],
+    options: UpdateOptions = {},
+  ): Promise<void> {
     const world = this.#world;
     await world
-      .finish(Promise.all(resources.map((resource) => this.#mustDeploy(resource))))
+      .finish(Promise.all(resources.map((resource) => this.#mustDeploy(resource, options))))
       .catch((error) => world.violate('a deploy without faults never ends', reasonOf(error)));
   }
 
-  async #mustDeploy(resource: string): Promise<void> {
+  async #mustDeploy(resource: string, options: UpdateOptions): Promise<void> {
     const client = new Client(this.#world.machine('ops'), pluginOf(resource));
-    const started = client.update(resource, this.#newVersion(), { plan: { batch: '50%' } });
+    const started = client.update(resource, this.#newVersion(), {
+      ...options,
+      plan: { batch: '50%' },
+    });
     const end = await client.follow(started).then(
       ({ end }) => end,
       (error) => ({ result: 'error', reason: reasonOf(error) }),

@@ -3,6 +3,7 @@ import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
 import { serviceLimit } from '../../health/protocol.js';
 import { versionLimit } from '../../health/service-report.js';
+import { publishedConditions } from '../../health/vocabulary.js';
 import { agentPlugin } from '../../node/declared-queries.js';
 import { serviceNamePattern } from '../../node/tags/down-tag.js';
 
@@ -27,7 +28,7 @@ const entrySchema = z.object({
     .array(
       z.object({
         name: z.string().regex(serviceNamePattern),
-        condition: z.enum(['ready', 'empty', 'starting']),
+        condition: z.enum(publishedConditions),
         version: z
           .string()
           .max(versionLimit)

@@ -1,14 +1,14 @@
 import {
+  afterChange,
+  afterCheck,
+  type CheckState,
+  newService,
+} from '../../../../agent/src/health/check-state.js';
+import {
   type FreshCheck,
   type ServiceReport,
   serviceReport,
 } from '../../../../agent/src/health/service-report.js';
-import {
-  afterChange,
-  afterCheck,
-  newService,
-  type ServiceState,
-} from '../../../../agent/src/health/service-state.js';
 import type { LocalService } from '../../../src/host/host.js';
 import type { Agent } from './agent.js';
 import type { PluginName } from './machine.js';
@@ -21,7 +21,7 @@ interface Entry {
   readonly service: Service;
   readonly declared: Map<PluginName, LocalService>;
   /** Undefined while no plugin has a check. */
-  state: ServiceState | undefined;
+  state: CheckState | undefined;
   fresh: { readonly check: FreshCheck; readonly atMs: number } | undefined;
   isOut: boolean;
   returnedMs: number;

@@ -2,7 +2,7 @@ import type { CheckResult } from './check.js';
 import type { Check } from './check-schema.js';
 
 /** The state accumulated from a service's checks. */
-export interface ServiceState {
+export interface CheckState {
   readonly isDown: boolean;
   /** Whether results change so often that the service is unreliable. It may be up or down. */
   readonly isFlapping: boolean;
@@ -23,7 +23,7 @@ export interface ServiceState {
   readonly flapScore: number;
 }
 
-export const newService: ServiceState = {
+export const newService: CheckState = {
   isDown: false,
   isFlapping: false,
   consecutiveResults: 0,
@@ -42,10 +42,10 @@ const flapping = { begin: 5, end: 3, max: 6 };
  * effect immediately. A flapping service can go down but not up.
  */
 export function afterCheck(
-  state: ServiceState,
+  state: CheckState,
   { problem, warning, responseMs }: CheckResult,
   { failures, recoveries }: Pick<Check, 'failures' | 'recoveries'>,
-): ServiceState {
+): CheckState {
   const isBad = problem !== undefined;
   const { wasBad = isBad } = state;
   const flapScore = Math.min(flapping.max, state.flapScore * 0.98 + (isBad === wasBad ? 0 : 1));
@@ -71,6 +71,6 @@ export function afterCheck(
  * Resets flapping after a rollout has changed the service. The flapping belonged to the previous
  * version, and should not delay the recovery of a fixed one.
  */
-export function afterChange(state: ServiceState): ServiceState {
+export function afterChange(state: CheckState): CheckState {
   return { ...state, isFlapping: false, flapScore: 0 };
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { afterCheck, newService } from '../../src/health/service-state.js';
+import { afterCheck, newService } from '../../src/health/check-state.js';
 
 const limits = { failures: 3, recoveries: 2 };
 

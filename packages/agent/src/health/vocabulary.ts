@@ -1,0 +1,75 @@
+// The five ways to describe a service. Each answers a different question, and the later ones are
+// derived from the earlier ones. Keep docs/reference/glossary.md in step with this file.
+//
+//   condition ─┬─ + a fresh check ──► availability                       decides about changes
+//   health ────┴─ by gossip ────────► instance state ──► service state   informs people
+//
+// The lists are plain arrays, so that they can be imported without loading zod.
+
+/**
+ * What is there to serve on this node, according to the plugin that manages the service?
+ *
+ * - `changing`: the plugin is updating it, so its scheduled checks are skipped.
+ * - `empty`: there is nothing to serve yet.
+ * - `ready`: it is installed, whether or not it works.
+ */
+export const serviceConditions = ['changing', 'empty', 'ready'] as const;
+
+export type ServiceCondition = (typeof serviceConditions)[number];
+
+/**
+ * The conditions in the inventory. `changing` is too brief to publish. `starting` means that no
+ * check has passed since the agent started, and `startup_grace` has not expired.
+ */
+export const publishedConditions = ['ready', 'empty', 'starting'] as const;
+
+export type PublishedCondition = (typeof publishedConditions)[number];
+
+/** Does the service work on this node, according to its scheduled checks? */
+export type ServiceHealth = 'up' | 'down' | 'flapping';
+
+/**
+ * Can this node be relied on to serve right now? `pending` means "ask again soon". See
+ * docs/internals/protocol/rollouts.md, "Availability".
+ */
+export const availabilities = [
+  'serving',
+  'pending',
+  'down',
+  'drained',
+  'empty',
+  'changing',
+] as const;
+
+export type ServiceAvailability = (typeof availabilities)[number];
+
+/**
+ * An availability as another node sees it. `unknown` means that there is no current report. `gone`
+ * means that the node has failed, left, or been unresponsive for too long.
+ */
+export type ObservedAvailability = ServiceAvailability | 'unknown' | 'gone';
+
+/**
+ * What does the cluster know about the service on one node, without asking it? Unlike an
+ * availability, this may be seconds old, and exists for offline nodes. Worst first; see
+ * `ServiceInstance` for the values.
+ */
+export const instanceStates = [
+  'down',
+  'offline',
+  'starting',
+  'drained',
+  'maintenance',
+  'empty',
+  'serving',
+] as const;
+
+/** How is the service doing across its nodes? Worst first; see `ServiceSummary` for the values. */
+export const serviceStates = [
+  'outage',
+  'degraded',
+  'starting',
+  'maintenance',
+  'undeployed',
+  'ok',
+] as const;
