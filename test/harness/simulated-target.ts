@@ -43,7 +43,6 @@ export async function simulatedTarget(
     newToken: randomUUID,
     known: () => reportOf(service),
     probe: async () => reportOf(service),
-    savePeers: ignore,
   });
   const self = { name: member.name, tags: { role: 'web' }, status: 'alive' } as const;
   const { signal } = new AbortController();
@@ -52,7 +51,6 @@ export async function simulatedTarget(
     self,
     leases,
     inventory: async () => [],
-    stoppedMembers: async () => new Set<string>(),
     kind: { plugin, command: plugin, action: plugin },
     log: { debug: ignore, info: ignore, warn: console.error, error: console.error },
     operators: undefined,

@@ -115,7 +115,7 @@ async function acquire(node: string, id: string) {
   const { offer: token } = await ask(node, 'tserf/survey', shopScope());
   const holder = { id, coordinator: 'evil', description: 'evil', sinceMs: 0, isPreemptible: false };
   const { status } = await ask(node, 'tserf/acquire', { ...shopScope(), token, holder });
-  return { status, token, release: () => ask(node, 'tserf/release', { token, peers: [] }) };
+  return { status, token, release: () => ask(node, 'tserf/release', { token }) };
 }
 
 function deploy(coordinator: string, version: string, ...flags: readonly string[]) {
@@ -243,7 +243,7 @@ test('a member cannot perform, undo, commit or steer a rollout, even on a node t
   nat.blocked = undefined;
 
   await attack('web-2');
-  await ask('web-2', 'tserf/release', { token: fencingToken, peers: [] });
+  await ask('web-2', 'tserf/release', { token: fencingToken });
   await fleet.serves(before ?? '', ...names);
 });
 

@@ -60,7 +60,7 @@ async function admit(envelope: Envelope): Promise<string | undefined> {
   });
   const proof = key.prove(id, { type: 'admit', node: 'web-2', fencingToken: token });
   const reply = await ask('admit', { envelope, fencingToken: token, proof });
-  await ask('release', { token, peers: [] }, agent);
+  await ask('release', { token }, agent);
   return reply.message;
 }
 

@@ -83,7 +83,7 @@ export { warningNames, warnTag } from './node/tags/warn-tag.js';
 // Cluster status.
 
 export { clusterStatus } from './status/cluster-status.js';
-export type { KnownNode, StatusFacts } from './status/facts.js';
+export type { InventoryOptions, KnownNode, StatusFacts } from './status/facts.js';
 export { nodesWithPlugin, nodesWithRelease, nodesWithService } from './status/find-nodes.js';
 export {
   type ClusterStatus,

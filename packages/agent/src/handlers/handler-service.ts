@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import {
   declaredQueryPrefix,
   encodeFailure,
@@ -11,7 +10,7 @@ import { pluginAction } from '../auth/actions.js';
 import type { OperatorConfig } from '../auth/operators/settings.js';
 import { scriptTokens } from '../auth/script-tokens.js';
 import { NodeServices } from '../health/node-services.js';
-import { nodeLeases, openPeerFile } from '../leases/node-leases.js';
+import { nodeLeases } from '../leases/node-leases.js';
 import { MaintenanceService } from '../maintenance/maintenance-service.js';
 import type { RecordStore } from '../maintenance/record-store.js';
 import type { Agent } from '../node/agent.js';
@@ -42,7 +41,6 @@ export async function startHandlers(
   });
   agent.onTags((announced, operatorTags) => services.tagsAnnounced(announced, operatorTags));
   const leases = nodeLeases(services, {
-    ...openPeerFile(join(dir, '.service-peers'), agent.log),
     recordOf: (node) => records.effectOn(node),
   });
   const status: NodeStatus = new NodeStatus(agent, {
@@ -65,7 +63,7 @@ export async function startHandlers(
   });
   const handlers = new Handlers({
     status: () => status.read(),
-    inventory: () => status.nodes(),
+    inventory: (options) => status.nodes(options),
     services,
     leases,
     localNode: () => agent.local,

@@ -2,7 +2,6 @@ import type { InputOf, OutputOf } from '@tserf/client';
 import type { ServiceReport } from '../health/service-report.js';
 import type { ServiceAvailability } from '../health/vocabulary.js';
 import { leaseTtlMs } from './lease-table.js';
-import { leaseLimits } from './limits.js';
 import type { LeaseHolder, leaseProtocol } from './protocol.js';
 
 type LeaseQueries = (typeof leaseProtocol)['queries'];
@@ -100,8 +99,7 @@ export class NodeLease {
     return this.#request;
   }
 
-  /** @param peers Other members that run the services, for the node to remember. */
-  async release(peers: readonly string[] = []): Promise<void> {
+  async release(): Promise<void> {
     // Wait for any request in flight, which may be about to acquire the lease.
     await this.#request;
     const { token } = this;
@@ -109,8 +107,7 @@ export class NodeLease {
     this.#isGranted = false;
     this.#isAnswering = false;
     if (token === undefined) return;
-    const others = peers.filter((name) => name !== this.node);
-    const input = { token, peers: others.slice(0, leaseLimits.peersPerService) };
+    const input = { token };
     const { failure } = await this.#host.askAgent(this.node, 'release', input);
     // Retry once, because otherwise the next rollout has to wait for the lease to expire.
     if (failure === 'silent') void this.#host.askAgent(this.node, 'release', input).catch(() => {});

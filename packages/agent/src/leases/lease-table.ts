@@ -5,7 +5,6 @@ import type { NodeRecord } from '../node/node-record.js';
 import { leaseLimits } from './limits.js';
 import { Prerequisites } from './prerequisites.js';
 import type { LeaseHolder, leaseProtocol } from './protocol.js';
-import { ServicePeers } from './service-peers.js';
 
 /** A lease expires this long after it was granted or last renewed. */
 export const leaseTtlMs = 30_000;
@@ -35,11 +34,6 @@ export interface LocalLeases {
    * doesn't run it.
    */
   availability(service: string): ServiceReport | undefined;
-  /**
-   * Returns the other members reported to run a service, whether live or not. Returns undefined if
-   * the list may be truncated.
-   */
-  peersOf(service: string): readonly string[] | undefined;
   /** The maintenance or retirement that is in effect for a node, which may be this one. */
   recordOf(node: string): NodeRecord | undefined;
   /**
@@ -60,9 +54,6 @@ export interface LeaseHost {
   probe(service: string): Promise<ServiceReport | undefined>;
   /** Omitted by hosts that don't support maintenance. */
   recordOf?(node: string): NodeRecord | undefined;
-  /** The text that was last passed to `savePeers` before the agent restarted. */
-  readonly savedPeers?: string | undefined;
-  savePeers(text: string): void;
 }
 
 type Queries = typeof leaseProtocol.queries;
@@ -97,11 +88,9 @@ export class LeaseTable implements LocalLeases {
     renew: (input: Input<'renew'>) => this.#renew(input),
     wait: (input: Input<'wait'>) => this.#wait(input),
     release: (input: Input<'release'>) => this.#release(input),
-    introduce: (input: Input<'introduce'>) => this.#introduce(input),
   };
   readonly prerequisites = new Prerequisites();
   readonly #host: LeaseHost;
-  readonly #peers: ServicePeers;
   // Each token appears in at most one of these maps.
   readonly #offers = new Map<string, { readonly expiresMs: number }>();
   readonly #leases = new Map<string, Lease>();
@@ -109,11 +98,6 @@ export class LeaseTable implements LocalLeases {
 
   constructor(host: LeaseHost) {
     this.#host = host;
-    this.#peers = new ServicePeers(
-      host.savedPeers,
-      (text) => host.savePeers(text),
-      (name) => this.recordOf(name)?.type === 'retired',
-    );
   }
 
   readonly holderOfToken: LocalLeases['holderOfToken'] = (token, key) => {
@@ -137,11 +121,6 @@ export class LeaseTable implements LocalLeases {
 
   readonly availability: LocalLeases['availability'] = (service) => this.#host.known(service);
 
-  readonly peersOf: LocalLeases['peersOf'] = (service) => {
-    const peers = this.#peers.of([service]);
-    return peers.length < leaseLimits.peersPerService ? peers : undefined;
-  };
-
   readonly recordOf: LocalLeases['recordOf'] = (node) => this.#host.recordOf?.(node);
 
   /** The holders of all live leases, with the services that they cover. */
@@ -156,7 +135,6 @@ export class LeaseTable implements LocalLeases {
     return {
       offer: this.#newOffer(),
       services: [...new Set(services)].flatMap((service) => this.#host.known(service) ?? []),
-      peers: this.#peers.of(services),
       ...(holder && { holder }),
       ...(waiter && { waiter }),
     };
@@ -205,20 +183,10 @@ export class LeaseTable implements LocalLeases {
     return isBehind ? { status: 'behind', holder: first } : { status: 'next' };
   }
 
-  #release({ token, peers }: Input<'release'>): null {
+  #release({ token }: Input<'release'>): null {
     this.#expire();
-    const lease = this.#leases.get(token);
-    if (lease !== undefined) this.#peers.remember(lease.services, peers);
     this.#forget(token);
     return null;
-  }
-
-  #introduce({ service, peers }: Input<'introduce'>): Output<'introduce'> {
-    const report = this.#host.known(service);
-    if (report === undefined) return { status: 'not-running' };
-    const before = this.#peers.of([service]);
-    this.#peers.remember([service], peers);
-    return { status: 'remembered', availability: report.availability, peers: before };
   }
 
   /**

@@ -9,8 +9,5 @@ export const leaseLimits = {
   claims: 256,
   keys: 32,
   services: 16,
-  /** Maximum number of peers per `release` or `introduce` message, and stored per service. */
-  peersPerService: 8,
-  peersPerSurvey: 16,
   memberNameLength: 512,
 };

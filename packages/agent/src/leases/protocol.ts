@@ -16,7 +16,6 @@ const memberName = z.string().min(1).max(leaseLimits.memberNameLength);
 const serviceName = z.string().regex(serviceNamePattern);
 const keys = z.array(z.string().min(1).max(200)).max(leaseLimits.keys);
 const services = z.array(serviceName).max(leaseLimits.services);
-const peers = z.array(memberName).max(leaseLimits.peersPerService);
 
 /** Who holds a lease, or waits for one. */
 export const leaseHolderSchema = z.object({
@@ -73,10 +72,6 @@ export const leaseProtocol = defineProtocol({
       output: z.object({
         offer: token,
         services: reports,
-        /**
-         * Other members that `release` or `introduce` messages reported as running these services.
-         */
-        peers: z.array(memberName).max(leaseLimits.peersPerSurvey),
         holder: leaseHolderSchema.optional(),
         waiter: leaseHolderSchema.optional(),
       }),
@@ -119,30 +114,11 @@ export const leaseProtocol = defineProtocol({
         expired,
       ]),
     },
-    /**
-     * Releases a lease, a queue position or an offer. `peers` lists other members that run the
-     * lease's services.
-     */
+    /** Releases a lease, a queue position or an offer. */
     release: {
       permission: 'member',
-      input: z.object({ protocol, token, peers }),
+      input: z.object({ protocol, token }),
       output: z.null(),
-    },
-    /**
-     * Reports members that run a service. The node stores them if it also runs the service, and
-     * replies with the peers that it already knew.
-     */
-    introduce: {
-      permission: 'member',
-      input: z.object({ protocol, service: serviceName, peers }),
-      output: z.discriminatedUnion('status', [
-        z.object({
-          status: z.literal('remembered'),
-          availability: serviceReportSchema.shape.availability,
-          peers,
-        }),
-        z.object({ status: z.literal('not-running') }),
-      ]),
     },
   },
 });

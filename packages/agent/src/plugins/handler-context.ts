@@ -19,6 +19,7 @@ import type { LocalLeases } from '../leases/lease-table.js';
 import type { TimelineNote } from '../node/timeline.js';
 import type { StateFormat } from '../state/format.js';
 import type { StateFile } from '../state/state-file.js';
+import type { InventoryOptions } from '../status/facts.js';
 import type { ClusterStatus, InventoryNode } from '../status/protocol.js';
 
 /** Writes to the agent's log. Each line is prefixed with the handler's name. */
@@ -114,7 +115,7 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
    * @example
    * const peers = nodesWithPlugin(await context.inventory(), 'cache').filter((node) => node.isAlive);
    */
-  inventory(): Promise<readonly InventoryNode[]>;
+  inventory(options?: InventoryOptions): Promise<readonly InventoryNode[]>;
   /**
    * The leases that coordinators hold on this node through `leaseProtocol`. Undefined with
    * `thread: true`.

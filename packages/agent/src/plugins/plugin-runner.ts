@@ -28,6 +28,7 @@ import type { HandlerEvent } from '../node/events/event-pattern.js';
 import type { Peers } from '../node/peers.js';
 import { type TimelineEntry, timelineEntry } from '../node/timeline.js';
 import { StateFiles, stateWarning } from '../state/state-files.js';
+import type { InventoryOptions } from '../status/facts.js';
 import type { ClusterStatus, InventoryNode } from '../status/protocol.js';
 import { createDir } from '../system/create-dir.js';
 import { reasonOf, stackOf, withPlace } from '../system/reason-of.js';
@@ -63,7 +64,7 @@ export interface PluginHost {
   setTag(plugin: object, name: string, value: string | undefined): Promise<void>;
   readonly services: NodeServices;
   status(): Promise<ClusterStatus>;
-  inventory(): Promise<readonly InventoryNode[]>;
+  inventory(options?: InventoryOptions): Promise<readonly InventoryNode[]>;
   readonly leases?: LocalLeases;
   operators?(): Operators | undefined;
   timeline?(entry: TimelineEntry): void;
@@ -194,7 +195,7 @@ export class PluginRunner {
       },
       services: { watch, report, warn, remove, list, declare, check },
       status: () => host.status(),
-      inventory: () => host.inventory(),
+      inventory: (options) => host.inventory(options),
       leases: host.leases,
       timeline(note) {
         const entry = timelineEntry(note, name, host.self().name);

@@ -276,7 +276,7 @@ const context: HandlerContext = {
     check: (name) => limited(() => agent.runChecks(name)),
   },
   status: () => limited(() => agent.status()),
-  inventory: () => limited(() => agent.inventory()),
+  inventory: (options) => limited(() => agent.inventory(options)),
   timeline(note) {
     const entry = timelineEntry(note, '', known.self.name);
     limited(() => agent.timeline(entry)).catch(() => undefined);

@@ -49,6 +49,7 @@ export function inventoryNodes(facts: StatusFacts): InventoryNode[] {
     .map(({ name, absence, plugins, services }) => ({
       name,
       isAlive: absence === undefined,
+      hasShutDown: absence?.cause === 'stopped',
       plugins,
       services,
     }))

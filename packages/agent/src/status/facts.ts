@@ -18,6 +18,14 @@ export interface StatusFacts {
   readonly previous?: ClusterStatus | undefined;
 }
 
+export interface InventoryOptions {
+  /**
+   * Up to four live members whose inventories are fetched first, in case this agent has just joined
+   * or has missed a change. A member that doesn't respond delays the result by a few seconds.
+   */
+  readonly syncWith?: readonly string[];
+}
+
 export interface StatusMember {
   readonly name: string;
   readonly status: string;

@@ -7,7 +7,7 @@ import type { Agent } from '../node/agent.js';
 import { askerOf } from '../node/declared-queries.js';
 import { dataDirOf } from '../system/data-dir.js';
 import { clusterStatus, inventoryNodes } from './cluster-status.js';
-import type { StatusFacts } from './facts.js';
+import type { InventoryOptions, StatusFacts } from './facts.js';
 import { realClock } from './inventory/clock.js';
 import type { Inventory, InventoryHost } from './inventory/inventory.js';
 import type { ClusterStatus, InventoryNode } from './protocol.js';
@@ -49,8 +49,8 @@ export class NodeStatus {
   }
 
   /** The nodes that are alive or expected back, and what they run. */
-  async nodes(): Promise<InventoryNode[]> {
-    await this.#inventoryIfAny();
+  async nodes({ syncWith = [] }: InventoryOptions = {}): Promise<InventoryNode[]> {
+    await (await this.#inventoryIfAny())?.replicator.syncNow(syncWith);
     return inventoryNodes(this.#facts());
   }
 
@@ -108,8 +108,9 @@ export class NodeStatus {
     const agent = this.#agent;
     // Loaded on demand, because its schemas need zod.
     const { Inventory } = await import('./inventory/inventory.js');
+    const { InventoryFile } = await import('./inventory/inventory-file.js');
     this.#warnings = await this.#openWarnings();
-    this.#inventory = await Inventory.open(this.#path, {
+    const host: InventoryHost = {
       ...this.#sources,
       warn: (message) => this.#warnings?.set('plugin', 'checks', message),
       ...askerOf((name, payload, options) => agent.query(name, payload, options)),
@@ -120,7 +121,11 @@ export class NodeStatus {
       leaving: agent.leaving,
       config: () => agent.config,
       members: () => agent.members(),
-    });
+    };
+    this.#inventory = await Inventory.open(
+      host,
+      (table) => new InventoryFile(this.#path, table, agent.log),
+    );
     return this.#inventory;
   }
 

@@ -121,6 +121,8 @@ const inventoryNodeSchema = z.object({
   name: z.string(),
   /** False if the node is absent but expected back. It may no longer be in the member list. */
   isAlive: z.boolean(),
+  /** Whether it is absent because it has shut down, rather than failed. */
+  hasShutDown: z.boolean().optional(),
   /**
    * The names of the node's active plugins. Undefined if that is unknown, because the member has no
    * entry: it is a Serf agent or an embedded member, or it has only just joined.

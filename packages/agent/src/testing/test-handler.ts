@@ -147,7 +147,7 @@ export class TestHandler {
       services.tagsAnnounced(announced, operatorTags);
       this.#peers.tagsChanged();
     });
-    const leases = nodeLeases(services, { savePeers: () => {} });
+    const leases = nodeLeases(services);
     this.#queries = new TestQueries(node, given, (plugin) => {
       if (plugin === leaseProtocol.plugin) return builtInTarget(leaseProtocol, leases);
       if (plugin !== name) return undefined;

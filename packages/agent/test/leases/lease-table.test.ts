@@ -5,7 +5,6 @@ import { type LeaseHolder, leaseProtocol } from '../../src/leases/protocol.js';
 
 const protocol = 1;
 let nowMs: number;
-let saved: string | undefined;
 let table: LeaseTable;
 
 /**
@@ -21,16 +20,11 @@ function open(): LeaseTable {
     newToken: () => `token-${++tokens}`,
     known: (name) => report(name, 'serving'),
     probe: async (name) => report(name, 'down'),
-    savedPeers: saved,
-    savePeers(text) {
-      saved = text;
-    },
   });
 }
 
 beforeEach(() => {
   nowMs = 0;
-  saved = undefined;
   table = open();
 });
 
@@ -45,8 +39,7 @@ const acquire = (token: string, by: LeaseHolder, keys = ['a'], services = ['shop
 const renew = (token: string, seq: number) => table.queries.renew({ protocol, token, seq });
 const wait = (token: string, by: LeaseHolder, seq = 0) =>
   table.queries.wait({ protocol, token, seq, keys: ['a'], holder: by });
-const release = (token: string, peers: string[] = []) =>
-  table.queries.release({ protocol, token, peers });
+const release = (token: string) => table.queries.release({ protocol, token });
 
 async function lease(by: LeaseHolder, keys = ['a'], services = ['shop']): Promise<string> {
   const { offer } = survey();
@@ -186,56 +179,6 @@ test('offers, leases and waiters are bounded', async () => {
   await expect(acquire(survey().offer, holder('x'))).rejects.toMatchObject({ code: 'BUSY' });
   expect(() => wait(survey().offer, holder('y'))).toThrow('256 waiters');
   expect(await acquire(oldest, holder('x'))).toEqual({ status: 'expired' });
-});
-
-describe('peers', () => {
-  const names = (prefix: string, count: number) =>
-    Array.from({ length: count }, (_, index) => `${prefix}${index}`);
-
-  test('are the newest eight of a service, and survive a restart', async () => {
-    release(await lease(holder('x')), names('old', 8));
-    release(await lease(holder('x')), ['new', 'old1']);
-    release(await lease(holder('x')));
-    release(survey().offer, ['not a holder']);
-
-    table = open();
-    expect(survey().peers).toEqual(['new', 'old1', 'old0', ...names('old', 7).slice(2)]);
-    expect(survey(['a'], ['blog']).peers).toEqual([]);
-  });
-
-  test('can be introduced without a lease, but only for a service that the node runs', () => {
-    const introduce = (service: string, peers: string[]) =>
-      table.queries.introduce({ protocol, service, peers });
-    introduce('shop', ['old']);
-
-    expect(introduce('shop', ['new'])).toEqual({
-      status: 'remembered',
-      availability: 'serving',
-      peers: ['old'],
-    });
-    expect(introduce('blog', ['other'])).toEqual({ status: 'not-running' });
-    expect(survey().peers).toEqual(['new', 'old']);
-  });
-
-  test("of every service are represented among a survey's sixteen", async () => {
-    for (const service of ['a', 'b', 'c'])
-      release(await lease(holder('x'), ['a'], [service]), names(service, 8));
-
-    const { peers } = survey(['a'], ['a', 'b', 'c']);
-
-    expect(peers).toHaveLength(16);
-    expect(peers).toContain('c0');
-  });
-
-  test.each(['{', 'null', '[["shop",[1]]]'])(
-    'are empty after loading the corrupt text %s',
-    (text) => {
-      saved = text;
-      table = open();
-
-      expect(survey().peers).toEqual([]);
-    },
-  );
 });
 
 test('another protocol version is refused with advice', async () => {

@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Cluster } from '@tserf/core';
@@ -167,12 +167,11 @@ test('a TestHandler also supports declarations and leases', async () => {
   expect(result).toMatchObject(leased);
 });
 
-test('an agent without plugins grants leases to other members, and remembers peers', async () => {
+test('an agent without plugins grants leases to other members', async () => {
   const plugin = defineHandler({ name: 'app', onUser() {} });
   const nodes = ['lb', { name: 'web', hasPlugin: false }];
   await using cluster = await TestCluster.start(plugin, { nodes });
   const lb = cluster.node('lb');
-  const web = cluster.node('web');
   const { survey, acquire, release } = leaseProtocol.queries;
   const subject = { protocol, keys: ['shop'], services: ['shop'] } as const;
   const options = { nodes: ['web'], timeoutMs: 30_000 };
@@ -180,14 +179,10 @@ test('an agent without plugins grants leases to other members, and remembers pee
   const [surveyed] = await lb.ask(survey, subject, options);
   const token = surveyed?.status === 'ok' ? surveyed.output.offer : '';
   const [acquired] = await lb.ask(acquire, { ...subject, token, holder }, options);
-  const [released] = await lb.ask(release, { protocol, token, peers: ['web-2'] }, options);
-  await eventually(() => existsSync(join(web.dir, '.agent/data/web/.service-peers')));
-  await web.stop();
-  await web.start();
+  const [released] = await lb.ask(release, { protocol, token }, options);
 
   expect(acquired).toMatchObject({ output: { status: 'granted', services: [] } });
   expect(released).toMatchObject({ status: 'ok', output: null });
-  expect(await web.ask(survey, subject, options)).toMatchObject([{ output: { peers: ['web-2'] } }]);
 });
 
 test('a plugin in a thread declares and checks services', async () => {

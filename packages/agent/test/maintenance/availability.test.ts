@@ -27,7 +27,7 @@ async function leaseToRollout(
     isPreemptible,
   };
   await leases.queries.acquire({ ...scope, token, holder });
-  return () => leases.queries.release({ protocol: 1, token, peers: [] });
+  return () => leases.queries.release({ protocol: 1, token });
 }
 
 test.for(['start', 'retire'] as const)(

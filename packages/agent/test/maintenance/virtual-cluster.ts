@@ -101,7 +101,6 @@ export class VirtualNode {
       newToken: randomUUID,
       known: (service) => this.#report(service),
       probe: async (service) => this.#report(service),
-      savePeers() {},
     });
     this.#running = { store, maintenance, leases, stopping };
     this.status = 'alive';

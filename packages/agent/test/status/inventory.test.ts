@@ -7,6 +7,7 @@ import type { LocalService } from '../../src/health/service-report.js';
 import { clusterStatus } from '../../src/status/cluster-status.js';
 import { realClock } from '../../src/status/inventory/clock.js';
 import { Inventory } from '../../src/status/inventory/inventory.js';
+import { InventoryFile } from '../../src/status/inventory/inventory-file.js';
 import { inventoryLimits, inventoryProtocol } from '../../src/status/inventory/protocol.js';
 import { InventoryTable } from '../../src/status/inventory/table.js';
 
@@ -35,22 +36,26 @@ class Network {
   async start(self: string, services: readonly LocalService[], isEphemeral = false) {
     const stopping = new AbortController();
     const own = { services, arePluginsRunning: true };
+    const log = (level: string, text: string) => level === 'WARN' && this.warnings.push(text);
     let hasJoined = false;
-    const inventory = await Inventory.open(join(this.dir, self), {
-      ...this.#askerOf(self),
-      self,
-      log: (level, text) => level === 'WARN' && this.warnings.push(text),
-      signal: stopping.signal,
-      leaving: stopping.signal,
-      config: () => ({ isEphemeral, shutdownGraceMs: graceMs, startupGraceMs: 0 }),
-      members: () => (hasJoined ? this.#members : []),
-      warn: (message) => this.unchecked.set(self, message),
-      clock: realClock,
-      plugins: () => ['deploy'],
-      records: () => [],
-      services: () => own.services,
-      arePluginsRunning: () => own.arePluginsRunning,
-    });
+    const inventory = await Inventory.open(
+      {
+        ...this.#askerOf(self),
+        self,
+        log,
+        signal: stopping.signal,
+        leaving: stopping.signal,
+        config: () => ({ isEphemeral, shutdownGraceMs: graceMs, startupGraceMs: 0 }),
+        members: () => (hasJoined ? this.#members : []),
+        warn: (message) => this.unchecked.set(self, message),
+        clock: realClock,
+        plugins: () => ['deploy'],
+        records: () => [],
+        services: () => own.services,
+        arePluginsRunning: () => own.arePluginsRunning,
+      },
+      (table) => new InventoryFile(join(this.dir, self), table, log),
+    );
     hasJoined = true;
     this.statuses.set(self, 'alive');
     inventory.replicator.greet([...this.agents.keys()]);

@@ -2,13 +2,13 @@ import { type CallFunctions, defineProtocol } from '@tserf/agent/plugin';
 import type { RolloutContext, Rollouts } from '@tserf/rollout';
 import { Sessions } from '../shared/sessions/sessions.js';
 import type { App } from './app/app.js';
+import { inspectionProtocol } from './app/inspection.js';
 import { hasSettings } from './app/settings.js';
 import { ContainerApp } from './container/container-app.js';
 import { containerProtocol } from './container/protocol.js';
 import { TagLookups } from './container/tag-lookups.js';
 import { logsProtocol } from './logs/protocol.js';
 import { logsTask } from './logs/task.js';
-import { type Placement, placementProtocol } from './placement/protocol.js';
 import { removalProtocol } from './removal/protocol.js';
 import { removalTask } from './removal/task.js';
 
@@ -16,7 +16,7 @@ import { removalTask } from './removal/task.js';
 export const operationsProtocol = defineProtocol({
   plugin: 'deploy',
   queries: {
-    ...placementProtocol.queries,
+    ...inspectionProtocol.queries,
     ...logsProtocol.queries,
     ...removalProtocol.queries,
     ...containerProtocol.queries,
@@ -43,7 +43,10 @@ export function startOperations(
   const lookups = new TagLookups();
   return {
     queries: {
-      placement: ({ app }) => placementOf(context, app, appOf(app)),
+      inspectApp({ app }) {
+        if (appOf(app) !== undefined) return 'configured';
+        return hasSettings(context.dir, app) ? 'orphaned' : 'absent';
+      },
       logs: (poll, call) => logs.answer(poll, call, logsTask(poll.app, appOf(poll.app))),
       remove: (poll, call) =>
         removals.answer(poll, call, removalTask(poll, appOf(poll.app), rollouts)),
@@ -57,17 +60,4 @@ export function startOperations(
       await Promise.all([logs.stop(), removals.stop()]);
     },
   };
-}
-
-function placementOf(
-  { dir, leases }: RolloutContext,
-  name: string,
-  app: App | undefined,
-): Placement {
-  if (app === undefined) return { status: hasSettings(dir, name) ? 'orphaned' : 'absent' };
-  const peers = leases?.peersOf(name);
-  // A node that has never taken part in a deploy doesn't know its peers, so its empty list means
-  // nothing.
-  const isInformed = peers?.length !== 0 || hasSettings(dir, name);
-  return { status: 'configured', peers: isInformed ? peers : undefined };
 }

@@ -1,8 +1,8 @@
 import { type HandlerContext, memberSelector, z } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Content, ProposedUpdate, Rollouts } from '@tserf/rollout';
+import { inspectionProtocol } from './app/inspection.js';
 import { lookUpTag } from './container/tag-lookups.js';
-import { placementProtocol } from './placement/protocol.js';
 
 /**
  * `to` selects the deploy's targets. Only they are asked to resolve a tag, because other nodes may
@@ -47,7 +47,7 @@ async function nodesWith(context: HandlerContext, app: string, members: readonly
   if (nodes.length === 0) throw new Error('-to does not match any live member');
   const options = { nodes, timeoutMs: 3_000, signal: context.signal };
   const found: string[] = [];
-  for await (const reply of context.ask(placementProtocol.queries.placement, { app }, options))
-    if (reply.status === 'ok' && reply.output.status === 'configured') found.push(reply.from);
+  for await (const reply of context.ask(inspectionProtocol.queries.inspectApp, { app }, options))
+    if (reply.status === 'ok' && reply.output === 'configured') found.push(reply.from);
   return found;
 }

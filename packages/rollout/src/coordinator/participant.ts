@@ -63,11 +63,6 @@ export const participantSchema = z.object({
   /** Whether the node's service was already down before this rollout changed it. */
   wasDown: z.boolean().default(false),
   wasGone: z.boolean().default(false),
-  /**
-   * Whether the node was down when the rollout started, but was running the service according to
-   * other nodes.
-   */
-  isLostPeer: z.boolean().default(false),
   token: z.string().optional(),
 });
 
@@ -103,7 +98,6 @@ interface DriveOptions {
 export class Participant implements PlanNode {
   readonly name: string;
   readonly service: string | undefined;
-  readonly isLostPeer: boolean;
   readonly lease: NodeLease;
   state: NodeState | undefined;
   isCanary: boolean;
@@ -137,7 +131,6 @@ export class Participant implements PlanNode {
     this.isCanary = record.isCanary;
     this.isConfirmed = record.isConfirmed;
     this.wasGone = record.wasGone;
-    this.isLostPeer = record.isLostPeer;
     this.lease = new NodeLease(host, record.name, scope, holder);
     this.lease.token = record.token;
     this.#context = context;
@@ -148,9 +141,9 @@ export class Participant implements PlanNode {
   }
 
   get record(): ParticipantRecord {
-    const { name, state, service, isCanary, isConfirmed, wasGone, isLostPeer } = this;
+    const { name, state, service, isCanary, isConfirmed, wasGone } = this;
     const own = { reason: this.#reason, wasDown: this.#wasDown, token: this.lease.token };
-    return { name, state, service, isCanary, isConfirmed, wasGone, isLostPeer, ...own };
+    return { name, state, service, isCanary, isConfirmed, wasGone, ...own };
   }
 
   /** Undefined for a bystander. */

@@ -94,6 +94,6 @@ export class Queue {
     if (ticket === undefined) return;
     this.#tickets.delete(ticket.holder.id);
     for (const [node, token] of ticket.entries)
-      inBackground(this.#host, this.#host.askAgent(node, 'release', { token, peers: [] }));
+      inBackground(this.#host, this.#host.askAgent(node, 'release', { token }));
   }
 }

@@ -1,6 +1,5 @@
 import { leaseTtlMs } from '@tserf/agent/plugin';
 import type { Answer, RolloutHost } from '../host/host.js';
-import { peersLimit } from '../protocol/limits.js';
 import type { Acknowledgment } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';
 import { absenceText, type Census } from './census.js';
@@ -46,7 +45,7 @@ export class Roster {
   readonly #context: RolloutContext;
   readonly #host: RolloutHost;
 
-  static recordsOf({ nodes, lostPeers }: Census): ParticipantRecord[] {
+  static recordsOf({ nodes }: Census): ParticipantRecord[] {
     return nodes.map(({ name, role, service, offer, silence, isInMaintenance, hasLeft }) => {
       const absence = silence === undefined || isInMaintenance ? 'skipped' : 'unreachable';
       const reason = isInMaintenance ? 'it is in maintenance' : (silence ?? absenceText(hasLeft));
@@ -57,7 +56,6 @@ export class Roster {
         state: { target: 'queued', absent: absence, bystander: undefined }[role],
         reason: role === 'absent' ? reason : undefined,
         wasGone: (role !== 'target' && offer === undefined) || role === 'absent',
-        isLostPeer: lostPeers.includes(name),
       });
     });
   }
@@ -182,22 +180,10 @@ export class Roster {
     }
   }
 
-  /** Releases all leases, and sends each node a list of peers that run the same services. */
   async release(): Promise<void> {
-    const { services } = this.#context.scope;
-    const runsService = (node: Participant) =>
-      services.some(
-        (service) => ![undefined, 'empty', 'gone'].includes(node.availability(service)),
-      );
-    const lost = this.all.filter(({ isLostPeer }) => isLostPeer);
-    // Keep one more peer than the limit, because each node is removed from the list that it
-    // receives.
-    const peers = [...this.all.filter(runsService), ...lost]
-      .map(({ name }) => name)
-      .slice(0, peersLimit + 1);
     const reachable = this.all.filter((node) => !node.isGone);
     for (const node of this.all) node.stop();
-    await Promise.all(reachable.map(({ lease }) => lease.release(peers)));
+    await Promise.all(reachable.map(({ lease }) => lease.release()));
   }
 
   async #acquire(

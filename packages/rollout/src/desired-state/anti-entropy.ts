@@ -1,14 +1,7 @@
 // See docs/internals/protocol/rollouts.md, "Anti-entropy".
 
-import { isDeepStrictEqual } from 'node:util';
-import {
-  liveNames,
-  type Member,
-  type NoReply,
-  orTimeout,
-  type RolloutHost,
-  shuffled,
-} from '../host/host.js';
+import { type InventoryNode, nodesWithPlugin } from '@tserf/agent/plugin';
+import { type NoReply, orTimeout, type RolloutHost, shuffled } from '../host/host.js';
 import { pageSizes } from '../protocol/messages.js';
 import { revisionOf } from '../protocol/spec.js';
 import type { SpecStore } from './spec-store.js';
@@ -17,24 +10,14 @@ import type { SpecStore } from './spec-store.js';
 const roundMs = 10_000;
 
 /**
- * The interval between rounds while no peer is known. It applies for `searchMs` after startup or
+ * The interval between rounds while no peer responds. It applies for `searchMs` after startup or
  * after a member joins.
  */
 const searchRoundMs = 1_000;
 const searchMs = 30_000;
 
-/**
- * `searchWidth` is the number of members probed per round while searching for peers. `peerTries` is
- * the number of peers that a sync tries before giving up.
- */
-const searchWidth = 20;
+/** The number of peers that a sync tries before giving up. */
 const peerTries = 3;
-
-/**
- * A member that lacks the plugin or does not respond, such as a Serf agent, is not asked again for
- * this long.
- */
-const nonPeerBackoffMs = 600_000;
 
 /**
  * After an outdated or rejected spec is fetched from a member, wait this long before fetching it
@@ -60,15 +43,12 @@ const pullTimeoutMs = 5_000;
 
 /**
  * Replicates the desired state between members until it converges. Each round compares digests with
- * one member that is known to run the plugin (a peer) and with one other member, so the cost per
- * node does not depend on the size of the cluster.
+ * one member that runs the plugin (a peer), so the cost per node does not depend on the size of the
+ * cluster.
  */
 export class AntiEntropy {
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
-  readonly #peers = new Set<string>();
-  /** When each non-peer member was last asked. */
-  readonly #askedMs = new Map<string, number>();
   /**
    * For each member, when its specs were last fetched, along with its digest and ours at that time.
    */
@@ -77,6 +57,8 @@ export class AntiEntropy {
   /** The last member that reported a different digest. The next round starts with it. */
   #lead: string | undefined;
   #searchUntilMs: number;
+  /** Whether a peer responded to the last sync. */
+  #isInContact = false;
   #catchingUp: Promise<boolean> | undefined;
   #caughtUp = { isComplete: false, untilMs: 0 };
 
@@ -90,11 +72,10 @@ export class AntiEntropy {
   async run(): Promise<void> {
     const host = this.#host;
     for (;;) {
-      const isSearching = this.#livePeers().length === 0 && host.nowMs() < this.#searchUntilMs;
+      const isSearching = !this.#isInContact && host.nowMs() < this.#searchUntilMs;
       await host.pause((isSearching ? searchRoundMs : roundMs) * (0.5 + host.random()));
       this.#forgetDeparted();
-      const nonPeers = this.#nonPeers().slice(0, isSearching ? searchWidth : 1);
-      await Promise.all([this.sync(), this.compareWith(nonPeers)]);
+      await this.sync();
     }
   }
 
@@ -102,10 +83,12 @@ export class AntiEntropy {
   async sync(): Promise<void> {
     const lead = this.#lead === undefined ? [] : [this.#lead];
     this.#lead = undefined;
-    const peers = [...lead, ...shuffled(this.#host, this.#livePeers())];
-    for (const name of peers.slice(0, peerTries)) {
+    const peers = nodesWithPlugin(await this.#others(), this.#host.kind.plugin);
+    this.#isInContact = false;
+    for (const name of [...lead, ...peers.map((peer) => peer.name)].slice(0, peerTries)) {
       const result = await this.#compare(name);
-      if (result === 'complete' || result === 'incomplete') return;
+      this.#isInContact = result === 'complete' || result === 'incomplete';
+      if (this.#isInContact) return;
     }
   }
 
@@ -142,78 +125,53 @@ export class AntiEntropy {
    * per distinct digest.
    */
   async syncWith(digests: ReadonlyMap<string, string>): Promise<void> {
-    for (const name of digests.keys()) this.#addPeer(name);
     const byDigest = new Map([...digests].map(([name, digest]) => [digest, name]));
     await Promise.all([...byDigest].map(([digest, name]) => this.#pull(name, digest)));
   }
 
   /** Handles a comparison started by another member. Returns this node's digest. */
   handleDigest(from: string, digest: string): string {
-    this.#addPeer(from);
-    if (digest !== this.#store.digest && this.#peers.has(from)) this.#lead = from;
+    if (digest !== this.#store.digest && this.#host.member(from)) this.#lead = from;
     return this.#store.digest;
   }
 
-  /** Whether a member is known to run the plugin. */
-  isPeer(name: string): boolean {
-    return this.#peers.has(name);
-  }
-
-  membersJoined(names: readonly string[]): void {
-    for (const name of names) this.#askedMs.delete(name);
+  membersJoined(): void {
     this.#searchUntilMs = this.#host.nowMs() + searchMs;
   }
 
-  #addPeer(name: string): void {
-    if (name !== this.#host.self.name && this.#host.member(name)) this.#peers.add(name);
-  }
-
-  #livePeers(): string[] {
-    return [...this.#peers].filter((name) => this.#host.member(name)?.status === 'alive');
-  }
-
-  /**
-   * Returns the members to probe next. Members with the same tags as this node come first, because
-   * they are the most likely to run the plugin.
-   */
-  #nonPeers(): string[] {
+  /** Returns the other live members in random order. */
+  async #others(): Promise<InventoryNode[]> {
     const host = this.#host;
-    const backoffMs = this.#livePeers().length === 0 ? roundMs : nonPeerBackoffMs;
-    const isDue = (name: string) =>
-      host.nowMs() - (this.#askedMs.get(name) ?? Number.NEGATIVE_INFINITY) > backoffMs;
-    const names = liveNames(host).filter(
-      (name) => name !== host.self.name && !this.#peers.has(name) && isDue(name),
+    const nodes = await host.inventory();
+    return shuffled(
+      host,
+      nodes.filter(({ name, isAlive }) => isAlive && name !== host.self.name),
     );
-    const rank = (name: string) =>
-      2 * Number(this.#askedMs.has(name)) + Number(!isAlike(host.self, host.member(name)));
-    const ranked = shuffled(host, names).map((name) => ({ name, rank: rank(name) }));
-    return ranked.sort((one, other) => one.rank - other.rank).map(({ name }) => name);
   }
 
   #forgetDeparted(): void {
-    for (const known of [this.#peers, this.#askedMs, this.#pulled])
-      for (const name of known.keys()) if (!this.#host.member(name)) known.delete(name);
+    for (const name of this.#pulled.keys()) if (!this.#host.member(name)) this.#pulled.delete(name);
   }
 
   async #search(): Promise<boolean> {
     const host = this.#host;
     // Try drained members last, because they may have just joined too and not have the specs yet.
-    const rank = (name: string) =>
-      2 * Number(host.member(name)?.tags['drain'] !== undefined) + Number(!this.#peers.has(name));
-    const others = shuffled(host, liveNames(host)).filter((name) => name !== host.self.name);
-    others.sort((one, other) => rank(one) - rank(other));
+    const rank = ({ name, plugins }: InventoryNode) =>
+      2 * Number(host.member(name)?.tags['drain'] !== undefined) + Number(plugins === undefined);
+    const others = (await this.#others())
+      .filter(({ plugins }) => plugins?.includes(host.kind.plugin) ?? true)
+      .sort((one, other) => rank(one) - rank(other));
     let isConclusive = true;
     for (let start = 0; start < others.length; start += catchUpWidth) {
       const page = others.slice(start, start + catchUpWidth);
-      const results = await Promise.all(page.map((name) => this.#compare(name)));
+      const results = await Promise.all(page.map(({ name }) => this.#compare(name)));
       if (results.includes('incomplete')) return false;
       if (results.includes('complete')) return true;
-      // An unresponsive member makes the result inconclusive only if it is a known peer, or if the
-      // initial search for peers is still running. Otherwise, it is probably a Serf agent, which
+      // A member that still has no inventory entry after `searchMs` is probably a Serf agent, which
       // never responds.
-      const isExpected = (name: string) =>
-        this.#peers.has(name) || host.nowMs() < this.#searchUntilMs;
-      isConclusive &&= !page.some((name, index) => results[index] === 'silent' && isExpected(name));
+      const isExpected = ({ plugins }: InventoryNode) =>
+        plugins !== undefined || host.nowMs() < this.#searchUntilMs;
+      isConclusive &&= !page.some((node, index) => results[index] === 'silent' && isExpected(node));
     }
     return isConclusive;
   }
@@ -224,12 +182,7 @@ export class AntiEntropy {
    */
   async #compare(name: string): Promise<'complete' | 'incomplete' | NoReply> {
     const { reply, failure } = await this.#host.ask(name, 'digest', { digest: this.#store.digest });
-    if (reply === undefined) {
-      if (failure !== 'silent') this.#peers.delete(name);
-      this.#askedMs.set(name, this.#host.nowMs());
-      return failure;
-    }
-    this.#addPeer(name);
+    if (reply === undefined) return failure;
     if (reply.digest === this.#store.digest) return 'complete';
     await this.#pull(name, reply.digest);
     const isPulled = this.#pulled.get(name)?.digests.startsWith(`${reply.digest} `);
@@ -274,9 +227,4 @@ export class AntiEntropy {
     }
     return true;
   }
-}
-
-function isAlike(self: Member, other: Member | undefined): boolean {
-  const stable = ({ drain: _drain, down: _down, ...tags }: Member['tags']) => tags;
-  return other !== undefined && isDeepStrictEqual(stable(self.tags), stable(other.tags));
 }

@@ -89,9 +89,8 @@ export class Engine {
     return [...new Set(names)].sort(byCodePoint);
   }
 
-  membersJoined(names: readonly string[]): void {
-    this.parts.antiEntropy.membersJoined(names);
-    this.parts.coordinator.census.membersJoined(names);
+  membersJoined(): void {
+    this.parts.antiEntropy.membersJoined();
   }
 
   /**

@@ -1,4 +1,5 @@
 import { byCodePoint } from '@tserf/agent/plugin';
+import { type ExpectedNode, expectedNodes, possibleHolders } from '../host/expected-nodes.js';
 import {
   type Answer,
   isInMaintenance,
@@ -60,8 +61,10 @@ export async function clusterStatus(
   { withOutput }: { readonly withOutput: boolean },
 ): Promise<{ resources: Status; next?: string | undefined }> {
   const { host, store, antiEntropy } = parts;
-  const members = host.members().toSorted((one, other) => byCodePoint(one.name, other.name));
-  const limit = Math.max(1, Math.min(pageSizes.states, Math.floor(linesLimit / members.length)));
+  const limit = Math.max(
+    1,
+    Math.min(pageSizes.states, Math.floor(linesLimit / host.members().length)),
+  );
   const ask = async (name: string) =>
     [name, await host.ask(name, 'status', { ...selection, limit })] as const;
   const answers = new Map(await Promise.all(liveNames(host).map(ask)));
@@ -79,15 +82,19 @@ export async function clusterStatus(
     .filter((name) => end === undefined || byCodePoint(name, end) <= 0)
     .slice(0, limit);
 
-  const stopped = await host.stoppedMembers();
+  const expected = await expectedNodes(host);
   const resources: Status = [];
   for (const resource of names) {
-    const servers = knownServers(
-      replies.flatMap(({ states }) => states.filter((state) => state.resource === resource)),
+    const states = replies.flatMap((reply) =>
+      reply.states.filter((state) => state.resource === resource),
     );
-    const lines = members.flatMap(
-      (member) =>
-        lineOf(parts, { resource, servers, stopped }, member, answers.get(member.name)) ?? [],
+    const holders = possibleHolders(
+      expected,
+      host.kind.plugin,
+      states.map(({ service }) => service),
+    );
+    const lines = expected.flatMap(
+      (node) => lineOf(parts, { resource, holders }, node, answers.get(node.name)) ?? [],
     );
     const nodes = (await withRemovedSigners(parts, resource, lines)).map((line) =>
       isInMaintenance(host, line.name) ? { ...line, isInMaintenance: true } : line,
@@ -107,55 +114,40 @@ export async function clusterStatus(
 }
 
 /**
- * Returns the members that run a resource's service according to its live nodes, or undefined if
- * that list may be incomplete.
- */
-function knownServers(states: readonly ResourceState[]): ReadonlySet<string> | undefined {
-  const installed = states.filter(({ version }) => version !== undefined);
-  if (installed.length === 0 || installed.some(({ peers }) => peers === undefined))
-    return undefined;
-  return new Set(states.flatMap(({ peers }) => peers ?? []));
-}
-
-/**
  * Builds a member's status row. Returns undefined if the member neither has the resource nor should
  * have it.
  */
 function lineOf(
-  { host, store, antiEntropy }: EngineParts,
-  {
-    resource,
-    servers,
-    stopped,
-  }: { resource: string; servers: ReadonlySet<string> | undefined; stopped: ReadonlySet<string> },
-  member: Member,
+  { host, store }: EngineParts,
+  { resource, holders }: { readonly resource: string; readonly holders: ReadonlySet<string> },
+  member: ExpectedNode,
   answer: Answer<MessageReply<'status'>> | undefined,
 ): NodeStatus | undefined {
   const { name } = member;
-  const spec = store.desiredFor(member, resource);
+  // Without its tags, there is no telling which spec selects a node.
+  const spec = host.member(name) ? store.desiredFor(member, resource) : store.newest(resource);
   const desired = spec?.content && spec.version;
   const state = answer?.reply?.states.find((each) => each.resource === resource);
   if (state !== undefined) {
-    const { resource: _resource, peers: _peers, ...reported } = state;
+    const { resource: _resource, service: _service, ...reported } = state;
     const isCurrent = state.isCurrent && (desired ?? state.version) === state.version;
     return { name, ...reported, desired: desired ?? state.desired, isCurrent };
   }
   if (spec === undefined || desired === undefined) return undefined;
-  // Without patterns, a spec selects all members, including those that have nothing to do with the
-  // resource.
-  const isExplicit = Object.keys(spec.to).length > 0;
-  const mayHaveIt = isExplicit || servers === undefined || servers.has(name);
-  if (member.status !== 'alive' && mayHaveIt && isInMaintenance(host, name))
-    return { name, desired, isCurrent: false, problem: 'it is offline' };
-  if (member.status === 'failed' && mayHaveIt)
-    return { name, desired, isCurrent: false, problem: 'this member has failed' };
-  if (member.status === 'left' && mayHaveIt && stopped.has(name))
-    return { name, desired, isCurrent: false, problem: 'it has shut down' };
+  const line = { name, desired, isCurrent: false };
   if (answer?.failure === 'incompatible')
-    return { name, desired, isCurrent: false, problem: 'it uses a different protocol version' };
-  if (answer?.failure === 'silent' && (isExplicit || antiEntropy.isPeer(name)))
-    return { name, desired, isCurrent: false, problem: 'it is not responding' };
-  return undefined;
+    return { ...line, problem: 'it uses a different protocol version' };
+  if (answer !== undefined && answer.failure !== 'silent') return undefined;
+  // Without patterns, a spec selects all members, including Serf agents, which have no entry.
+  const isExplicit = Object.keys(spec.to).length > 0;
+  const mayHaveIt = member.plugins === undefined ? isExplicit : holders.has(name);
+  return mayHaveIt ? { ...line, problem: whyUnreachable(host, member) } : undefined;
+}
+
+function whyUnreachable(host: RolloutHost, { name, status }: Member): string {
+  if (status === 'alive') return 'it is not responding';
+  if (isInMaintenance(host, name)) return 'it is offline';
+  return status === 'left' ? 'it has shut down' : 'this member has failed';
 }
 
 /**

@@ -1,5 +1,6 @@
 // See docs/internals/protocol/content.md, "Verification".
 
+import { nodesWithPlugin } from '@tserf/agent/plugin';
 import { liveNames, orTimeout } from '../host/host.js';
 import { type NodeSample, sampleOf } from '../protocol/limits.js';
 import type { MessageInput, MessageReply } from '../protocol/messages.js';
@@ -23,17 +24,17 @@ export async function verifyLocally(
  * unresponsive members that are known to run the plugin.
  */
 export async function verifyEverywhere(
-  { host, antiEntropy }: EngineParts,
+  { host }: EngineParts,
   input: MessageInput<'verify'>,
 ): Promise<{ running: NodeSample; silent: NodeSample }> {
+  const peers = nodesWithPlugin(await host.inventory(), host.kind.plugin);
   const running: string[] = [];
   const silent: string[] = [];
   await Promise.all(
     liveNames(host).map(async (name) => {
       const { reply, failure } = await host.ask(name, 'verify', input);
-      const isPeer = name === host.self.name || antiEntropy.isPeer(name);
       if (reply?.status === 'running') running.push(name);
-      else if (failure === 'silent' && isPeer) silent.push(name);
+      else if (failure === 'silent' && peers.some((peer) => peer.name === name)) silent.push(name);
     }),
   );
   return { running: sampleOf(running.sort()), silent: sampleOf(silent.sort()) };

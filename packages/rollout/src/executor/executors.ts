@@ -124,7 +124,7 @@ export class Executors {
       problem: problem && clipReason(problem),
       warning: warning && clipReason(warning),
       output: clipOutput(executor.failure?.error.output ?? ''),
-      peers: resource.service === undefined ? undefined : host.leases.peersOf(resource.service),
+      service: resource.service,
     };
   }
 

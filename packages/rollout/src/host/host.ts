@@ -4,6 +4,7 @@ import {
   type HandlerLog,
   type InputOf,
   type InventoryNode,
+  type InventoryOptions,
   type LocalLeases,
   type leaseProtocol,
   type MemberReplies,
@@ -59,12 +60,7 @@ export interface RolloutHost {
   /** Looks up a member of any status in constant time. */
   member(name: string): Member | undefined;
   /** Returns the nodes that are alive or expected back, and what they run. */
-  inventory(): Promise<readonly InventoryNode[]>;
-  /**
-   * Returns the members that have shut down and are expected back, as opposed to removed or
-   * ephemeral ones.
-   */
-  stoppedMembers(): Promise<ReadonlySet<string>>;
+  inventory(options?: InventoryOptions): Promise<readonly InventoryNode[]>;
   /**
    * Returns the resources listed in this node's configuration. The node may also accept resources
    * that are not listed.

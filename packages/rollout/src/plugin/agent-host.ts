@@ -59,11 +59,7 @@ export async function openHost(
     },
     members: () => network.members(),
     member: (name) => network.member(name),
-    inventory: () => context.inventory(),
-    async stoppedMembers() {
-      const { nodes } = await context.status();
-      return new Set(nodes.flatMap(({ name, state }) => (state === 'stopped' ? name : [])));
-    },
+    inventory: (options) => context.inventory(options),
     ask: network.ask,
     askAgent: network.askAgent,
     declare: (declared) => services.declare(declared),

@@ -199,7 +199,7 @@ async function start(
     },
     queries: { ...functions.queries, ...queryFunctions(kind, engine, content.transfer) },
     onMembers(event: MemberEvent) {
-      if (event.type === 'member-join') engine.membersJoined(event.members.map(({ name }) => name));
+      if (event.type === 'member-join') engine.membersJoined();
       functions.onMembers?.(event);
     },
     async reconfigure() {

@@ -17,9 +17,6 @@ const outputLimit = 4_000;
 /** Maximum number of names in a node sample. */
 const sampleLimit = 10;
 
-/** Maximum number of peers that a node remembers per service. */
-export const peersLimit = 8;
-
 export const idSchema = z.string().min(1).max(64);
 export const resourceSchema = z.string().min(1).max(1_024);
 export const versionNameSchema = z.string().min(1).max(64);

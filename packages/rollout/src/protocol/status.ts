@@ -4,7 +4,6 @@ import {
   idSchema,
   nameSchema,
   outputSchema,
-  peersLimit,
   reasonSchema,
   resourceSchema,
   versionNameSchema,
@@ -41,11 +40,7 @@ const stateSchema = z.object({
 
 export const resourceStateSchema = stateSchema.extend({
   resource: resourceSchema,
-  /**
-   * The other members that run the resource's service. Undefined if it has no service, or if there
-   * are too many to remember.
-   */
-  peers: z.array(nameSchema).max(peersLimit).readonly().optional(),
+  service: nameSchema.optional(),
 });
 
 /** A resource on one node. */

@@ -7,22 +7,19 @@ import {
   type LeaseScope,
   mayGoDown,
   NodeLease,
+  nodesWithRelease,
   type OtherNode,
   renewMs,
   type ServiceAvailability,
 } from '@tserf/agent/plugin';
 import type { SpecStore } from '../desired-state/spec-store.js';
-import {
-  inBackground,
-  isInMaintenance,
-  type Member,
-  type RolloutHost,
-  shuffled,
-} from '../host/host.js';
+import { inBackground, type Member, type RolloutHost, shuffled } from '../host/host.js';
 import { scopeOf } from '../leases/keys.js';
 import { clipReason } from '../protocol/limits.js';
 import { batchSize, type Spec } from '../protocol/spec.js';
-import { searchWidth } from './introduce.js';
+
+/** Number of members that are surveyed at a time. */
+const searchWidth = 32;
 
 /**
  * Maximum number of other nodes to lease. If a very small batch size would require more escorts
@@ -111,8 +108,7 @@ export class ReconciliationLeases {
     } finally {
       this.#isReleased = true;
       const leases = [this.#own, ...this.#escorts];
-      const peers = leases.map(({ node }) => node);
-      await Promise.all(leases.map((lease) => lease.release(peers)));
+      await Promise.all(leases.map((lease) => lease.release()));
     }
   }
 
@@ -182,7 +178,9 @@ export class ReconciliationLeases {
     const isTarget = (member: Member) =>
       this.#store.desiredFor(member, this.#spec.resource)?.content !== undefined;
     const targets = alive.filter(isTarget);
-    const rest = service === undefined ? [] : alive.filter((member) => !isTarget(member));
+    const released = service === undefined ? [] : nodesWithRelease(await host.inventory(), service);
+    const servers = new Set(released.map(({ name }) => name));
+    const rest = alive.filter((member) => !isTarget(member) && servers.has(member.name));
     const candidates = [...shuffled(host, targets), ...shuffled(host, rest)];
     const count = targets.length + 1;
     const perBatch = Math.ceil(count / batchSize(this.#spec.plan, count));
@@ -209,23 +207,8 @@ export class ReconciliationLeases {
       }
     }
     found.sort((one, other) => Number(other.isServing) - Number(one.isServing));
-    const lost = found.length > 0 ? [] : await this.#lostPeers(answered);
-    return { escorts: found.slice(0, wanted), lost };
-  }
-
-  /**
-   * The failed, stopped or unresponsive members that also run the service. Removed members don't
-   * count.
-   */
-  async #lostPeers(answered: ReadonlySet<string>): Promise<string[]> {
-    const host = this.#host;
-    const { reply } = await host.askAgent(host.self.name, 'survey', this.#scope);
-    const stopped = await host.stoppedMembers();
-    return (reply?.peers ?? []).filter((name) => {
-      const status = host.member(name)?.status;
-      const isExpected = status === 'alive' || status === 'failed' || isInMaintenance(host, name);
-      return (isExpected || stopped.has(name)) && !answered.has(name);
-    });
+    const lost = [...servers].filter((name) => name !== host.self.name && !answered.has(name));
+    return { escorts: found.slice(0, wanted), lost: found.length > 0 ? [] : lost };
   }
 
   async #keepRenewing(): Promise<void> {

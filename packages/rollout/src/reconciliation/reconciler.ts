@@ -8,14 +8,13 @@ import { backoffMsAfter, shouldAlert } from '../executor/backoff.js';
 import type { Executor } from '../executor/executor.js';
 import type { Executors } from '../executor/executors.js';
 import type { HistoryStore } from '../history/history-store.js';
-import { inBackground, type Member, type RolloutHost } from '../host/host.js';
+import { inBackground, type RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
 import { auxiliaryTitle } from '../protocol/auxiliary.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
 import { compare, type Spec } from '../protocol/spec.js';
 import { ReconciliationLeases } from './clearance.js';
-import { introduce } from './introduce.js';
 
 /**
  * Delay before the first reconciliation, because a freshly started node does not yet know the other
@@ -184,7 +183,6 @@ export class Reconciler {
       if ((await this.#mustWait(executor)) || !isStillDue() || !leases.isValid) return;
       progress.isPrepared = false;
       if (!(await executor.reconcile(spec, 'apply'))) return;
-      inBackground(this.#host, this.#introduce(spec));
       await this.#record(spec, 'succeeded', beganMs);
     };
     await this.#whenCleared(executor, leases, progress, change, () => antiEntropy.sync());
@@ -204,17 +202,6 @@ export class Reconciler {
   #noteWait(executor: Executor, reason: string): void {
     if (reason !== executor.waitingFor) this.#host.log.info(`${executor.name}: ${reason}`);
     executor.waitingFor = reason;
-  }
-
-  async #introduce({ resource: name }: Spec): Promise<void> {
-    const { host, store } = this.#parts;
-    const resource = host.resource(name);
-    if (typeof resource === 'string' || resource.service === undefined) return;
-    // Skip the introduction if the service isn't running here yet. A file may arrive before the
-    // first release of its service.
-    if (host.leases.availability(resource.service)?.availability === 'empty') return;
-    const isTarget = (member: Member) => store.desiredFor(member, name)?.content !== undefined;
-    await introduce(host, resource.service, isTarget);
   }
 
   async #refresh(executor: Executor, actual: Spec, progress: SpecProgress): Promise<void> {

@@ -102,7 +102,9 @@ test('a node that refuses a spec only after its sync waits without backoff', asy
   await world.until(() => web[2].agent?.isStarted);
   const { antiEntropy, executors, store } = web[2].engine().parts;
   const refuses = vi.spyOn(executors, 'refusal');
+  const sync = antiEntropy.sync.bind(antiEntropy);
   vi.spyOn(antiEntropy, 'sync').mockImplementation(async () => {
+    await sync();
     if (refuses.mock.calls.length > 0 && store.newest('shop'))
       web[2].service().refusals.deploy = 'it lacks a secret';
   });

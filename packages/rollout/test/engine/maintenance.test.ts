@@ -13,7 +13,7 @@ function beginMaintenance(machine: Machine): void {
 
 const faults: Record<string, (machine: Machine) => void> = {
   failed: (machine) => machine.crash(),
-  'shut down': (machine) => machine.leave(),
+  'shut down': (machine) => machine.shutDown(),
   broken(machine) {
     machine.refusal = 'its disk is being replaced';
   },
@@ -68,10 +68,12 @@ test('a deploy changes nodes in maintenance if it has no other targets', async (
   expect(versions()).toEqual(['2', '1']);
 });
 
-test('a retired server is no longer remembered as a peer', async () => {
-  const { world, web } = await runningCluster(3);
+test('a retired server no longer counts as a server', async () => {
+  const { world, clock, web, deploy } = await runningCluster(2);
+  web[1].crash();
+  await clock.run(minute);
 
   world.records.set('web-2', { type: 'retired', node: 'web-2', by: 'ada', atMs: 0 });
 
-  expect(web[0].agent?.leases.peersOf('shop')).toEqual(['web-3']);
+  expect((await deploy('2')).end).toMatchObject({ result: 'succeeded' });
 });

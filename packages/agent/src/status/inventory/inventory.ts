@@ -6,7 +6,7 @@ import type { LocalService } from '../../health/service-report.js';
 import type { NodeRecord } from '../../node/node-record.js';
 import type { KnownNode } from '../facts.js';
 import type { StatusConfig } from '../settings.js';
-import { InventoryFile } from './inventory-file.js';
+import type { InventoryFile } from './inventory-file.js';
 import { type inventoryProtocol, pluginLimits } from './protocol.js';
 import { Replicator, type ReplicatorHost } from './replicator.js';
 import { InventoryTable, releasesOf } from './table.js';
@@ -57,6 +57,8 @@ const saveMs = 2_000;
 /** How long this agent waits, after dropping a service, for the other live nodes to drop it too. */
 const removalMs = 3_600_000;
 
+type FileOf = (table: InventoryTable) => Pick<InventoryFile, 'restore' | 'save' | 'delete'>;
+
 type Input<Name extends 'announce' | 'sync'> = InputOf<(typeof inventoryProtocol.queries)[Name]>;
 
 /**
@@ -79,7 +81,7 @@ export class Inventory {
   readonly replicator: Replicator;
   readonly #host: InventoryHost;
   readonly #table: InventoryTable;
-  readonly #file: InventoryFile;
+  readonly #file: ReturnType<FileOf>;
   /** For each service that this node no longer runs, the time at which it was dropped. */
   readonly #dropped = new Map<string, number>();
   readonly #openedMs: number;
@@ -88,20 +90,20 @@ export class Inventory {
   #updateTimer: Pick<Timer, 'cancel'> | undefined;
   #saveTimer: Pick<Timer, 'cancel'> | undefined;
 
-  /** Restores the table from the file at `path`, and starts to replicate it. Never rejects. */
-  static async open(path: string, host: InventoryHost): Promise<Inventory> {
-    const inventory = new Inventory(path, host);
+  /** Restores the table from its file, and starts to replicate it. Never rejects. */
+  static async open(host: InventoryHost, fileOf: FileOf): Promise<Inventory> {
+    const inventory = new Inventory(host, fileOf);
     await inventory.#file.restore();
     inventory.#update();
     void inventory.#runRounds();
     return inventory;
   }
 
-  private constructor(path: string, host: InventoryHost) {
+  private constructor(host: InventoryHost, fileOf: FileOf) {
     this.#host = host;
     this.#openedMs = host.clock.nowMs();
     this.#table = new InventoryTable(host.self);
-    this.#file = new InventoryFile(path, this.#table, host.log);
+    this.#file = fileOf(this.#table);
     this.replicator = new Replicator(this.#table, { ...host, merged: () => this.changed() });
   }
 

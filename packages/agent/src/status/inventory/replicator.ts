@@ -17,6 +17,11 @@ export interface ReplicatorHost extends Asker {
   merged(): void;
 }
 
+interface PullOptions {
+  readonly isFollowUp: boolean;
+  readonly timeoutMs?: number;
+}
+
 const { announce, sync } = inventoryProtocol.queries;
 
 /**
@@ -31,8 +36,14 @@ const greeterCount = 4;
  */
 const syncLimit = 16;
 
+/** Limits for the syncs that a caller waits for. */
+const urgent = { peers: 4, tries: 3, timeoutMs: 2_000 };
+
 /** Maximum size of the entries in one reply, as JSON. */
 const replyLimitBytes = 500_000;
+
+/** Maximum number of replies in one sync, so that a peer cannot prolong it forever. */
+const pageLimit = 32;
 
 /**
  * Actions that all members might take at once are delayed by a random jitter of up to this much per
@@ -114,6 +125,17 @@ export class Replicator {
     }
   }
 
+  /** Fetches the entries of a few peers without delay. Never rejects. */
+  async syncNow(peers: readonly string[]): Promise<void> {
+    const others = peers.filter((peer) => peer !== this.#host.self).slice(0, urgent.peers);
+    const options = { isFollowUp: false, timeoutMs: urgent.timeoutMs };
+    const syncs = others.map(async (peer) => {
+      for (let count = 0; count < urgent.tries; count += 1)
+        if (await this.#pull(peer, options)) return;
+    });
+    await Promise.all(syncs);
+  }
+
   onAnnounce({ changed }: { readonly changed?: SharedEntry | undefined }, from: string): void {
     if (from === this.#host.self) return;
     if (changed === undefined) void this.#syncWith(from, true);
@@ -147,25 +169,34 @@ export class Replicator {
     this.#waiting.add(peer);
     await this.#spread();
     this.#waiting.delete(peer);
-    let hasMore = true;
-    try {
-      while (hasMore && !this.#host.signal.aborted) hasMore = await this.#pull(peer, isFollowUp);
-    } catch (error) {
-      this.#logFailure(error);
-    }
+    await this.#pull(peer, { isFollowUp });
     this.#syncCount -= 1;
   }
 
-  /** Resolves to whether the peer has more entries. */
-  async #pull(peer: string, isFollowUp: boolean): Promise<boolean> {
+  /** Resolves to whether the peer responded to every query. Never rejects. */
+  async #pull(peer: string, options: PullOptions): Promise<boolean> {
+    for (let page = 0; page < pageLimit && !this.#host.signal.aborted; page += 1) {
+      const reply = await this.#askForPage(peer, options);
+      if (reply === undefined) return false;
+      this.#hasSynced = true;
+      if (!this.#merge(reply.entries) || !reply.isTruncated) break;
+    }
+    return true;
+  }
+
+  async #askForPage(
+    peer: string,
+    { isFollowUp, ...options }: PullOptions,
+  ): Promise<OutputOf<typeof sync> | undefined> {
     const { ask, signal } = this.#host;
     const input = { digest: this.#table.digest, wantsMissing: !this.#hasSynced, isFollowUp };
-    for await (const reply of ask(sync, input, { nodes: [peer], signal })) {
-      if (reply.status !== 'ok') continue;
-      this.#hasSynced = true;
-      return this.#merge(reply.output.entries) && reply.output.isTruncated;
+    try {
+      for await (const reply of ask(sync, input, { ...options, nodes: [peer], signal }))
+        if (reply.status === 'ok') return reply.output;
+    } catch (error) {
+      this.#logFailure(error);
     }
-    return false;
+    return undefined;
   }
 
   /** Returns whether any entry was new. */

@@ -6,6 +6,7 @@ import {
 } from '../../../../agent/src/health/check-state.js';
 import {
   type FreshCheck,
+  type LocalService as ListedService,
   type ServiceReport,
   serviceReport,
 } from '../../../../agent/src/health/service-report.js';
@@ -59,6 +60,14 @@ export class AgentServices {
     return this.#entries.get(name)?.isOut ?? false;
   }
 
+  /** The services for the inventory. */
+  list(): ListedService[] {
+    return [...this.#entries].flatMap(([name, { declared }]): ListedService[] => {
+      const isEmpty = [...declared.values()].some(({ condition }) => condition === 'empty');
+      return declared.size === 0 ? [] : [{ name, condition: isEmpty ? 'empty' : 'ready' }];
+    });
+  }
+
   isWatched(name: string): boolean {
     return this.#entries.get(name)?.state !== undefined;
   }
@@ -83,6 +92,7 @@ export class AgentServices {
       entry.state = hasChecks ? (entry.state ?? first) : undefined;
     }
     this.announce();
+    this.#agent.inventory.changed();
   }
 
   /** Updates the tags. */

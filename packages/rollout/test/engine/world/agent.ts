@@ -3,6 +3,7 @@ import { Operators } from '@tserf/signing';
 import pLimit from 'p-limit';
 import { Engine } from '../../../src/engine/engine.js';
 import type { Answer, RolloutHost } from '../../../src/host/host.js';
+import { AgentInventory } from './agent-inventory.js';
 import { AgentServices } from './agent-services.js';
 import type { Clock } from './clock.js';
 import { Content } from './content.js';
@@ -23,6 +24,7 @@ export class Agent {
   readonly clock: Clock;
   readonly startedMs: number;
   readonly services: AgentServices;
+  readonly inventory: AgentInventory;
   readonly leases: LeaseTable;
   readonly engines = new Map<PluginName, Engine>();
   /** Whether its plugins have started. */
@@ -34,21 +36,17 @@ export class Agent {
 
   constructor(machine: Machine) {
     const { clock } = machine.world;
-    const { disk } = machine;
     this.machine = machine;
     this.clock = clock;
     this.startedMs = clock.nowMs;
     this.services = new AgentServices(this);
+    this.inventory = new AgentInventory(this, this.#stopping.signal);
     this.leases = new LeaseTable({
       nowMs: () => clock.nowMs,
       newToken: () => clock.newId(),
       known: (service) => this.services.known(service),
       probe: async (service) => this.services.probe(service),
       recordOf: (node) => machine.world.records.get(node),
-      savedPeers: disk.peers,
-      savePeers(text) {
-        disk.peers = text;
-      },
     });
   }
 
@@ -128,8 +126,7 @@ export class Agent {
       action: () => plugin,
       members: () => machine.members(),
       member: (name) => machine.member(name),
-      // In the simulation, a machine that leaves has been removed.
-      stoppedMembers: async () => new Set(),
+      inventory: (options) => this.inventory.read(options),
       resources: () => [...resources.keys()],
       resource: (name) => resources.get(name) ?? `${name} is not configured here`,
       ask: this.#asker(plugin),

@@ -29,7 +29,9 @@ export class Faults {
     this.#world = world;
     network.loss = clock.pick([0, 0.01, 0.05]);
     network.drops = (query) => {
-      const isRoutine = ['digest', 'poll', 'renew', 'survey'].includes(query.name);
+      const isRoutine = ['digest', 'poll', 'renew', 'survey', 'sync', 'announce'].includes(
+        query.name,
+      );
       if (!isRoutine || clock.chance(0.02)) this.#recorded.push(query);
       return false;
     };

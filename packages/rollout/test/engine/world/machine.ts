@@ -1,4 +1,5 @@
 import type { AuditEntry } from '@tserf/signing';
+import type { SharedEntry } from '../../../../agent/src/status/inventory/protocol.js';
 import type { Engine } from '../../../src/engine/engine.js';
 import type { Member } from '../../../src/host/host.js';
 import { Agent } from './agent.js';
@@ -15,6 +16,7 @@ export interface MachineOptions {
   readonly tags: Member['tags'];
   readonly services: readonly string[];
   readonly plugins: readonly PluginName[];
+  readonly isEphemeral?: boolean;
 }
 
 /** The state that survives a crash. */
@@ -27,7 +29,7 @@ class Disk {
   readonly content = new Map<string, number>();
   readonly usedCommands = new Set<string>();
   readonly audit: AuditEntry[] = [];
-  peers: string | undefined;
+  inventory: { readonly savedMs: number; readonly entries: readonly SharedEntry[] } | undefined;
 }
 
 /** A server with its disk, its services, and its own view of the cluster. */
@@ -35,6 +37,7 @@ export class Machine {
   readonly world: World;
   readonly name: string;
   readonly plugins: readonly PluginName[];
+  readonly isEphemeral: boolean;
   readonly services = new Map<string, Service>();
   tags: Member['tags'];
   disk = new Disk();
@@ -55,11 +58,15 @@ export class Machine {
   refusal: string | undefined;
   #isDrained = false;
 
-  constructor(world: World, { name, tags, services, plugins }: MachineOptions) {
+  constructor(
+    world: World,
+    { name, tags, services, plugins, isEphemeral = false }: MachineOptions,
+  ) {
     this.world = world;
     this.name = name;
     this.tags = tags;
     this.plugins = plugins;
+    this.isEphemeral = isEphemeral;
     for (const service of services) this.services.set(service, new Service(this, service));
   }
 
@@ -146,13 +153,29 @@ export class Machine {
     this.#goDown(ms);
   }
 
-  /** Like `crash`, but the agent stops its plugins and leaves the cluster. */
+  /** Like `shutDown`. Without `ms`, the node is not expected back, as after `tserf leave`. */
   leave(ms?: number): void {
+    if (ms === undefined) this.agent?.inventory.remove(this.name);
+    this.shutDown(ms);
+  }
+
+  /** Like `crash`, but the agent stops its plugins and leaves the cluster. */
+  shutDown(ms?: number): void {
     const { agent } = this;
     if (agent === undefined) return;
+    agent.inventory.shuttingDown();
     this.hasLeft = true;
     this.#goDown(ms);
     agent.stop();
+  }
+
+  /** Restarts the agent with another list of services. Those that it drops are uninstalled. */
+  reconfigure(services: readonly string[]): void {
+    this.leave(1_000);
+    for (const name of this.services.keys())
+      if (!services.includes(name)) this.services.delete(name);
+    for (const name of services)
+      if (!this.services.has(name)) this.services.set(name, new Service(this, name));
   }
 
   /** Replaces the machine with an empty one of the same name, which starts after `ms`. */

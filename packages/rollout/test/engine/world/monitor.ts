@@ -222,25 +222,16 @@ export class Monitor {
   }
 
   /**
-   * Whether a server counts toward availability. An unreachable server counts only if `node`
-   * remembers it as a peer and every member knows about it.
+   * Whether a server counts toward availability. An unreachable server counts if `tserf status` on
+   * `node` lists it.
    */
-  #isKnownServer({ machine, installed }: Service, node: Machine): boolean {
-    if (this.#countsAsLeft(machine) || installed.deploy === undefined) return false;
+  #isKnownServer({ name, machine, installed }: Service, node: Machine): boolean {
+    if (installed.deploy === undefined) return false;
     if (machine.agent !== undefined && this.splitMs < this.#world.clock.nowMs - minute) return true;
-    const isStranger = this.#world.machines.some(
-      ({ missing }) => missing.get(machine) === 'unknown',
+    const listed = node.agent?.inventory.status().services.find((each) => each.name === name);
+    return (
+      listed?.nodes.some((each) => each.node === machine.name && each.state !== 'empty') ?? false
     );
-    return !isStranger && (node.disk.peers?.includes(`"${machine.name}"`) ?? false);
-  }
-
-  /**
-   * Whether the other members believe that a machine has left. This is also the case if the machine
-   * leaves, restarts and then crashes before anyone notices the restart.
-   */
-  #countsAsLeft(machine: Machine): boolean {
-    const running = this.#world.machines.filter(({ agent }) => agent !== undefined);
-    return machine.hasLeft || running.every(({ missing }) => missing.get(machine) === 'left');
   }
 
   #checkBatch({ service, plugin }: Change, { id, plan, to }: Spec, { targets }: Trace): void {

@@ -1,4 +1,5 @@
 import { leaseProtocol, reasonOf, type z } from '@tserf/agent/plugin';
+import { inventoryProtocol } from '../../../../agent/src/status/inventory/protocol.js';
 import type { Answer } from '../../../src/host/host.js';
 import {
   engineMessages,
@@ -17,7 +18,7 @@ export interface Query {
   readonly from: Machine;
   readonly to: Machine;
   /** `agent` refers to the lease table. */
-  readonly plugin: PluginName | 'agent';
+  readonly plugin: PluginName | 'agent' | 'inventory';
   readonly name: string;
   readonly input: Readonly<Record<string, unknown>>;
   readonly sentMs: number;
@@ -53,10 +54,19 @@ export class Network {
     });
   }
 
+  /** Delivers a query that has no reply. Gossip is slower than a query, but passes blocked ports. */
+  gossip(query: Query): void {
+    const { clock } = this.#world;
+    const { from, to } = query;
+    if (this.drops(query) || clock.chance(this.loss)) return;
+    clock.after(clock.between(20, 600), () => from.side === to.side && this.deliver(query));
+  }
+
   /** Delivers a query immediately. Attackers use this to replay and forge messages. */
   async deliver(query: Query): Promise<Answer<never>> {
     const { from, to, plugin, name, input } = query;
     const { agent } = to;
+    if (plugin === 'inventory') return deliverToInventory(query);
     const handlers =
       plugin === 'agent' ? agent?.leases.queries : agent?.engines.get(plugin)?.messages;
     if (agent === undefined || handlers === undefined)
@@ -95,6 +105,16 @@ export class Network {
     const ms = isDelayed ? clock.between(500, 8_000) : clock.between(1, isRemote ? 30 : 2);
     clock.after(ms, () => from.side === to.side && arrive());
   }
+}
+
+async function deliverToInventory({ from, to, name, input }: Query): Promise<Answer<never>> {
+  const { announce, sync } = inventoryProtocol.queries;
+  const queries = to.agent?.inventory.queries;
+  const call = { from: from.name };
+  if (queries !== undefined && name === 'sync')
+    return { reply: sync.output.parse(await queries.sync(sync.input.parse(input), call)) as never };
+  await queries?.announce(announce.input.parse(input), call);
+  return { failure: 'silent' };
 }
 
 function encode(value: unknown, limitBytes: number): string {

@@ -67,7 +67,7 @@ export class Rogue {
   }
 
   async release(): Promise<void> {
-    await this.#ask('agent', 'release', { token: this.fencingToken, peers: [] });
+    await this.#ask('agent', 'release', { token: this.fencingToken });
   }
 
   grant({ id, key }: Sealed, type: 'admit' | StepName) {

@@ -33,7 +33,7 @@ export class World {
   readonly network = new Network(this);
   readonly monitor = new Monitor(this);
   readonly database = new Database(this);
-  readonly machines: readonly Machine[];
+  readonly machines: Machine[];
   readonly isSigned: boolean;
   readonly operators: Operators | undefined;
   /** Counts by kind of event. */
@@ -47,7 +47,7 @@ export class World {
   /** The operators file of all nodes. */
   trust = trust;
   readonly #options: WorldOptions;
-  readonly #byName: ReadonlyMap<string, Machine>;
+  readonly #byName: Map<string, Machine>;
 
   constructor(options: WorldOptions) {
     this.#options = options;
@@ -57,6 +57,24 @@ export class World {
     this.machines = options.machines.map((machine) => new Machine(this, machine));
     this.#byName = new Map(this.machines.map((machine) => [machine.name, machine]));
     for (const machine of this.machines) machine.boot();
+  }
+
+  /** Starts a new machine, which joins the cluster. */
+  add(options: MachineOptions): Machine {
+    const machine = new Machine(this, options);
+    for (const other of this.machines) {
+      other.missing.set(machine, 'unknown');
+      machine.missing.set(other, 'unknown');
+    }
+    this.machines.push(machine);
+    this.#byName.set(machine.name, machine);
+    machine.start();
+    return machine;
+  }
+
+  /** Drops a machine that is down from all member lists, as the reconnect timeout does. */
+  reap(machine: Machine): void {
+    for (const other of this.machines) if (other !== machine) other.missing.set(machine, 'unknown');
   }
 
   machine(name: string): Machine {
@@ -122,10 +140,11 @@ export class World {
         const ms = isAlive || hasLeft ? clock.between(100, 2_000) : clock.between(5_000, 20_000);
         clock.after(ms, () => {
           if (!isOutdated() || one.reaches(other) !== isAlive) return;
+          one.agent?.inventory.changed();
           if (!isAlive) return void one.missing.set(other, hasLeft ? 'left' : 'failed');
           one.missing.delete(other);
-          for (const engine of one.agent?.engines.values() ?? [])
-            engine.membersJoined([other.name]);
+          one.agent?.inventory.changed([other.name]);
+          for (const engine of one.agent?.engines.values() ?? []) engine.membersJoined();
         });
       }
   }

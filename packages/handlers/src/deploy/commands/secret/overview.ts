@@ -1,6 +1,6 @@
 import { CommandError, didYouMean, type RpcClient } from '@tserf/command';
 import { readStatus, requestsOf } from '@tserf/rollout/protocol';
-import { findAppNodes } from '../../placement/find-nodes.js';
+import { findAppNodes } from '../../app/find-nodes.js';
 import { kind } from '../../protocol.js';
 import { resourceOf } from '../../secrets/names.js';
 import { type SecretSummary, secretsProtocol } from '../../secrets/protocol.js';

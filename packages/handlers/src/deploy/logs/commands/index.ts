@@ -1,4 +1,3 @@
-import { readStatus } from '@tserf/agent/plugin';
 import {
   bool,
   CommandError,
@@ -11,8 +10,8 @@ import {
   toFlag,
 } from '@tserf/command';
 import { follow, interruptSignal, type SessionCommand } from '../../../shared/sessions/follow.js';
-import { findAppNodes } from '../../placement/find-nodes.js';
-import { findSessionSigner } from '../../placement/signer.js';
+import { findAppNodes } from '../../app/find-nodes.js';
+import { findSessionSigner } from '../../app/session-signer.js';
 import { type LogsTerms, linesLimit, logsProtocol, logsSubject } from '../protocol.js';
 import { MergedLines } from './merged-lines.js';
 
@@ -48,10 +47,7 @@ export const command = defineAgentCommand({
       isComplete = false;
       printLine(io.stderr, showValue(`${node}: ${problem}`));
     };
-    // Don't report members that have left permanently.
-    const { status } = await readStatus(client);
-    for (const { name, reason, hasLeft } of unreachable)
-      if (!hasLeft || status.nodes.some((node) => node.name === name)) reportProblem(name, reason);
+    for (const { name, reason } of unreachable) reportProblem(name, reason);
     for (const name of orphaned) reportProblem(name, `${app} is no longer in its 'apps' option`);
     if (configured.length === 0)
       throw new CommandError(`none of the selected nodes that responded has an app '${app}'`);

@@ -1,0 +1,17 @@
+import { defineProtocol, z } from '@tserf/agent/plugin';
+import { appNameSchema } from './options.js';
+
+export const inspectionProtocol = defineProtocol({
+  plugin: 'deploy',
+  queries: {
+    /**
+     * What the inventory cannot say about a node: whether a service is one of its apps, and whether
+     * an app is `orphaned`, which means still installed but no longer in the `apps` option.
+     */
+    inspectApp: {
+      permission: 'read',
+      input: z.object({ app: appNameSchema }),
+      output: z.enum(['configured', 'orphaned', 'absent']),
+    },
+  },
+});
