@@ -18,6 +18,7 @@ import type { Services } from '../health/services.js';
 import type { LocalLeases } from '../leases/lease-table.js';
 import type { TimelineNote } from '../node/timeline.js';
 import type { StateFormat } from '../state/format.js';
+import type { StateDirectory } from '../state/state-directory.js';
 import type { StateFile } from '../state/state-file.js';
 import type { InventoryOptions } from '../status/facts.js';
 import type { ClusterStatus, InventoryNode } from '../status/protocol.js';
@@ -154,6 +155,8 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
    * await starts.update((count) => count + 1);
    */
   stateFile<Value>(path: string, format: StateFormat<Value>): Promise<StateFile<Value>>;
+  /** Like `stateFile`, for a directory with one file per key. Open it once, in `setup`. */
+  stateDirectory<Value>(path: string, format: StateFormat<Value>): Promise<StateDirectory<Value>>;
   /**
    * Verifies signed commands, for plugins that need more than `signed` in their protocol. Such
    * plugins must set `takesSignedCommands`. Undefined without the `operators` setting, or with

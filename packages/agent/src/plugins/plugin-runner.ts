@@ -179,6 +179,8 @@ export class PluginRunner {
         return ownDir();
       },
       stateFile: async (path, format) => stateFiles.open(resolve(ownDir(), path), format),
+      stateDirectory: async (path, format) =>
+        stateFiles.openDirectory(resolve(ownDir(), path), format),
       self: liveMember(() => host.self()),
       log,
       members: () => host.members(),

@@ -215,6 +215,11 @@ const stateFiles = new StateFiles({
   logError: (text) => log('error', text),
 });
 
+function statePath(path: string): string {
+  if (threads > 1) throw new Error('a plugin with state files cannot run in several threads');
+  return resolve(context.dir, path);
+}
+
 const context: HandlerContext = {
   get options() {
     return plugin.options;
@@ -286,10 +291,8 @@ const context: HandlerContext = {
     createDir(dir, 0o700);
     return dir;
   },
-  async stateFile(path, format) {
-    if (threads > 1) throw new Error('a plugin with state files cannot run in several threads');
-    return stateFiles.open(resolve(context.dir, path), format);
-  },
+  stateFile: async (path, format) => stateFiles.open(statePath(path), format),
+  stateDirectory: async (path, format) => stateFiles.openDirectory(statePath(path), format),
   count: (counter, by = 1) => void limited(() => agent.count(counter, by)).catch(() => undefined),
   gauge(name, value, labels) {
     checkGauge(name, value, labels);

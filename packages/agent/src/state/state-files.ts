@@ -1,4 +1,6 @@
+import { join } from 'node:path';
 import type { StateFormat } from './format.js';
+import { StateDirectory } from './state-directory.js';
 import { StateFile } from './state-file.js';
 import { diskStorage, type StateStorage } from './storage.js';
 
@@ -41,6 +43,20 @@ export class StateFiles {
     const file = this.#fileAt(path, format);
     if (!isOpen) file.loadSync();
     return file;
+  }
+
+  /** Opens all the state files in a directory, which need not exist yet. */
+  async openDirectory<Value>(
+    dir: string,
+    format: StateFormat<Value>,
+  ): Promise<StateDirectory<Value>> {
+    const files = new Map<string, StateFile<Value>>();
+    for (const name of await this.#storage.list(dir))
+      if (name.endsWith('.json')) files.set(name, await this.open(join(dir, name), format));
+    return new StateDirectory(files, {
+      create: (name) => this.#fileAt(join(dir, name), format),
+      close: (name) => this.#files.delete(join(dir, name)),
+    });
   }
 
   #fileAt<Value>(path: string, format: StateFormat<Value>): StateFile<Value> {

@@ -2,8 +2,9 @@ import { mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } 
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { syncDir, syncDirSync } from '@tserf/core/internal';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { createPublicDir, syncDir, syncDirSync, syncTree } from '../../src/system/durable.js';
+import { createPublicDir, syncTree } from '../../src/system/durable.js';
 
 vi.mock('node:fs/promises', async (original) => {
   const fs = await original<typeof import('node:fs/promises')>();

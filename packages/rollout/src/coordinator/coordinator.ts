@@ -1,7 +1,6 @@
 import type { LeaseHolder } from '@tserf/agent/plugin';
 import { commandLifetimeMs } from '@tserf/signing';
 import type { AntiEntropy } from '../desired-state/anti-entropy.js';
-import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { HistoryStore } from '../history/history-store.js';
 import { inBackground, liveNames, type RolloutHost, shuffled } from '../host/host.js';
@@ -15,10 +14,9 @@ import { fingerprintOf, holderOf, type Intent } from './descriptions.js';
 import { Drafts } from './drafts.js';
 import { isMigrationDue } from './migration.js';
 import { Queue } from './queue.js';
-import { Rollout } from './rollout.js';
+import { Rollout, type RolloutParts } from './rollout.js';
 import { LeaseHeldError } from './rollout-error.js';
 import { Roster } from './roster.js';
-import { savedRollouts } from './saved-rollout.js';
 
 /**
  * Number of finished rollouts retained for the dashboard and for clients that are following them.
@@ -28,9 +26,7 @@ const finishedLimit = 20;
 /** Maximum number of members to ask for specs when this agent knows nothing about a resource. */
 const searchLimit = 200;
 
-export interface CoordinatorParts {
-  readonly host: RolloutHost;
-  readonly store: SpecStore;
+export interface CoordinatorParts extends RolloutParts {
   readonly verifier: Verifier;
   readonly history: HistoryStore;
   readonly antiEntropy: AntiEntropy;
@@ -60,11 +56,11 @@ export class Coordinator {
 
   /** Resumes rollouts that were interrupted by an agent restart. */
   resume(): void {
-    const { host, store } = this.#parts;
-    for (const saved of savedRollouts(host)) {
-      const spec = readSpec(saved.envelope);
-      if (spec === undefined) continue;
-      const rollout = new Rollout(host, store, spec, saved);
+    const { host, savedRollouts } = this.#parts;
+    for (const { value: saved } of savedRollouts.files) {
+      const spec = readSpec(saved?.envelope);
+      if (saved === undefined || spec === undefined) continue;
+      const rollout = new Rollout(this.#parts, spec, saved);
       this.#supervise(rollout, rollout.resume(host.clockMs() - saved.savedMs));
     }
   }
@@ -97,6 +93,7 @@ export class Coordinator {
    */
   async turn(change: Change, by: string, ticket: string | undefined): Promise<Turn> {
     try {
+      await this.#requireState(change.resource);
       const behind = await this.#queue.ahead(ticket);
       if (behind !== undefined) return await this.#waiting(behind, change, ticket);
       if (change.type === 'rollback') await this.catchUp(change.resource);
@@ -129,7 +126,7 @@ export class Coordinator {
       if (this.progress(spec.id) !== undefined)
         throw new Error('the command has already been used');
       const census = await this.census.take(spec);
-      const rollout = new Rollout(host, store, spec, {
+      const rollout = new Rollout(this.#parts, spec, {
         envelope,
         privateKey,
         by: await this.#parts.verifier.signerOf(spec),
@@ -170,6 +167,7 @@ export class Coordinator {
       throw new Error(`the spec is larger than ${envelopeLimitBytes} bytes`);
     const spec = readSpec(envelope);
     if (spec === undefined) throw new Error('the command is malformed');
+    await this.#requireState(spec.resource);
     const isSigned = envelope.spec.signature !== undefined;
     if (!isSigned && host.operators?.policy.signatures === 'require')
       throw new Error('this cluster accepts only signed commands: use the command line');
@@ -189,9 +187,22 @@ export class Coordinator {
    */
   async catchUp(resource: string): Promise<void> {
     const { host, store, antiEntropy } = this.#parts;
+    await this.requireSpecs();
     await antiEntropy.sync();
     if (store.newest(resource) !== undefined) return;
     await antiEntropy.compareWith(shuffled(host, liveNames(host)).slice(0, searchLimit));
+  }
+
+  /** Rejects if this node's specs are unreadable, and no member can restore them right now. */
+  async requireSpecs(): Promise<void> {
+    const { store, antiEntropy } = this.#parts;
+    if (store.problem !== undefined) await antiEntropy.catchUp();
+    store.assertReadable();
+  }
+
+  async #requireState(resource: string): Promise<void> {
+    await this.requireSpecs();
+    this.#parts.store.migrations.assertReadable(resource);
   }
 
   /**

@@ -26,7 +26,13 @@ import {
 import { entryOf, progressOf } from './report.js';
 import { RolloutError } from './rollout-error.js';
 import { Roster } from './roster.js';
-import { type SavedRollout, saveRollout, saveRolloutOrFail } from './saved-rollout.js';
+import type { SavedRollout, SavedRollouts } from './saved-rollout.js';
+
+export interface RolloutParts {
+  readonly host: RolloutHost;
+  readonly store: SpecStore;
+  readonly savedRollouts: SavedRollouts;
+}
 
 /** Maximum interval between two decisions. */
 const decideMs = 500;
@@ -50,6 +56,7 @@ export class Rollout {
   readonly spec: Spec;
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
+  readonly #savedRollouts: SavedRollouts;
   readonly #state: State;
   readonly #key: RolloutKey;
   readonly #roster: Roster;
@@ -64,8 +71,7 @@ export class Rollout {
   #end: Progress['end'];
 
   constructor(
-    host: RolloutHost,
-    store: SpecStore,
+    { host, store, savedRollouts }: RolloutParts,
     spec: Spec,
     saved: Omit<SavedRollout, 'savedMs'>,
   ) {
@@ -73,6 +79,7 @@ export class Rollout {
     this.spec = spec;
     this.#host = host;
     this.#store = store;
+    this.#savedRollouts = savedRollouts;
     this.#state = state;
     this.#key = new RolloutKey(state.privateKey);
     this.#wakeup = new Wakeup(host);
@@ -89,7 +96,7 @@ export class Rollout {
       interrupt: (error: RolloutError) => this.#stopWith(error),
     };
     this.#roster = new Roster(context, nodes);
-    const save = () => saveRolloutOrFail(host, spec.id, this.#snapshot());
+    const save = () => savedRollouts.file(spec.id).write(this.#snapshot());
     this.#migration = new Migration(
       { ...context, roster: this.#roster, migrations: store.migrations, save },
       migration,
@@ -290,7 +297,7 @@ export class Rollout {
   }
 
   async #finish(outcome: Outcome): Promise<void> {
-    await Promise.all([this.#roster.release(), saveRollout(this.#host, this.spec.id)]);
+    await Promise.all([this.#roster.release(), this.#deleteRecord()]);
     this.#end = { ...outcome, atMs: this.#host.clockMs() };
   }
 
@@ -394,9 +401,17 @@ export class Rollout {
     return this.#save();
   }
 
-  #save(): Promise<void> {
+  #deleteRecord(): Promise<void> {
+    return this.#savedRollouts
+      .delete(this.spec.id)
+      .catch((error) =>
+        this.#host.log.error(`cannot delete the rollout's record: ${reasonOf(error)}`),
+      );
+  }
+
+  async #save(): Promise<void> {
     this.#savedMs = this.#host.nowMs();
-    return saveRollout(this.#host, this.spec.id, this.#snapshot());
+    await this.#savedRollouts.file(this.spec.id).save(this.#snapshot());
   }
 
   #snapshot(): SavedRollout {

@@ -1,13 +1,13 @@
-import { readJson, z } from '@tserf/agent/plugin';
-import { type RolloutHost, tryToWrite } from '../host/host.js';
+import { type StateDirectory, z } from '@tserf/agent/plugin';
+import type { RolloutHost } from '../host/host.js';
 import { nodeSampleSchema } from '../protocol/limits.js';
 import { outcomeSchema } from '../protocol/progress.js';
-import { envelopeSchema } from '../protocol/spec.js';
+import { storedEnvelopeSchema } from '../protocol/spec.js';
 import { migrationRecordSchema } from './migration.js';
 import { participantSchema } from './participant.js';
 
 const savedRolloutSchema = z.object({
-  envelope: envelopeSchema,
+  envelope: storedEnvelopeSchema,
   /**
    * The rollout's private key. It is deleted with this record when the rollout finishes, so that no
    * step or commit can be signed later.
@@ -46,25 +46,11 @@ const savedRolloutSchema = z.object({
  */
 export type SavedRollout = z.output<typeof savedRolloutSchema>;
 
-const prefix = 'rollout ';
+/** The running rollouts, by ID. */
+export type SavedRollouts = StateDirectory<SavedRollout | undefined>;
 
-/** Returns the rollouts that were interrupted by an agent restart. */
-export function savedRollouts(host: RolloutHost): SavedRollout[] {
-  return [...host.saved].flatMap(([name, text]) =>
-    name.startsWith(prefix) ? (readJson(savedRolloutSchema, text) ?? []) : [],
-  );
-}
-
-/** Saves a rollout's record, or deletes it if `record` is undefined. */
-export function saveRollout(host: RolloutHost, id: string, record?: SavedRollout): Promise<void> {
-  return tryToWrite(host, prefix + id, record && JSON.stringify(record));
-}
-
-/** Like `saveRollout`, but rejects if the record cannot be written. */
-export function saveRolloutOrFail(
-  host: RolloutHost,
-  id: string,
-  record: SavedRollout,
-): Promise<void> {
-  return host.write(prefix + id, JSON.stringify(record));
+export function openSavedRollouts(host: RolloutHost): Promise<SavedRollouts> {
+  // Losing one is like losing the coordinator: its targets return to the desired state.
+  const schema = savedRolloutSchema.optional();
+  return host.stateDirectory('running', { version: 1, kind: 'cache', schema, empty: undefined });
 }

@@ -183,8 +183,10 @@ export class AntiEntropy {
   async #compare(name: string): Promise<'complete' | 'incomplete' | NoReply> {
     const { reply, failure } = await this.#host.ask(name, 'digest', { digest: this.#store.digest });
     if (reply === undefined) return failure;
-    if (reply.digest === this.#store.digest) return 'complete';
     await this.#pull(name, reply.digest);
+    if (reply.isPartial) return 'incomplete';
+    await this.#store.restoreIfEqual(reply.digest);
+    if (reply.digest === this.#store.digest) return 'complete';
     const isPulled = this.#pulled.get(name)?.digests.startsWith(`${reply.digest} `);
     return isPulled ? 'complete' : 'incomplete';
   }

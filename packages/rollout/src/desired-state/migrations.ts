@@ -1,9 +1,10 @@
 // See docs/internals/protocol/rollouts.md, "Migrations".
 
-import { readJson, z } from '@tserf/agent/plugin';
-import { type RolloutHost, tryToWrite } from '../host/host.js';
+import { type StateDirectory, type StateFormat, z } from '@tserf/agent/plugin';
+import type { RolloutHost } from '../host/host.js';
 import { migratedLimit, migratedSchema, versionKey } from '../protocol/migration.js';
 import type { Spec } from '../protocol/spec.js';
+import { StepError } from '../resource/resource.js';
 
 const recordSchema = z.object({
   migrated: migratedSchema,
@@ -13,21 +14,42 @@ const recordSchema = z.object({
 
 type MigrationRecord = Readonly<z.output<typeof recordSchema>>;
 
+const format: StateFormat<MigrationRecord> = {
+  version: 1,
+  kind: 'record',
+  schema: recordSchema,
+  empty: { migrated: [] },
+  remedy:
+    'move it away and restart the agent; the migration of a failed rollout may then run again',
+};
+
 /**
  * Tracks the migrations that this node has run or been notified of, whether or not their rollouts
  * succeeded.
  */
 export class Migrations {
-  readonly #host: RolloutHost;
-  readonly #records = new Map<string, MigrationRecord>();
+  readonly #records: StateDirectory<MigrationRecord>;
 
-  constructor(host: RolloutHost) {
-    this.#host = host;
+  static async open(host: RolloutHost): Promise<Migrations> {
+    return new Migrations(await host.stateDirectory('migrations', format));
   }
 
+  private constructor(records: StateDirectory<MigrationRecord>) {
+    this.#records = records;
+  }
+
+  /** What this node knows. It is incomplete while the resource has a `problem`. */
   of(resource: string): MigrationRecord {
-    const saved = this.#host.saved.get(savedName(resource)) ?? '';
-    return this.#records.get(resource) ?? readJson(recordSchema, saved) ?? { migrated: [] };
+    return this.#records.find(resource)?.salvaged ?? format.empty;
+  }
+
+  /** Why a resource's record is unreadable. */
+  problem(resource: string): string | undefined {
+    return this.#records.find(resource)?.problem;
+  }
+
+  assertReadable(resource: string): void {
+    this.#records.find(resource)?.assertReadable();
   }
 
   has(spec: Spec): boolean {
@@ -46,18 +68,16 @@ export class Migrations {
    * without the record it could run a second time after a crash.
    */
   async begin({ id, resource }: Spec): Promise<void> {
-    const before = this.of(resource);
-    const record = { ...before, last: { rollout: id, hasExited: false } };
-    this.#records.set(resource, record);
-    await this.#host.write(savedName(resource), JSON.stringify(record)).catch((error) => {
-      this.#records.set(resource, { ...this.of(resource), last: before.last });
-      throw error;
-    });
+    const { last } = this.of(resource);
+    const failure = await this.#update(resource, { last: { rollout: id, hasExited: false } });
+    if (failure === undefined) return;
+    await this.#update(resource, { last });
+    throw new StepError(failure);
   }
 
   /** Records that the migration exited on its own, successfully or not. */
-  exited({ id, resource }: Spec): Promise<void> {
-    return this.#update(resource, { last: { rollout: id, hasExited: true } });
+  async exited({ id, resource }: Spec): Promise<void> {
+    await this.#update(resource, { last: { rollout: id, hasExited: true } });
   }
 
   /**
@@ -68,10 +88,8 @@ export class Migrations {
     if (this.of(resource).migrated.length > 0) await this.#update(resource, { migrated: [] });
   }
 
-  #update(resource: string, changes: Partial<MigrationRecord>): Promise<void> {
-    const record = { ...this.of(resource), ...changes };
-    this.#records.set(resource, record);
-    return tryToWrite(this.#host, savedName(resource), JSON.stringify(record));
+  #update(resource: string, changes: Partial<MigrationRecord>): Promise<string | undefined> {
+    return this.#records.file(resource).save({ ...this.of(resource), ...changes });
   }
 }
 
@@ -85,5 +103,3 @@ export function migratedIn(specs: readonly Spec[]): string[] {
   );
   return [...new Set(keys.reverse())].reverse();
 }
-
-const savedName = (resource: string) => `migrations ${resource}`;

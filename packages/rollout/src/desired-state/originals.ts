@@ -1,21 +1,26 @@
-import { readJson, z } from '@tserf/agent/plugin';
-import { type RolloutHost, tryToWrite } from '../host/host.js';
+import { listFormat, type StateDirectory } from '@tserf/agent/plugin';
+import type { RolloutHost } from '../host/host.js';
 import { readSpec, type Signed, type Spec, signedSchema } from '../protocol/spec.js';
 
 /** Number of originals retained per resource. */
 const keptLimit = 50;
+
+const format = listFormat({ version: 1, kind: 'cache', entry: signedSchema });
 
 /**
  * Stores the signed specs in which operators vouched for the content of recent versions. Rolling
  * out a kept version again requires such an original.
  */
 export class Originals {
-  readonly #host: RolloutHost;
   /** Keyed by resource, oldest first. */
-  readonly #kept = new Map<string, readonly Signed[]>();
+  readonly #kept: StateDirectory<readonly Signed[]>;
 
-  constructor(host: RolloutHost) {
-    this.#host = host;
+  static async open(host: RolloutHost): Promise<Originals> {
+    return new Originals(await host.stateDirectory('originals', format));
+  }
+
+  private constructor(kept: StateDirectory<readonly Signed[]>) {
+    this.#kept = kept;
   }
 
   /** The originals of a version, newest first. */
@@ -31,15 +36,10 @@ export class Originals {
     const known = this.#all(resource);
     if (isRestart || original?.signature === undefined) return;
     if (known.some(({ command }) => command === original.command)) return;
-    const kept = [...known, original].slice(-keptLimit);
-    this.#kept.set(resource, kept);
-    await tryToWrite(this.#host, savedName(resource), JSON.stringify(kept));
+    await this.#kept.file(resource).save([...known, original].slice(-keptLimit));
   }
 
   #all(resource: string): readonly Signed[] {
-    const saved = this.#host.saved.get(savedName(resource)) ?? '[]';
-    return this.#kept.get(resource) ?? readJson(z.array(signedSchema), saved) ?? [];
+    return this.#kept.find(resource)?.value ?? [];
   }
 }
-
-const savedName = (resource: string) => `originals ${resource}`;

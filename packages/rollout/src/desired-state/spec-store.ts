@@ -1,5 +1,11 @@
-import { type MemberSelector, memberSelector, readJson, z } from '@tserf/agent/plugin';
-import { type Member, type RolloutHost, tryToWrite } from '../host/host.js';
+import {
+  listFormat,
+  type MemberSelector,
+  memberSelector,
+  reasonOf,
+  type StateFile,
+} from '@tserf/agent/plugin';
+import type { Member, RolloutHost } from '../host/host.js';
 import { sha256Of } from '../manifest/manifest.js';
 import { authorize, rejected } from '../protocol/authorize.js';
 import type { Acknowledgment, Rejection } from '../protocol/messages.js';
@@ -7,11 +13,11 @@ import { similarResourceHint } from '../protocol/similar-resource.js';
 import {
   compare,
   type Envelope,
-  envelopeSchema,
   readSpec,
   remember,
   revisionOf,
   type Spec,
+  storedEnvelopeSchema,
   withRenewal,
 } from '../protocol/spec.js';
 import { Migrations } from './migrations.js';
@@ -33,7 +39,19 @@ const auditedLimit = 1_000;
  */
 const expiredLimit = 1_000;
 
-const fileName = 'specs';
+const format = listFormat({
+  version: 1,
+  kind: 'record',
+  entry: storedEnvelopeSchema,
+  remedy:
+    'other members restore it automatically; if none can, move it away, restart the agent and roll out everything again',
+});
+
+interface SavedState {
+  readonly file: StateFile<readonly Envelope[]>;
+  readonly originals: Originals;
+  readonly migrations: Migrations;
+}
 
 /** A committed spec that this node rejects because its signer has expired. */
 export interface ExpiredSpec {
@@ -49,6 +67,9 @@ export class SpecStore {
   readonly migrations: Migrations;
   /** Called after a new spec has been stored. */
   onChange: () => void = () => {};
+  /** Returns the specs that are installed on this node. */
+  installed: () => readonly Spec[] = () => [];
+  readonly #file: SavedState['file'];
   readonly #host: RolloutHost;
   readonly #verifier: Verifier;
   /** The specs of each resource, oldest first. */
@@ -63,21 +84,50 @@ export class SpecStore {
   #digest: string | undefined;
 
   static async open(host: RolloutHost, verifier: Verifier): Promise<SpecStore> {
-    const store = new SpecStore(host, verifier);
-    // If the file is unreadable, the specs are recovered from other members.
-    const saved = readJson(z.array(envelopeSchema), host.saved.get(fileName) ?? '[]') ?? [];
+    const file = await host.stateFile('specs.json', format);
+    const originals = await Originals.open(host);
+    const migrations = await Migrations.open(host);
+    const store = new SpecStore(host, verifier, { file, originals, migrations });
     // Load the specs without verifying them. A spec whose key was revoked is kept but not applied,
     // so that an older spec cannot take its place.
-    for (const spec of saved.flatMap((envelope) => readSpec(envelope) ?? []))
+    for (const spec of file.salvaged.flatMap((envelope) => readSpec(envelope) ?? []))
       await store.#add(spec);
     return store;
   }
 
-  private constructor(host: RolloutHost, verifier: Verifier) {
-    this.originals = new Originals(host);
-    this.migrations = new Migrations(host);
+  private constructor(host: RolloutHost, verifier: Verifier, saved: SavedState) {
+    this.originals = saved.originals;
+    this.migrations = saved.migrations;
+    this.#file = saved.file;
     this.#verifier = verifier;
     this.#host = host;
+  }
+
+  /** Why the file is unreadable. Until it is restored, any spec may be missing from this store. */
+  get problem(): string | undefined {
+    return this.#file.problem;
+  }
+
+  assertReadable(): void {
+    this.#file.assertReadable();
+  }
+
+  /**
+   * Replaces an unreadable file, once this store has the same specs as a member whose file is
+   * intact. That member may be new or outdated, so the specs must also account for everything that
+   * is installed here. Otherwise, this node would go back to an older version.
+   */
+  async restoreIfEqual(digest: string): Promise<void> {
+    if (this.problem === undefined || digest !== this.digest || this.#specs.size === 0) return;
+    const isCovered = (installed: Spec) =>
+      this.of(installed.resource).some((spec) => compare(spec, installed) >= 0);
+    if (!this.installed().every(isCovered)) return;
+    const { log } = this.#host;
+    await this.#file.restore(this.all.map((spec) => spec.envelope)).then(
+      () => log.info(`restored ${this.#file.path} from another member`),
+      (error) => log.error(`cannot restore ${this.#file.path}: ${reasonOf(error)}`),
+    );
+    this.onChange();
   }
 
   get resources(): readonly string[] {
@@ -155,7 +205,7 @@ export class SpecStore {
     const replies: Acknowledgment[] = [];
     for (const envelope of envelopes) replies.push(await this.#learn(readSpec(envelope)));
     if (this.digest === before) return replies;
-    await tryToWrite(this.#host, fileName, JSON.stringify(this.all.map((spec) => spec.envelope)));
+    await this.#file.save(this.all.map((spec) => spec.envelope));
     this.onChange();
     return replies;
   }

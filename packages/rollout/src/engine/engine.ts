@@ -1,10 +1,12 @@
 import { byCodePoint, reasonOf } from '@tserf/agent/plugin';
-import { Coordinator } from '../coordinator/coordinator.js';
+import { Coordinator, type CoordinatorParts } from '../coordinator/coordinator.js';
+import { openSavedRollouts } from '../coordinator/saved-rollout.js';
 import { AntiEntropy } from '../desired-state/anti-entropy.js';
 import { SpecStore } from '../desired-state/spec-store.js';
 import { Verifier } from '../desired-state/verifier.js';
 import { DryRuns } from '../dry-run/dry-runs.js';
 import { Previews } from '../dry-run/previews.js';
+import { openExecutorFiles } from '../executor/executor-files.js';
 import { Executors } from '../executor/executors.js';
 import { Target } from '../executor/target.js';
 import { HistoryStore } from '../history/history-store.js';
@@ -32,18 +34,20 @@ export class Engine {
 
   static async open(host: RolloutHost): Promise<Engine> {
     const verifier = new Verifier(host);
-    return new Engine(host, await SpecStore.open(host, verifier), verifier);
-  }
-
-  private constructor(host: RolloutHost, store: SpecStore, verifier: Verifier) {
-    const shared = {
+    const store = await SpecStore.open(host, verifier);
+    return new Engine({
       host,
       store,
       verifier,
-      history: new HistoryStore(host),
+      history: await HistoryStore.open(host),
+      savedRollouts: await openSavedRollouts(host),
       antiEntropy: new AntiEntropy(host, store),
-      executors: new Executors(host, store, verifier),
-    };
+      executors: new Executors(host, store, verifier, await openExecutorFiles(host)),
+    });
+  }
+
+  private constructor(shared: CoordinatorParts & Pick<EngineParts, 'executors'>) {
+    const { host, store, verifier, executors } = shared;
     const coordinator = new Coordinator(shared);
     this.parts = {
       ...shared,
@@ -55,6 +59,7 @@ export class Engine {
     this.messages = messageHandlers(this.parts);
     this.requests = requestHandlers(this.parts);
     this.#reconciler = new Reconciler(shared);
+    store.installed = () => executors.all.flatMap(({ actual }) => actual ?? []);
     store.onChange = () => this.#reconciler.wake();
   }
 

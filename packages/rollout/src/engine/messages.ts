@@ -71,7 +71,10 @@ export function messageHandlers(parts: EngineParts): MessageHandlers {
       applyControl('cancel', command, (rollout, { by }) => rollout.cancel(by)),
     unlock: ({ command }) => unlock(command),
 
-    digest: ({ digest }, { from }) => ({ digest: antiEntropy.handleDigest(from, digest) }),
+    digest: ({ digest }, { from }) => ({
+      digest: antiEntropy.handleDigest(from, digest),
+      isPartial: store.problem === undefined ? undefined : true,
+    }),
     specIds: ({ offset }) => store.all.slice(offset, offset + pageSizes.specIds).map(revisionOf),
     specs: ({ ids }) =>
       store.all.flatMap((spec) => (ids.includes(revisionOf(spec)) ? spec.envelope : [])),

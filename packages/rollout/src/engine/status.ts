@@ -61,6 +61,7 @@ export async function clusterStatus(
   { withOutput }: { readonly withOutput: boolean },
 ): Promise<{ resources: Status; next?: string | undefined }> {
   const { host, store, antiEntropy } = parts;
+  await parts.coordinator.requireSpecs();
   const limit = Math.max(
     1,
     Math.min(pageSizes.states, Math.floor(linesLimit / host.members().length)),

@@ -1,5 +1,5 @@
-import { readJson, z } from '@tserf/agent/plugin';
-import { type RolloutHost, tryToWrite } from '../host/host.js';
+import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
+import type { RolloutHost } from '../host/host.js';
 import { resourceKey } from '../leases/keys.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
 import {
@@ -8,7 +8,7 @@ import {
   stepNames,
   stepOutcomeSchema,
 } from '../protocol/messages.js';
-import { envelopeSchema, readSpec, type Spec } from '../protocol/spec.js';
+import { readSpec, type Spec, storedEnvelopeSchema } from '../protocol/spec.js';
 import { InterruptedStepError, type StepError } from '../resource/resource.js';
 import { RestoredError } from './resource-changer.js';
 
@@ -19,19 +19,21 @@ import { RestoredError } from './resource-changer.js';
 const graceMs = 20_000;
 
 const savedSchema = z.object({
-  envelope: envelopeSchema,
+  envelope: storedEnvelopeSchema,
   outcomes: z.partialRecord(z.enum(stepNames), stepOutcomeSchema),
   isFinished: z.boolean(),
-  lastChange: envelopeSchema.optional(),
+  lastChange: storedEnvelopeSchema.optional(),
 });
 
-const savedPrefix = 'admission ';
+export type SavedAdmission = z.output<typeof savedSchema> | undefined;
 
-/** Returns the resources that had an admitted rollout when this node last started. */
-export function admittedResources({ saved }: RolloutHost): readonly string[] {
-  const names = [...saved.keys()].filter((name) => name.startsWith(savedPrefix));
-  return names.map((name) => name.slice(savedPrefix.length));
-}
+/** A node that loses an admission rejects the rollout's remaining steps, and then reconciles. */
+export const admissionFormat: StateFormat<SavedAdmission> = {
+  version: 1,
+  kind: 'cache',
+  schema: savedSchema,
+  empty: undefined,
+};
 
 /**
  * The last rollout that this node admitted for a resource, with the outcomes of its steps. Persists
@@ -44,24 +46,31 @@ export class Admission {
    */
   readonly lastChange: Spec | undefined;
   readonly #host: RolloutHost;
+  readonly #file: StateFile<SavedAdmission>;
   #outcomes: Partial<Record<StepName, StepOutcome>> = {};
   #isFinished = false;
   #leasedMs: number;
 
-  static restore(host: RolloutHost, resource: string): Admission | undefined {
-    const saved = readJson(savedSchema, host.saved.get(savedPrefix + resource) ?? '');
+  static restore(host: RolloutHost, file: StateFile<SavedAdmission>): Admission | undefined {
+    const saved = file.value;
     const spec = readSpec(saved?.envelope);
     if (saved === undefined || spec === undefined) return undefined;
-    const admission = new Admission(host, spec, readSpec(saved.lastChange));
+    const admission = new Admission(host, file, spec, readSpec(saved.lastChange));
     admission.#outcomes = saved.outcomes;
     admission.#isFinished = saved.isFinished;
     return admission;
   }
 
-  constructor(host: RolloutHost, spec: Spec, earlierChange: Spec | undefined) {
+  constructor(
+    host: RolloutHost,
+    file: StateFile<SavedAdmission>,
+    spec: Spec,
+    earlierChange: Spec | undefined,
+  ) {
     this.spec = spec;
     this.lastChange = spec.isRestart ? earlierChange : spec;
     this.#host = host;
+    this.#file = file;
     this.#leasedMs = host.nowMs();
   }
 
@@ -101,11 +110,11 @@ export class Admission {
     return host.nowMs() - this.#leasedMs > graceMs;
   }
 
-  save(): Promise<void> {
-    const { envelope, resource, isRestart } = this.spec;
+  async save(): Promise<void> {
+    const { envelope, isRestart } = this.spec;
     const lastChange = isRestart ? this.lastChange?.envelope : undefined;
     const saved = { envelope, outcomes: this.#outcomes, isFinished: this.#isFinished, lastChange };
-    return tryToWrite(this.#host, savedPrefix + resource, JSON.stringify(saved));
+    await this.#file.save(saved);
   }
 }
 

@@ -34,7 +34,7 @@ export class Condition {
   readonly #name: string;
   readonly #parts: ConditionParts;
   readonly #host: RolloutHost;
-  readonly #changer: Pick<ResourceChanger, 'actual' | 'isUnhealthy'>;
+  readonly #changer: Pick<ResourceChanger, 'actual' | 'problem' | 'isUnhealthy'>;
   readonly #integrity: Integrity;
   #checking: Promise<void> | undefined;
   /** The result of the last local check. */
@@ -143,7 +143,8 @@ export class Condition {
 
   /** The resource's health check, or undefined while nothing is installed. */
   get #health(): ResourceHealth | undefined {
-    const isInstalled = this.#changer.actual?.content !== undefined && !this.isEmpty;
+    const { actual, problem } = this.#changer;
+    const isInstalled = (actual?.content !== undefined || problem !== undefined) && !this.isEmpty;
     return isInstalled && !this.awaitsRelease ? this.#resource?.health : undefined;
   }
 

@@ -12,6 +12,7 @@ import { stepError } from '../resource/service.js';
 import { Admission, outcomeOf } from './admission.js';
 import { afterFailure, type Failure } from './backoff.js';
 import { Condition, type ConditionParts } from './condition.js';
+import type { ExecutorFiles } from './executor-files.js';
 import { Integrity } from './integrity.js';
 import { migrate, recoveredOutcome } from './migrate.js';
 import { type Attempt, type ChangeContext, ResourceChanger } from './resource-changer.js';
@@ -22,6 +23,9 @@ const pollWaitMs = 500;
 export interface ExecutorParts extends ConditionParts {
   readonly verifier: Verifier;
   readonly migrations: Migrations;
+  readonly files: ExecutorFiles;
+  /** Returns why the desired state is unreadable. */
+  specsProblem(): string | undefined;
   /** Returns the newest committed spec for this node. */
   desired(resource: string): Spec | undefined;
   /** Derives this plugin's services and the `drain` tag from the state of all executors. */
@@ -73,9 +77,10 @@ export class Executor {
     this.name = name;
     this.#parts = parts;
     this.#host = parts.host;
-    this.#changer = new ResourceChanger(name, parts.host);
-    this.#admission = Admission.restore(parts.host, name);
-    this.integrity = new Integrity(name, parts.host, () =>
+    const { journals, admissions, integrity } = parts.files;
+    this.#changer = new ResourceChanger(name, parts.host, journals.file(name));
+    this.#admission = Admission.restore(parts.host, admissions.file(name));
+    this.integrity = new Integrity(name, parts.host, integrity.file(name), () =>
       this.condition.activity === 'idle' ? this.actual : undefined,
     );
     this.condition = new Condition(name, parts, this.#changer, this.integrity);
@@ -115,6 +120,15 @@ export class Executor {
         await this.#parts.verifier.record(spec, 'succeeded');
     });
     this.condition.activity = 'switching';
+  }
+
+  /**
+   * Describes an unreadable record that this resource depends on. Until it is restored, the node
+   * leaves the installed version as it is.
+   */
+  get stateProblem(): string | undefined {
+    const parts = this.#parts;
+    return this.#changer.problem ?? parts.migrations.problem(this.name) ?? parts.specsProblem();
   }
 
   get actual(): Spec | undefined {
@@ -189,7 +203,8 @@ export class Executor {
   /** Records a rollout whose spec this node has accepted, replacing the previous one. */
   async admit(spec: Spec): Promise<void> {
     this.#abortPreparation();
-    this.#admission = new Admission(this.#host, spec, this.#admission?.lastChange);
+    const file = this.#parts.files.admissions.file(this.name);
+    this.#admission = new Admission(this.#host, file, spec, this.#admission?.lastChange);
     await this.#admission.save();
   }
 
@@ -264,6 +279,7 @@ export class Executor {
    * idle.
    */
   async uninstall(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    if (this.stateProblem !== undefined) throw new StepError(this.stateProblem);
     let failure: unknown = new Error('the plugin was stopped');
     const isDone = await this.#run({}, (change) => {
       this.#admission = undefined;
@@ -283,6 +299,9 @@ export class Executor {
 
   async #perform(step: StepName, spec: Spec, change: ChangeContext): Promise<void> {
     const { verifier } = this.#parts;
+    // A change that has already been made can be checked and undone with the journal alone.
+    const problem = step === 'check' || step === 'undo' ? this.#changer.problem : this.stateProblem;
+    if (problem !== undefined) throw new StepError(problem);
     const version = spec.isRestart ? this.installed : spec;
     if (version === undefined) throw new StepError('it has no release');
     // A restart, or a rollout that only repaired the installed version, has no other version to
@@ -423,6 +442,7 @@ export class Executor {
   }
 
   async #prune(): Promise<void> {
+    if (this.stateProblem !== undefined) return;
     const resource = this.#host.resource(this.name);
     const { desired } = this;
     if (typeof resource === 'string') return;

@@ -7,10 +7,9 @@ import { ownerOf } from '../protocol/auxiliary.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
 import { actionOf, type Spec } from '../protocol/spec.js';
 import type { ResourceState } from '../protocol/status.js';
-import { admittedResources } from './admission.js';
 import { mergeServices } from './condition.js';
 import { Executor, type ExecutorParts } from './executor.js';
-import { savedResources } from './resource-changer.js';
+import { type ExecutorFiles, savedResources } from './executor-files.js';
 
 /**
  * This node's executors. They are only created for resources named by the configuration or a
@@ -22,13 +21,15 @@ export class Executors {
   readonly #parts: ExecutorParts;
   readonly #byName = new Map<string, Executor>();
 
-  constructor(host: RolloutHost, store: SpecStore, verifier: Verifier) {
+  constructor(host: RolloutHost, store: SpecStore, verifier: Verifier, files: ExecutorFiles) {
     this.#host = host;
     this.#store = store;
     this.#parts = {
       host,
       verifier,
       migrations: store.migrations,
+      files,
+      specsProblem: () => store.problem,
       desired: (resource) => store.desiredFor(host.self, resource),
       expiredAuxiliary: (owner) =>
         this.waitForExpired((name) => ownerOf(host.kind, name) === owner),
@@ -38,6 +39,11 @@ export class Executors {
 
   get all(): readonly Executor[] {
     return [...this.#byName.values()];
+  }
+
+  /** Throws if the journal of any resource is unreadable. */
+  assertReadable(): void {
+    for (const journal of this.#parts.files.journals.files) journal.assertReadable();
   }
 
   find(resource: string): Executor | undefined {
@@ -55,8 +61,7 @@ export class Executors {
    * with nothing to serve is drained before the node joins the cluster.
    */
   async start(): Promise<void> {
-    const saved = [...savedResources(this.#host), ...admittedResources(this.#host)];
-    const executors = [...new Set(saved)].map((resource) => this.open(resource));
+    const executors = savedResources(this.#parts.files).map((resource) => this.open(resource));
     this.openExpected();
     await Promise.all(this.all.map(({ condition }) => condition.update()));
     for (const executor of executors) executor.start();
@@ -100,11 +105,13 @@ export class Executors {
     if (executor === undefined || typeof resource === 'string') return undefined;
     const expired = await this.#store.expiredFor(name);
     const missed = expired && !executor.has(expired.spec) ? expired : undefined;
-    if (isForgotten && holder === undefined && missed === undefined) return undefined;
-    const isCurrent = missed === undefined && (desired === undefined || executor.has(desired));
+    const { stateProblem } = executor;
+    if (isForgotten && (holder ?? missed ?? stateProblem) === undefined) return undefined;
+    const isCurrent =
+      (missed ?? stateProblem) === undefined && (desired === undefined || executor.has(desired));
     const auxiliary = await this.#auxiliaryState(executor);
     const own = missed ? this.#expiredText(missed) : await this.#problemOf(executor, isCurrent);
-    const problem = own ?? auxiliary.problem;
+    const problem = stateProblem ?? own ?? auxiliary.problem;
     const warnings = await Promise.all([
       isCurrent ? this.#signatureWarning(desired) : undefined,
       resource.warning?.().catch(() => undefined),

@@ -1,7 +1,7 @@
 // See docs/internals/protocol/content.md, "Verification".
 
-import { readJson, reasonOf, z } from '@tserf/agent/plugin';
-import { type RolloutHost, tryToWrite } from '../host/host.js';
+import { reasonOf, type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
+import type { RolloutHost } from '../host/host.js';
 import { clipReason } from '../protocol/limits.js';
 import type { Spec } from '../protocol/spec.js';
 
@@ -22,6 +22,16 @@ const recordSchema = z.object({
   isClean: z.boolean(),
 });
 
+export type IntegrityRecord = z.output<typeof recordSchema>;
+
+/** Without a record, the last shutdown may have been unclean, so the version is verified. */
+export const integrityFormat: StateFormat<IntegrityRecord> = {
+  version: 1,
+  kind: 'cache',
+  schema: recordSchema,
+  empty: { isClean: false },
+};
+
 /**
  * Number of verification requests to remember, so that several clients can each poll for the result
  * of their own request.
@@ -35,6 +45,7 @@ const requestsLimit = 20;
 export class Integrity {
   readonly #name: string;
   readonly #host: RolloutHost;
+  readonly #file: StateFile<IntegrityRecord>;
   /** Returns the installed spec, or undefined while a change is running. */
   readonly #installed: () => Spec | undefined;
   #finding: z.output<typeof findingSchema> | undefined;
@@ -50,13 +61,18 @@ export class Integrity {
   /** Counts changes, so that a verification that overlapped with one can be discarded. */
   #changes = 0;
 
-  constructor(name: string, host: RolloutHost, installed: () => Spec | undefined) {
-    const record = readJson(recordSchema, host.saved.get(savedName(name)) ?? '');
+  constructor(
+    name: string,
+    host: RolloutHost,
+    file: StateFile<IntegrityRecord>,
+    installed: () => Spec | undefined,
+  ) {
+    this.#file = file;
     this.#name = name;
     this.#host = host;
     this.#installed = installed;
-    this.#finding = record?.finding;
-    this.#isSuspect = record?.isClean === false;
+    this.#finding = file.value.finding;
+    this.#isSuspect = !file.value.isClean;
   }
 
   /** Whether the resource has anything to verify. */
@@ -134,10 +150,7 @@ export class Integrity {
     await this.#save({ isClean: false });
   }
 
-  #save({ isClean }: { readonly isClean: boolean }): Promise<void> {
-    const text = JSON.stringify({ finding: this.#finding, isClean });
-    return tryToWrite(this.#host, savedName(this.#name), text);
+  async #save({ isClean }: { readonly isClean: boolean }): Promise<void> {
+    await this.#file.save({ finding: this.#finding, isClean });
   }
 }
-
-const savedName = (resource: string) => `integrity ${resource}`;

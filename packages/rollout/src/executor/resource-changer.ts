@@ -1,8 +1,8 @@
-import { readJson, z } from '@tserf/agent/plugin';
-import { type RolloutHost, tryToWrite } from '../host/host.js';
+import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
+import type { RolloutHost } from '../host/host.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import { stepNames } from '../protocol/messages.js';
-import { envelopeSchema, isSame, readSpec, type Spec } from '../protocol/spec.js';
+import { isSame, readSpec, type Spec, storedEnvelopeSchema } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 
@@ -51,11 +51,23 @@ const firstTry = (spec: Spec | undefined, isRollingBack = false): PendingChange 
   isRollingBack,
 });
 
-const recordSchema = z.object({
-  actual: envelopeSchema.optional(),
-  before: envelopeSchema.optional(),
-  pending: pendingChangeSchema.extend({ spec: envelopeSchema.optional() }).optional(),
+const journalSchema = z.object({
+  resource: z.string(),
+  actual: storedEnvelopeSchema.optional(),
+  before: storedEnvelopeSchema.optional(),
+  pending: pendingChangeSchema.extend({ spec: storedEnvelopeSchema.optional() }).optional(),
 });
+
+/** What is installed, and the change in progress. */
+export type ChangeJournal = z.output<typeof journalSchema> | undefined;
+
+export const journalFormat: StateFormat<ChangeJournal> = {
+  version: 1,
+  kind: 'record',
+  schema: journalSchema,
+  empty: undefined,
+  remedy: 'move it away and restart the agent, which then installs the desired version again',
+};
 
 /** The resource being changed, and the context passed to its functions. */
 export interface ChangeContext extends EngineStep {
@@ -78,17 +90,6 @@ export class RestoredError extends StepError {
   override readonly name = 'RestoredError';
 }
 
-const savedPrefix = 'resource ';
-
-/** The key under which the state of a resource is saved. */
-const savedName = (resource: string) => `${savedPrefix}${resource}`;
-
-/** Returns the resources that had saved state when this node last started. */
-export function savedResources({ saved }: Pick<RolloutHost, 'saved'>): readonly string[] {
-  const names = [...saved.keys()].filter((name) => name.startsWith(savedPrefix));
-  return names.map((name) => name.slice(savedPrefix.length));
-}
-
 /**
  * Changes a resource's version on this node, and restores the previous version after any failure.
  * Calls must not overlap.
@@ -96,19 +97,26 @@ export function savedResources({ saved }: Pick<RolloutHost, 'saved'>): readonly 
 export class ResourceChanger {
   readonly #name: string;
   readonly #host: RolloutHost;
+  readonly #journal: StateFile<ChangeJournal>;
   #actual: Spec | undefined;
   #before: Spec | undefined;
   #pending: PendingChange | undefined;
   /** Whether the last change left the resource without a healthy version. */
   isUnhealthy = false;
 
-  constructor(name: string, host: RolloutHost) {
+  constructor(name: string, host: RolloutHost, journal: StateFile<ChangeJournal>) {
     this.#name = name;
     this.#host = host;
-    const record = readJson(recordSchema, host.saved.get(savedName(name)) ?? '{}');
+    this.#journal = journal;
+    const record = journal.salvaged;
     this.#actual = readSpec(record?.actual);
     this.#before = readSpec(record?.before);
     this.#pending = record?.pending && { ...record.pending, spec: readSpec(record.pending.spec) };
+  }
+
+  /** Why the journal is unreadable, in which case the installed version is unknown. */
+  get problem(): string | undefined {
+    return this.#journal.problem;
   }
 
   /** The spec that installed the current version. */
@@ -151,7 +159,7 @@ export class ResourceChanger {
     await change.resource.prepare(spec, change);
     // Write the record once up front, to fail early if the disk is full. Failing later would
     // restart the service needlessly.
-    await this.#host.write(savedName(this.#name), this.#record);
+    await this.#journal.write(this.#record);
     await this.#change(firstTry(spec), change);
   }
 
@@ -344,18 +352,18 @@ export class ResourceChanger {
    * Saves the record. If the write fails before a new version is tried, rejects, because that
    * version could not be rolled back after a crash. Other write failures are only logged.
    */
-  #save(): Promise<void> {
-    const name = savedName(this.#name);
-    if (this.#pending?.isRollingBack === false) return this.#host.write(name, this.#record);
-    return tryToWrite(this.#host, name, this.#record);
+  async #save(): Promise<void> {
+    if (this.#pending?.isRollingBack === false) await this.#journal.write(this.#record);
+    else await this.#journal.save(this.#record);
   }
 
-  get #record(): string {
+  get #record(): ChangeJournal {
     const pending = this.#pending && { ...this.#pending, spec: this.#pending.spec?.envelope };
-    return JSON.stringify({
+    return {
+      resource: this.#name,
       actual: this.#actual?.envelope,
       before: this.#before?.envelope,
       pending,
-    });
+    };
   }
 }

@@ -80,6 +80,7 @@ export class Target {
     const rejection = await this.#serialize(() => this.#accept(spec, message));
     if (rejection !== undefined) return rejection;
     const executor = this.#parts.executors.open(spec.resource);
+    if (executor.stateProblem !== undefined) return rejected('refused', executor.stateProblem);
     const version = spec.isRestart ? executor.installed : spec;
     if (version === undefined) return { status: 'admitted', holds: 'nothing' };
     const refusal = await resource.refuses(version).catch(reasonOf);

@@ -1,5 +1,5 @@
-import { readJson, z } from '@tserf/agent/plugin';
-import { type RolloutHost, tryToWrite } from '../host/host.js';
+import { listFormat, type StateFile } from '@tserf/agent/plugin';
+import type { RolloutHost } from '../host/host.js';
 import { sha256Of } from '../manifest/manifest.js';
 import {
   type HistoryEntry,
@@ -10,7 +10,7 @@ import {
 } from '../protocol/history.js';
 import type { MessageReply } from '../protocol/messages.js';
 
-const fileName = 'history';
+const format = listFormat({ version: 1, kind: 'cache', entry: historyEntrySchema });
 
 const entriesLimit = 500;
 
@@ -19,13 +19,14 @@ const entriesLimit = 500;
  * reconciliations.
  */
 export class HistoryStore {
-  readonly #host: RolloutHost;
-  /** The history, oldest first. */
-  #entries: readonly HistoryEntry[];
+  readonly #file: StateFile<readonly HistoryEntry[]>;
 
-  constructor(host: RolloutHost) {
-    this.#host = host;
-    this.#entries = readJson(z.array(historyEntrySchema), host.saved.get(fileName) ?? '[]') ?? [];
+  static async open(host: RolloutHost): Promise<HistoryStore> {
+    return new HistoryStore(await host.stateFile('history.json', format));
+  }
+
+  private constructor(file: StateFile<readonly HistoryEntry[]>) {
+    this.#file = file;
   }
 
   /** The latest update or rollback. */
@@ -55,7 +56,11 @@ export class HistoryStore {
 
   async add(entry: HistoryEntry): Promise<void> {
     if (this.#entries.some(({ id }) => id === entry.id)) return;
-    this.#entries = [...this.#entries, entry].slice(-entriesLimit);
-    await tryToWrite(this.#host, fileName, JSON.stringify(this.#entries));
+    await this.#file.save([...this.#entries, entry].slice(-entriesLimit));
+  }
+
+  /** The history, oldest first. */
+  get #entries(): readonly HistoryEntry[] {
+    return this.#file.value;
   }
 }

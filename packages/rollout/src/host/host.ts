@@ -1,6 +1,7 @@
 import {
   type AskMembersOptions,
   askMembers,
+  type HandlerContext,
   type HandlerLog,
   type InputOf,
   type InventoryNode,
@@ -117,24 +118,9 @@ export interface RolloutHost {
   /** Returns a random number from 0 to 1. */
   random(): number;
   newId(): string;
-  /** The values that `write` stored before this node last started, by name. */
-  readonly saved: ReadonlyMap<string, string>;
-  /** Stores a value durably, or deletes it if `text` is undefined. */
-  write(name: string, text: string | undefined): Promise<void>;
-}
-
-/**
- * Like `host.write`, but only logs a failure. A node with a full disk must still be able to
- * respond, coordinate and roll back.
- */
-export function tryToWrite(
-  host: RolloutHost,
-  name: string,
-  text: string | undefined,
-): Promise<void> {
-  return host
-    .write(name, text)
-    .catch((error) => host.log.error(`cannot save the rollout state: ${reasonOf(error)}`));
+  /** These take paths relative to the engine's own directory. */
+  readonly stateFile: HandlerContext['stateFile'];
+  readonly stateDirectory: HandlerContext['stateDirectory'];
 }
 
 /** Logs the failure of background work, unless the plugin has stopped. */

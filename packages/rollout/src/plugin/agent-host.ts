@@ -1,11 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import {
-  type HandlerContext,
-  problemText,
-  reasonOf,
-  withDiskFullContext,
-} from '@tserf/agent/plugin';
+import { type HandlerContext, problemText, reasonOf } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { briefReason, commandOf, type HistoryEntry } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';
@@ -13,22 +8,19 @@ import { DeclaredServices } from './declared-services.js';
 import type { RolloutContext } from './definition.js';
 import type { Network } from './network.js';
 import { pausesUntil } from './pauses.js';
-import { StateFiles } from './state-files.js';
 
 /** Maximum length of an event's text. Event payloads are small. */
 const eventTextLimit = 300;
 
 /** Implements the engine's host on top of a real agent's clock, disk, tags and network. */
-export async function openHost(
+export function agentHost(
   context: RolloutContext,
   kind: RolloutKind,
   network: Network,
   resources: Pick<RolloutHost, 'resource' | 'resources' | 'action' | 'locate' | 'prefetch'>,
-): Promise<RolloutHost> {
+): RolloutHost {
   const { log, signal, leases } = context;
   if (leases === undefined) throw new Error("a rollout plugin cannot run with 'thread: true'");
-  const dir = join(context.dir, 'rollouts');
-  const state = await StateFiles.open(dir);
   const services = new DeclaredServices(context.services);
 
   // Remember the `operators` setting, so that a reload that removes it does not leave this node
@@ -50,7 +42,6 @@ export async function openHost(
     log,
     signal,
     leases,
-    saved: state.saved,
     get operators() {
       return currentOperators();
     },
@@ -70,7 +61,8 @@ export async function openHost(
     pause: pausesUntil(signal),
     random: () => Math.random(),
     newId: () => randomUUID(),
-    write: (name, text) => withDiskFullContext(dir, state.write(name, text)),
+    stateFile: (path, format) => context.stateFile(join('rollouts', path), format),
+    stateDirectory: (path, format) => context.stateDirectory(join('rollouts', path), format),
   };
 }
 

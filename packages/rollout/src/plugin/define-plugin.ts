@@ -16,7 +16,7 @@ import { Engine } from '../engine/engine.js';
 import { actionFor, type Content, type RolloutKind } from '../protocol/kind.js';
 import { manifestOf, type Spec } from '../protocol/spec.js';
 import { uninstall } from '../reconciliation/uninstall.js';
-import { openHost } from './agent-host.js';
+import { agentHost } from './agent-host.js';
 import type {
   RolloutContext,
   RolloutFunctions,
@@ -136,7 +136,7 @@ async function start(
     return started ? started.missingFor(service) : `waiting for the plugin ${kind.plugin} to start`;
   }, context.signal);
   const network = new Network(context, kind.protocol);
-  const host = await openHost(context, kind, network, {
+  const host = agentHost(context, kind, network, {
     resource(name) {
       try {
         const resource = functions.resource(name, context);
@@ -238,6 +238,9 @@ function mergedProtocol({ protocol }: RolloutKind, own: Protocol | undefined): P
  */
 function neededSpecs({ parts }: Engine): Spec[] {
   const { store, executors, coordinator, previews, dryRuns } = parts;
+  // An unreadable record may refer to any files, so none may be deleted.
+  store.assertReadable();
+  executors.assertReadable();
   const running = coordinator.specs.filter(({ id }) => coordinator.running(id) !== undefined);
   const installed = executors.all.flatMap(({ specs }) => specs);
   return [...store.all, ...installed, ...running, ...previews.specs, ...dryRuns.specs];

@@ -261,8 +261,11 @@ export const engineMessages = {
   /** Tells any member to revoke the leases of a rollout. */
   unlock: controlMessage,
 
-  /** Exchanges digests of the desired state. */
-  digest: message({ digest: digestSchema }, z.object({ digest: digestSchema })),
+  /** Exchanges digests of the desired state. `isPartial` means that the file is unreadable. */
+  digest: message(
+    { digest: digestSchema },
+    z.object({ digest: digestSchema, isPartial: z.literal(true).optional() }),
+  ),
   /** Asks for a page of the IDs of all committed specs. */
   specIds: message({ offset: offsetSchema }, z.array(idSchema).max(pageSizes.specIds)),
   specs: message(

@@ -250,3 +250,8 @@ export function batchSize({ batch }: Pick<Plan, 'batch'>, targetCount: number): 
 export function failureLimit({ maxFailures }: Plan): number {
   return maxFailures === 'unlimited' ? Number.POSITIVE_INFINITY : maxFailures;
 }
+
+/** An envelope in a state file, where a spec that can't be parsed means that the file is damaged. */
+export const storedEnvelopeSchema = envelopeSchema.refine(
+  (envelope) => readSpec(envelope) !== undefined,
+);

@@ -1,12 +1,14 @@
 // See docs/internals/protocol/rollouts.md, "First releases".
 
 import type { AntiEntropy } from '../desired-state/anti-entropy.js';
+import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Executors } from '../executor/executors.js';
 import type { RolloutHost } from '../host/host.js';
 import { clipReason } from '../protocol/limits.js';
 
 interface Parts {
   readonly host: RolloutHost;
+  readonly store: SpecStore;
   readonly executors: Executors;
   readonly antiEntropy: AntiEntropy;
 }
@@ -24,9 +26,10 @@ export async function missingFor(parts: Parts, service: string): Promise<string 
 }
 
 async function lackingResource(
-  { host, executors }: Parts,
+  { host, store, executors }: Parts,
   service: string,
 ): Promise<string | undefined> {
+  if (store.problem !== undefined) return clipReason(store.problem);
   executors.openExpected();
   const isNeeded = (name: string) => {
     const resource = host.resource(name);
@@ -38,6 +41,6 @@ async function lackingResource(
     return desired?.content !== undefined && !executor.has(desired);
   });
   if (lacking === undefined) return executors.waitForExpired(isNeeded);
-  const problem = lacking.failureText ?? (await executors.refusal(lacking));
+  const problem = lacking.stateProblem ?? lacking.failureText ?? (await executors.refusal(lacking));
   return clipReason(`waiting for ${lacking.name}${problem === undefined ? '' : `: ${problem}`}`);
 }

@@ -123,6 +123,7 @@ export class Reconciler {
       inBackground(this.#host, executor.finishRollout());
     }
     if (executor.isRunning || this.#active.has(executor)) return;
+    if (executor.stateProblem !== undefined) return;
     if (desired !== undefined && desired.content === undefined) {
       const isConfigured = typeof this.#host.resource(executor.name) !== 'string';
       if (actual !== undefined && isConfigured) void executor.forget(desired);

@@ -38,7 +38,7 @@ async function checkLargeCluster(size: number): Promise<void> {
   expect(Object.fromEntries(world.violations)).toEqual({});
   expect(end).toEqual({ result: 'succeeded', atMs: expect.any(Number) });
   expect(nodes.filter(({ state }) => state === 'done')).toHaveLength(size);
-  expect(web.filter(({ disk }) => disk.state.deploy.has('specs'))).toHaveLength(size);
+  expect(web.filter(({ disk }) => disk.state.deploy.has('specs.json'))).toHaveLength(size);
   expect(status?.nodes.filter(({ isCurrent }) => isCurrent)).toHaveLength(size);
   expect(history.entries).toMatchObject([{ result: 'succeeded', nodes: { count: size } }]);
 }

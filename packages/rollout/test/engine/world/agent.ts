@@ -1,3 +1,5 @@
+import { basename, dirname } from 'node:path';
+import { StateFiles } from '@tserf/agent/plugin';
 import { LeaseTable } from '@tserf/agent/testing';
 import { Operators } from '@tserf/signing';
 import pLimit from 'p-limit';
@@ -96,6 +98,7 @@ export class Agent {
   }
 
   #host(plugin: PluginName): RolloutHost {
+    const stateFiles = this.#stateFiles(this.machine.disk.state[plugin]);
     const { machine, clock } = this;
     const { world } = machine;
     const content = this.contentOf(plugin);
@@ -145,8 +148,8 @@ export class Agent {
       signal: this.#stopping.signal,
       random: () => clock.random(),
       newId: () => clock.newId(),
-      saved: new Map(machine.disk.state[plugin]),
-      write: (name, text) => this.#write(plugin, name, text),
+      stateFile: (path, format) => stateFiles.open(path, format),
+      stateDirectory: (path, format) => stateFiles.openDirectory(path, format),
     };
   }
 
@@ -177,12 +180,27 @@ export class Agent {
    * Simulates a disk write. Writes take a constant time, so they complete in order, and a crash can
    * lose the most recent ones.
    */
-  async #write(plugin: PluginName, name: string, text: string | undefined): Promise<void> {
+  #stateFiles(files: Map<string, string>): StateFiles {
+    const { world, name } = this.machine;
+    return new StateFiles(
+      { warn() {}, logError: (text) => world.tell(`${name}: ${text}`) },
+      {
+        list: async (dir) =>
+          [...files.keys()].flatMap((path) => (dirname(path) === dir ? basename(path) : [])),
+        read: async (path) => files.get(path),
+        readSync: (path) => files.get(path),
+        write: (path, text) => this.#write(files, path, text),
+        keep: (path) => this.#write(files, `${path}.unreadable`, files.get(path)),
+      },
+    );
+  }
+
+  async #write(files: Map<string, string>, name: string, text: string | undefined): Promise<void> {
     const { disk } = this.machine;
     await new Promise<void>((resolve) => this.clock.after(5, () => this.#hasExited || resolve()));
-    if (text === undefined) disk.state[plugin].delete(name);
+    if (text === undefined) files.delete(name);
     else if (disk.isFull) throw new Error('no space left');
-    else disk.state[plugin].set(name, text);
+    else files.set(name, text);
   }
 
   #operators(): Operators {

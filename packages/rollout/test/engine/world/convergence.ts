@@ -41,7 +41,7 @@ export class Convergence {
    */
   losingData(lost: Machine): void {
     const isOn = ({ disk }: Machine, { resource, rolloutKey }: Spec) =>
-      disk.state[pluginOf(resource)].get('specs')?.includes(rolloutKey);
+      disk.state[pluginOf(resource)].get('specs.json')?.includes(rolloutKey);
     this.#promised = this.#promised.filter((spec) =>
       this.#world.machines.some((machine) => machine !== lost && isOn(machine, spec)),
     );

@@ -58,7 +58,7 @@ export class Database {
         `${name} ${spec.version} on ${machine.name}`,
       );
     const informed = world.machines.filter(({ disk }) =>
-      disk.state.deploy.get(`migrations ${name}`)?.includes(versionKey(spec)),
+      disk.state.deploy.get(`migrations/${name}.json`)?.includes(versionKey(spec)),
     );
     for (const run of runs)
       run.witnesses ??= informed.map((machine) => ({ machine, disk: machine.disk }));

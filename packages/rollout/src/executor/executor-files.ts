@@ -1,0 +1,30 @@
+import type { StateDirectory } from '@tserf/agent/plugin';
+import type { RolloutHost } from '../host/host.js';
+import { readSpec } from '../protocol/spec.js';
+import { admissionFormat, type SavedAdmission } from './admission.js';
+import { type IntegrityRecord, integrityFormat } from './integrity.js';
+import { type ChangeJournal, journalFormat } from './resource-changer.js';
+
+/** The state files of this node's executors, by resource. */
+export interface ExecutorFiles {
+  readonly journals: StateDirectory<ChangeJournal>;
+  readonly admissions: StateDirectory<SavedAdmission>;
+  readonly integrity: StateDirectory<IntegrityRecord>;
+}
+
+export async function openExecutorFiles(host: RolloutHost): Promise<ExecutorFiles> {
+  return {
+    journals: await host.stateDirectory('journals', journalFormat),
+    admissions: await host.stateDirectory('admissions', admissionFormat),
+    integrity: await host.stateDirectory('integrity', integrityFormat),
+  };
+}
+
+/** Returns the resources that have a readable journal or an admitted rollout. */
+export function savedResources({ journals, admissions }: ExecutorFiles): string[] {
+  const changed = journals.files.flatMap(({ salvaged }) => salvaged?.resource ?? []);
+  const admitted = admissions.files.flatMap(
+    ({ value }) => readSpec(value?.envelope)?.resource ?? [],
+  );
+  return [...new Set([...changed, ...admitted])];
+}
