@@ -72,6 +72,7 @@ export async function simulatedTarget(
     write: nothing,
     announce: ignore,
     report: ignore,
+    supervise: nothing,
     clockMs: Date.now,
     nowMs: () => performance.now(),
     pause: pausesUntil(signal),

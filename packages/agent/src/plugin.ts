@@ -33,6 +33,7 @@ export {
 } from './plugins/define-handler.js';
 export type { EventContext, HandlerContext, HandlerLog } from './plugins/handler-context.js';
 export { problemText } from './plugins/problem-text.js';
+export type { LoopOptions, Supervise } from './system/supervisor.js';
 
 // Declared requests and queries.
 

@@ -1,4 +1,4 @@
-import { TestCluster, TestOperator } from '@tserf/agent/testing';
+import { TestCluster, TestOperator, waitFor } from '@tserf/agent/testing';
 import { invokeCommand } from '@tserf/command/testing';
 import { expect, test } from 'vitest';
 import { defineRolloutCommand } from '../src/commands.js';
@@ -24,4 +24,43 @@ test('a resource that cannot be created is refused, and does not stop the others
     stdout: expect.stringContaining('a says: its settings are invalid'),
   });
   expect(await update('intact')).toMatchObject({ code: 0 });
+});
+
+test('reconciliation reports an exception, and goes on afterward', {
+  tags: ['slow'],
+  timeout: 90_000,
+}, async () => {
+  const kind = defineRolloutKind({ plugin: 'flags', noun: 'flag' });
+  let isBroken = false;
+  const plugin = defineRolloutPlugin({
+    kind,
+    resourceNames: () => ['dark'],
+    resource: () => ({
+      activate(spec) {
+        isBroken ||= spec?.version === '1';
+      },
+      get service() {
+        if (isBroken) throw new Error('no service today');
+        return undefined;
+      },
+    }),
+  });
+  const ada = new TestOperator('ada', { roles: ['flags.*@tserf'] });
+  await using cluster = await TestCluster.start(plugin, { nodes: ['a'], operators: [ada] });
+  const node = cluster.node('a');
+  const update = (version: string) =>
+    invokeCommand(defineRolloutCommand(kind), ['dark', version], { env: node.env(ada) });
+  const problem = async () => (await node.client.handlers())[0]?.problem ?? '';
+
+  const interrupted = update('1');
+  await waitFor(
+    async () => expect(await problem()).toContain('reconciliation failed: no service today'),
+    20_000,
+  );
+  expect(node.log.join('\n')).toContain('throwing-plugin.test.ts');
+  isBroken = false;
+  await interrupted;
+
+  expect(await update('2')).toMatchObject({ code: 0 });
+  await waitFor(async () => expect(await problem()).toBe(''), 20_000);
 });

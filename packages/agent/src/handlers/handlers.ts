@@ -13,6 +13,7 @@ import type { PluginConfig } from '../plugins/load-plugin.js';
 import type { PluginHost, PluginRunner } from '../plugins/plugin-runner.js';
 import { defaultEvents, missingFunction } from '../plugins/plugin-shape.js';
 import type { PreparedPlugin } from '../plugins/prepare-plugin.js';
+import type { Supervise } from '../system/supervisor.js';
 import { EventGate } from './event-gate.js';
 import { parseEventHandler } from './event-handler.js';
 import { EventJournal } from './event-journal.js';
@@ -67,6 +68,7 @@ const stopLimits = { reloadMs: 10_000, shutdownMs: 2_000 };
 const handoverLimitMs = 60_000;
 
 interface HandlersHost extends HandlerHost, PluginHost {
+  readonly supervise: Supervise;
   /** Reports the duration of a handler run. */
   ran?(handler: string, ms: number): void;
   /**

@@ -1,13 +1,15 @@
 import { after, byCodePoint, type Timer } from '@tserf/core/internal';
 import { warnTag } from '../node/tags/warn-tag.js';
 import { reasonOf } from '../system/reason-of.js';
-import { serviceLimit, type Warning } from './protocol.js';
+import { reasonLimit, serviceLimit, type Warning } from './protocol.js';
 import type { WatcherHost } from './watcher.js';
 
 /**
  * Distinguishes a check's warning from the plugin's own, because both may use the service's name.
  */
 type Source = 'check' | 'plugin';
+
+type WarningsHost = Pick<WatcherHost, 'log' | 'gauge' | 'setTag'>;
 
 interface Entry {
   readonly name: string;
@@ -29,7 +31,7 @@ const tagLimitCharacters = 100;
 
 /** One plugin's warnings, which are published in the log, the metrics and the `warn` tag. */
 export class Warnings {
-  readonly #host: WatcherHost;
+  readonly #host: WarningsHost;
   /** By source and name. */
   readonly #entries = new Map<string, Entry>();
   /** The names in the tag. */
@@ -37,7 +39,7 @@ export class Warnings {
   #pause: Timer | undefined;
   #isUpdateQueued = false;
 
-  constructor(host: WatcherHost) {
+  constructor(host: WarningsHost) {
     this.#host = host;
   }
 
@@ -63,7 +65,7 @@ export class Warnings {
   list(): Warning[] {
     return [...this.#entries.values()].map(({ name, message, sinceMs }) => ({
       name,
-      message,
+      message: message.slice(0, reasonLimit),
       forMs: Math.round(performance.now() - sinceMs),
     }));
   }

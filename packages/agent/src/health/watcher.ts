@@ -1,6 +1,7 @@
 import { byCodePoint, pause } from '@tserf/core/internal';
 import { downTag } from '../node/tags/down-tag.js';
 import { reasonOf } from '../system/reason-of.js';
+import type { Supervise } from '../system/supervisor.js';
 import type { CheckResult } from './check.js';
 import type { Check } from './check-schema.js';
 import { afterChange, afterCheck, type CheckState, newService } from './check-state.js';
@@ -14,6 +15,7 @@ export interface Service extends Pick<Check, 'every' | 'failures' | 'recoveries'
 
 export interface WatcherHost {
   readonly log: Readonly<Record<'debug' | 'info' | 'warn' | 'error', (text: string) => void>>;
+  readonly supervise: Supervise;
   gauge(
     name: HealthGauge,
     value: number | undefined,
@@ -111,7 +113,7 @@ export class Watcher {
 
   /** Resolves once every starting service has been checked once. */
   async firstChecks(): Promise<void> {
-    await Promise.all([...this.#watched.values()].map(({ first }) => first));
+    await Promise.allSettled([...this.#watched.values()].map(({ first }) => first));
   }
 
   stop(): void {
@@ -155,31 +157,30 @@ export class Watcher {
     return watched.latest;
   }
 
-  async #run(name: string, watched: Watched): Promise<void> {
-    const { signal } = watched.ending;
+  #run(name: string, watched: Watched): Promise<void> {
     const { every } = watched.service;
-    if (this.isStarting(name)) {
-      watched.first = this.#checkStart(name, watched);
-      await watched.first;
-    }
-    while (this.isStarting(name) && !signal.aborted) {
-      await pause(Math.min(every, startingCheckMs), signal);
-      await this.#checkStart(name, watched);
-    }
-    const stepMs = Math.min(slotMs, every / 5);
-    const randomMs = performance.now() + Math.random() * Math.min(every, firstCheckMs);
-    let dueMs = stepMs * Math.floor(randomMs / stepMs);
-    for (;;) {
-      await pause(dueMs - performance.now(), signal);
-      if (signal.aborted) return;
-      const result = this.#host.isPaused?.(name) ? undefined : await this.checkNow(name);
-      if (signal.aborted) return;
-      if (result && !this.#host.isPaused?.(name)) this.record(name, result, every);
-      dueMs += every;
-      // Skip missed checks, but keep the phase so that services stay staggered.
-      const lateMs = performance.now() - dueMs;
-      if (lateMs > every) dueMs += every * Math.floor(lateMs / every);
-    }
+    /** Undefined until the service has finished starting. */
+    let dueMs: number | undefined;
+    const wait = (signal: AbortSignal) => {
+      if (dueMs === undefined && this.isStarting(name))
+        return pause(Math.min(every, startingCheckMs), signal);
+      dueMs = nextCheckMs(dueMs, every);
+      return pause(dueMs - performance.now(), signal);
+    };
+    const check = (signal: AbortSignal) => {
+      if (dueMs !== undefined) return this.#checkScheduled(name, every, signal);
+      const checking = this.#checkStart(name, watched);
+      watched.first ??= checking;
+      return checking;
+    };
+    const options = { wait, waitsFirst: !this.isStarting(name), signal: watched.ending.signal };
+    return this.#host.supervise(`watching ${name}`, check, options);
+  }
+
+  async #checkScheduled(name: string, everyMs: number, signal: AbortSignal): Promise<void> {
+    const result = this.#host.isPaused?.(name) ? undefined : await this.checkNow(name);
+    if (result && !signal.aborted && !this.#host.isPaused?.(name))
+      this.record(name, result, everyMs);
   }
 
   async #checkStart(name: string, { ending, service }: Watched): Promise<void> {
@@ -249,4 +250,17 @@ export class Watcher {
       if (down.length > 1 && tag === this.#tag) await this.#setTag(down.slice(0, down.length / 2));
     }
   }
+}
+
+/** When the check after the one at `lastMs` is due, on the monotonic clock. */
+function nextCheckMs(lastMs: number | undefined, everyMs: number): number {
+  if (lastMs === undefined) {
+    const stepMs = Math.min(slotMs, everyMs / 5);
+    const randomMs = performance.now() + Math.random() * Math.min(everyMs, firstCheckMs);
+    return stepMs * Math.floor(randomMs / stepMs);
+  }
+  const dueMs = lastMs + everyMs;
+  // Skip missed checks, but keep the phase so that services stay staggered.
+  const lateMs = performance.now() - dueMs;
+  return lateMs > everyMs ? dueMs + everyMs * Math.floor(lateMs / everyMs) : dueMs;
 }

@@ -4,6 +4,7 @@ import type { ClusterEvent, Coordinate, Query, QueryOptions, SerfMember } from '
 import type { Action } from '../auth/permissions.js';
 import type { ClusterStatus } from '../status/protocol.js';
 import type { Log } from '../system/log/log-record.js';
+import type { Supervise } from '../system/supervisor.js';
 
 /**
  * Creates an agent's HTTP app. The agent calls it once, after opening its HTTP listener and before
@@ -74,6 +75,8 @@ export interface HttpHost {
   readonly leaving: AbortSignal;
   /** Writes to the agent's log. */
   readonly log: Log;
+  /** Runs a background loop. While it fails, this node has a warning. */
+  readonly supervise: Supervise;
   /** The last 100 lines of the agent's log at level INFO and above, oldest first. */
   recentLog(): string[];
   /** All members of any status, this node included. */

@@ -106,6 +106,7 @@ function hostOf(agent: Agent): HttpHost {
     },
     leaving: agent.leaving,
     log: agent.log,
+    supervise: agent.supervise,
     recentLog: () => agent.logs.recentLines(),
     members: () => agent.members(),
     async status() {

@@ -4,6 +4,7 @@ import type { Operators } from '@tserf/signing';
 import type { TimelineNote } from '../node/timeline.js';
 import type { InventoryNode } from '../status/protocol.js';
 import type { Log } from '../system/log/log-record.js';
+import type { Supervise } from '../system/supervisor.js';
 import type { RecordStore } from './record-store.js';
 
 /**
@@ -16,6 +17,7 @@ export interface MaintenanceHost {
   readonly log: Log;
   /** Aborted when the agent leaves or stops. */
   readonly signal: AbortSignal;
+  readonly supervise: Supervise;
   readonly ask: Asker['ask'];
   members(): readonly Pick<SerfMember, 'name' | 'status'>[];
   /** The nodes that are alive or expected back, and what they run. */

@@ -98,6 +98,7 @@ export class MaintenanceService {
       isOpenToNetwork: !isEncrypted && !isLoopback(agent.bindAddress.host),
       log: agent.log,
       signal: agent.leaving,
+      supervise: agent.supervise,
       ask: agent.ask,
       members: () => agent.members(),
       inventory,

@@ -115,17 +115,10 @@ export class Maintenance {
   #startRounds(): void {
     if (this.#hasRounds || this.#host.store.table.all.length === 0) return;
     this.#hasRounds = true;
-    void this.#runRounds();
-  }
-
-  async #runRounds(): Promise<void> {
-    const { store, signal } = this.#host;
-    while (store.table.all.length > 0) {
-      await pause(roundMs * (0.5 + Math.random()), signal);
-      if (signal.aborted) return;
-      await this.#round().catch((error) => this.#logFailure(error));
-    }
-    this.#hasRounds = false;
+    const { store, signal, supervise } = this.#host;
+    const round = () => (store.table.all.length > 0 ? this.#round() : undefined);
+    const wait = () => pause(roundMs * (0.5 + Math.random()), signal);
+    void supervise('maintenance', round, { wait, waitsFirst: true, signal });
   }
 
   async #round(): Promise<void> {

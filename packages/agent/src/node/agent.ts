@@ -17,6 +17,7 @@ import type { AccessConfig } from '../auth/settings.js';
 import type { Log } from '../system/log/log-record.js';
 import type { LogRing } from '../system/log/log-ring.js';
 import type { SystemConfig } from '../system/settings.js';
+import { type Supervise, Supervisor } from '../system/supervisor.js';
 import type { TelemetryConfig } from '../telemetry/settings.js';
 import { Telemetry } from '../telemetry/telemetry.js';
 import { ClusterOperations } from './cluster-operations.js';
@@ -73,6 +74,10 @@ export class Agent<Config = unknown> extends ClusterOperations {
   readonly closed: Promise<AgentExit>;
   /** The timeline entries that this node's plugins add. */
   readonly timeline = new Timeline();
+  /** Runs one of the agent's own background loops until it shuts down. */
+  readonly supervise: Supervise;
+  /** Called with the problems of those loops whenever they change. */
+  onLoopProblems: ((problems: readonly string[]) => void) | undefined;
   #config: BaseConfig & Config;
   readonly #reloadableOf: (config: object) => object;
   readonly #rpcListener: RpcPort;
@@ -95,7 +100,15 @@ export class Agent<Config = unknown> extends ClusterOperations {
     this.#events = events;
     this.#tags = tags;
     this.#cluster = cluster;
-    this.telemetry = new Telemetry({ config, log, readEngine: () => cluster.metrics() });
+    const stopping = new AbortController();
+    const { supervise } = new Supervisor({
+      signal: stopping.signal,
+      logError: (line) => log('ERR', `agent: ${line}`),
+      report: (problems) => this.onLoopProblems?.(problems),
+    });
+    this.supervise = supervise;
+    this.addService({ stop: () => stopping.abort() });
+    this.telemetry = new Telemetry({ config, log, supervise, readEngine: () => cluster.metrics() });
     this.addService(this.telemetry);
     this.subscribe((event) => log('INFO', `agent: Received event: ${eventText(event)}`));
     this.closed = cluster.closed.then(

@@ -22,6 +22,7 @@ import type { StateDirectory } from '../state/state-directory.js';
 import type { StateFile } from '../state/state-file.js';
 import type { InventoryOptions } from '../status/facts.js';
 import type { ClusterStatus, InventoryNode } from '../status/protocol.js';
+import type { Supervise } from '../system/supervisor.js';
 
 /** Writes to the agent's log. Each line is prefixed with the handler's name. */
 export interface HandlerLog {
@@ -180,6 +181,11 @@ export interface HandlerContext<Options = unknown> extends Asker, PeerFunctions 
    * problem.
    */
   problem(text: string | undefined): void;
+  /**
+   * Runs a background loop until the plugin stops. An error doesn't end it, and `tserf handlers`
+   * shows the error until an iteration succeeds. See {@link Supervise}.
+   */
+  readonly supervise: Supervise;
 }
 
 /** The context of one event. */

@@ -32,6 +32,7 @@ import type { InventoryOptions } from '../status/facts.js';
 import type { ClusterStatus, InventoryNode } from '../status/protocol.js';
 import { createDir } from '../system/create-dir.js';
 import { reasonOf, stackOf, withPlace } from '../system/reason-of.js';
+import { Supervisor } from '../system/supervisor.js';
 import {
   type Dispatch,
   dispatcher,
@@ -50,6 +51,7 @@ import { Counters, Gauges } from './measurements.js';
 import { PluginPeers } from './plugin-peers.js';
 import type { RequestData } from './plugin-responders.js';
 import { allFunctions, namesOf, type PluginShape, setupProblem, shapeOf } from './plugin-shape.js';
+import { problemText } from './problem-text.js';
 import { SignedCall } from './signed-call.js';
 
 /** The parts of the agent that plugins need. */
@@ -88,6 +90,9 @@ const blockedLimitMs = 1_000;
 /** Grace period for running callbacks between aborting their signal and calling `stop`. */
 const abortLimitMs = 1_000;
 
+/** Failing background loops, `context.problem`, and saving the services' availability. */
+type ProblemSource = 'loops' | 'own' | 'services';
+
 /** Manages one plugin's lifecycle: `setup`, the event callbacks, and finally `stop`. */
 export class PluginRunner {
   readonly services: ServiceTracker;
@@ -110,8 +115,8 @@ export class PluginRunner {
   readonly #runs = new Set<Promise<unknown>>();
   /** The names of the tags that the plugin has set. */
   readonly #tags = new Set<string>();
-  /** The problem that the plugin reported, and any error from saving its services' availability. */
-  readonly #problems: { own?: string | undefined; services?: string | undefined } = {};
+  readonly #supervisor: Supervisor;
+  readonly #problems: Partial<Record<ProblemSource, string | undefined>> = {};
   /** Why the latest `setup` failed. */
   #setupError: string | undefined;
   #isReady = false;
@@ -136,6 +141,12 @@ export class PluginRunner {
       warn: write('WARN'),
       error: write('ERR'),
     };
+    this.#supervisor = new Supervisor({
+      signal: this.#ending.signal,
+      logError: log.error,
+      report: (problems) => this.#report('loops', problemText(problems)),
+    });
+    const { supervise } = this.#supervisor;
     const current = () => this.#plugin;
     let created: string | undefined;
     const ownDir = () => {
@@ -152,6 +163,7 @@ export class PluginRunner {
     this.services = new ServiceTracker(
       {
         log,
+        supervise,
         gauge: this.#serviceGauges.set,
         setTag: (tag, value) => host.setTag(this.services, tag, value),
         changed: () => host.services.checksChanged(),
@@ -204,6 +216,7 @@ export class PluginRunner {
         host.timeline?.(entry);
       },
       signal: this.#ending.signal,
+      supervise,
       count: this.#counters.add,
       gauge: this.gauges.set,
       problem: (text) =>
@@ -224,9 +237,10 @@ export class PluginRunner {
     }));
   }
 
-  /** Why `setup` failed, or what the plugin reported with `context.problem`. */
+  /** Why `setup` failed, or the problems of the running plugin. */
   get problem(): string | undefined {
-    return this.#setupError ?? this.#problems.own ?? this.#problems.services;
+    const { loops, own, services } = this.#problems;
+    return this.#setupError ?? problemText([loops, own, services].flatMap((text) => text ?? []));
   }
 
   /** The reason that the plugin is not fully working, or undefined if it is healthy. */
@@ -333,6 +347,7 @@ export class PluginRunner {
     this.#setup = undefined;
     this.#isReady = false;
     this.#hasThreadExited = true;
+    this.#problems.own = undefined;
     this.#peers.reset();
     void this.#removeTags();
     void this.services.clear();
@@ -382,7 +397,7 @@ export class PluginRunner {
     this.#host.log('WARN', `agent: The ${this.#label} blocked the agent for ${time} (${remedy})`);
   }
 
-  #report(source: 'own' | 'services', problem: string | undefined): void {
+  #report(source: ProblemSource, problem: string | undefined): void {
     const before = this.#problems[source];
     if (problem === before) return;
     this.#problems[source] = problem;
@@ -431,6 +446,7 @@ export class PluginRunner {
         this.#setupError = undefined;
       } catch (error) {
         const placed = withPlace(error, this.#plugin.file);
+        this.#supervisor.endLoops();
         this.#peers.reset();
         void this.services.clear();
         this.#setup = undefined;

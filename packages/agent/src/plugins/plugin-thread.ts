@@ -16,6 +16,7 @@ import { timelineEntry } from '../node/timeline.js';
 import { StateFiles, stateWarning } from '../state/state-files.js';
 import { createDir } from '../system/create-dir.js';
 import { reasonOf, withPlace } from '../system/reason-of.js';
+import { Supervisor } from '../system/supervisor.js';
 import { type Dispatch, dispatcher, failure, implementationProblem } from './calls.js';
 import type { HandlerFunctions } from './define-handler.js';
 import { handleEvent, jsonPayload } from './handle-event.js';
@@ -24,6 +25,7 @@ import { type LoadedPlugin, loadPlugin, type PluginConfig, PluginError } from '.
 import { checkGauge } from './measurements.js';
 import { PluginResponders } from './plugin-responders.js';
 import { allFunctions, setupProblem, shapeOf } from './plugin-shape.js';
+import { problemText } from './problem-text.js';
 import { guardProcess } from './process-guard.js';
 import type {
   AgentFunctions,
@@ -220,6 +222,20 @@ function statePath(path: string): string {
   return resolve(context.dir, path);
 }
 
+const problems: Partial<Record<'loops' | 'own', string | undefined>> = {};
+
+function report(source: keyof typeof problems, text: string | undefined): void {
+  problems[source] = text;
+  const all = [problems.loops, problems.own].flatMap((each) => each ?? []);
+  void agent.problem.asEvent(problemText(all));
+}
+
+const { supervise } = new Supervisor({
+  signal: stopping.signal,
+  logError: (line) => log('error', line),
+  report: (texts) => report('loops', problemText(texts)),
+});
+
 const context: HandlerContext = {
   get options() {
     return plugin.options;
@@ -298,7 +314,8 @@ const context: HandlerContext = {
     checkGauge(name, value, labels);
     void agent.gauge.asEvent(name, value, labels);
   },
-  problem: (text) => void agent.problem.asEvent(text),
+  problem: (text) => report('own', text),
+  supervise,
   async query(name, payload, { signal, ...options } = {}) {
     lastQuery += 1;
     const number = lastQuery;

@@ -31,6 +31,7 @@ export class NodeStatus {
   readonly #stopping = new AbortController();
   #opening: Promise<Inventory> | undefined;
   #inventory: Inventory | undefined;
+  #openingWarnings: Promise<Warnings> | undefined;
   #warnings: Warnings | undefined;
   #previous: ClusterStatus | undefined;
 
@@ -38,6 +39,7 @@ export class NodeStatus {
     this.#agent = agent;
     this.#sources = sources;
     this.#path = join(dataDirOf(agent.config), '.inventory');
+    agent.onLoopProblems = ([first]) => void this.warn('agent', first);
     agent.subscribe((event) => {
       if ('members' in event) this.#membersChanged(event);
     });
@@ -64,6 +66,13 @@ export class NodeStatus {
   /** The agent's own warnings, besides those of its plugins. */
   warnings(): Warning[] {
     return this.#warnings?.list() ?? [];
+  }
+
+  /** Raises one of the agent's own warnings, or resolves it if `message` is undefined. */
+  async warn(name: string, message: string | undefined): Promise<void> {
+    this.#openingWarnings ??= this.#openWarnings();
+    this.#warnings = await this.#openingWarnings;
+    if (!this.#stopping.signal.aborted) this.#warnings.set('plugin', name, message);
   }
 
   /** Opens the inventory, and keeps it open. */
@@ -109,13 +118,13 @@ export class NodeStatus {
     // Loaded on demand, because its schemas need zod.
     const { Inventory } = await import('./inventory/inventory.js');
     const { InventoryFile } = await import('./inventory/inventory-file.js');
-    this.#warnings = await this.#openWarnings();
     const host: InventoryHost = {
       ...this.#sources,
-      warn: (message) => this.#warnings?.set('plugin', 'checks', message),
+      warn: (message) => void this.warn('checks', message),
       ...askerOf((name, payload, options) => agent.query(name, payload, options)),
       self: agent.config.node,
       log: agent.log,
+      supervise: agent.supervise,
       clock: realClock,
       signal: this.#stopping.signal,
       leaving: agent.leaving,

@@ -1,5 +1,6 @@
-import { AddressError, errorText, parsePort, pause, splitHostPort } from '@tserf/core/internal';
+import { AddressError, errorText, parsePort, splitHostPort } from '@tserf/core/internal';
 import type { RareLog } from '../system/log/rare-log.js';
+import type { Supervise } from '../system/supervisor.js';
 import type { MetricsWire } from './wire.js';
 
 /** Delay before reconnecting after an error, as in Serf. Metrics from this period are lost. */
@@ -18,6 +19,7 @@ export interface SinkOptions {
   readonly address: string;
   readonly dial: (host: string, port: number) => Promise<MetricsWire>;
   readonly rareLog: RareLog;
+  readonly supervise: Supervise;
 }
 
 /** Sends lines to one server, reconnecting if the connection is lost (protocol/agent §13.3). */
@@ -28,7 +30,10 @@ export class MetricsSink {
 
   constructor(options: SinkOptions) {
     this.#options = options;
-    void this.#keepOpen();
+    void options.supervise(`the connection to ${options.name}`, () => this.#connect(), {
+      wait: retryMs,
+      signal: this.#stopped.signal,
+    });
   }
 
   write(lines: readonly string[]): void {
@@ -44,16 +49,12 @@ export class MetricsSink {
     this.#wire = undefined;
   }
 
-  async #keepOpen(): Promise<void> {
-    const { signal } = this.#stopped;
+  async #connect(): Promise<void> {
     const { name, address, rareLog } = this.#options;
-    while (!signal.aborted) {
-      const reason = await this.#use();
-      this.#wire = undefined;
-      if (signal.aborted) break;
-      rareLog.write('WARN', `agent: Failed to send metrics to ${name} at ${address}: ${reason}`);
-      await pause(retryMs, signal);
-    }
+    const reason = await this.#use();
+    this.#wire = undefined;
+    if (this.#stopped.signal.aborted) return;
+    rareLog.write('WARN', `agent: Failed to send metrics to ${name} at ${address}: ${reason}`);
   }
 
   /** Connects, and resolves to the reason once the connection closes. */

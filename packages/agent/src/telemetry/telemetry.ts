@@ -1,6 +1,7 @@
 import { hostname } from 'node:os';
-import { after, type Metric, Metrics, type Timer } from '@tserf/core/internal';
+import { type Metric, Metrics } from '@tserf/core/internal';
 import { RareLog } from '../system/log/rare-log.js';
+import type { Supervise } from '../system/supervisor.js';
 import { agentMetrics, measureRuntime } from './agent-metrics.js';
 import { MetricLines, metricText } from './metric-lines.js';
 import { MetricsSink } from './metrics-sink.js';
@@ -15,6 +16,7 @@ export interface TelemetryParts {
   /** Reads the metrics of the engine. */
   readonly readEngine: () => Promise<readonly Metric[]>;
   readonly log: ConstructorParameters<typeof RareLog>[0];
+  readonly supervise: Supervise;
 }
 
 /**
@@ -28,13 +30,14 @@ export class Telemetry {
   readonly #lines = new MetricLines(nameOf);
   readonly #stopMeasuring = measureRuntime(this.metrics);
   readonly #sinks: readonly MetricsSink[];
-  #timer: Timer | undefined;
-  #isStopped = false;
+  readonly #stopping = new AbortController();
 
   constructor(parts: TelemetryParts) {
     this.#parts = parts;
     this.#sinks = sinksOf(parts);
-    if (this.#sinks.length > 0) this.#schedule();
+    const options = { wait: sendMs, waitsFirst: true, signal: this.#stopping.signal };
+    if (this.#sinks.length > 0)
+      void parts.supervise('sending metrics', () => this.#send(), options);
   }
 
   /**
@@ -53,26 +56,17 @@ export class Telemetry {
 
   /** Idempotent. */
   stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
+    this.#stopping.abort();
     this.#stopMeasuring();
     for (const sink of this.#sinks) sink.stop();
   }
 
-  #schedule(): void {
-    this.#timer = after(sendMs, () => void this.#send());
-  }
-
   async #send(): Promise<void> {
-    try {
-      const metrics = await this.read();
-      if (this.#isStopped) return;
-      const lines = this.#lines.since(metrics);
-      for (const sink of this.#sinks) sink.write(lines);
-    } catch {
-      // The engine has stopped, and the agent will stop next. `closed` reports the reason.
-    }
-    if (!this.#isStopped) this.#schedule();
+    // Reading fails if the engine has stopped. The agent stops next, and `closed` says why.
+    const metrics = await this.read().catch(() => undefined);
+    if (metrics === undefined) return;
+    const lines = this.#lines.since(metrics);
+    for (const sink of this.#sinks) sink.write(lines);
   }
 }
 
@@ -85,13 +79,13 @@ function nameOf({ type, name, label }: Metric): string {
   return `serf-agent${machine}.${name}${label === undefined ? '' : `.${label}`}`;
 }
 
-function sinksOf({ config, log }: TelemetryParts): MetricsSink[] {
+function sinksOf({ config, log, supervise }: TelemetryParts): MetricsSink[] {
   const rareLog = new RareLog(log);
   const { statsdAddr, statsiteAddr } = config;
   return [
     { name: 'statsd', address: statsdAddr, dial: dialUdp },
     { name: 'statsite', address: statsiteAddr, dial: dialTcp },
   ].flatMap(({ address, ...server }) =>
-    address === undefined ? [] : [new MetricsSink({ ...server, address, rareLog })],
+    address === undefined ? [] : [new MetricsSink({ ...server, address, rareLog, supervise })],
   );
 }

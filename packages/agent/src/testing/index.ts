@@ -20,6 +20,7 @@
  */
 
 export { type LeaseHost, LeaseTable } from '../leases/lease-table.js';
+export { Supervisor } from '../system/supervisor.js';
 export type { SentQuery } from './sent-queries.js';
 export { TestCluster, type TestClusterOptions, type TestNodeOptions } from './test-cluster.js';
 export { TestHandler } from './test-handler.js';

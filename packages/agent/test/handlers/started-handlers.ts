@@ -13,6 +13,7 @@ import { incomingQuery } from '../events.js';
 import { idleServices } from '../health/idle-services.js';
 import { member } from '../rpc/fake-host.js';
 import { eventually } from '../running.js';
+import { supervise } from '../system/strict-supervise.js';
 
 export let dir: string;
 beforeAll(() => {
@@ -44,6 +45,7 @@ export class Started {
 
   constructor() {
     this.handlers = new Handlers({
+      supervise,
       localNode: () => ({ name: 'nodeA', tags: this.tags }),
       rpc: () => ({ host: '0.0.0.0', port: 7373, authKey: 'secret' }),
       log: (level: LogLevel, text: string) =>

@@ -7,6 +7,7 @@ import { NodeServices } from '../../src/health/node-services.js';
 import type { ServiceDeclaration } from '../../src/health/service-report.js';
 import { ServiceTracker } from '../../src/health/services.js';
 import { LocalTags } from '../../src/node/tags/local-tags.js';
+import { supervise } from '../system/strict-supervise.js';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -38,6 +39,7 @@ async function openNode(operatorTags: Tags = {}) {
       const owner = {};
       const tracker = new ServiceTracker(
         {
+          supervise,
           dir,
           log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
           gauge: ignore,

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { NodeServices } from '../../src/health/node-services.js';
 import { type ServiceCheck, ServiceTracker } from '../../src/health/services.js';
+import { supervise } from '../system/strict-supervise.js';
 
 const graceMs = 60_000;
 let dir: string;
@@ -39,7 +40,15 @@ async function startAgent(check: ServiceCheck, everyMs = 5_000) {
   const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
   const changed = () => node.checksChanged();
   const tracker = new ServiceTracker(
-    { dir, log, gauge: ignore, problem: ignore, setTag, changed },
+    {
+      supervise,
+      dir,
+      log,
+      gauge: ignore,
+      problem: ignore,
+      setTag,
+      changed,
+    },
     node,
   );
   running.push(tracker);

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { CheckResult } from '../../src/health/check.js';
 import { type Service, Watcher } from '../../src/health/watcher.js';
+import { supervise } from '../system/strict-supervise.js';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -18,6 +19,7 @@ function open(): Watcher {
   gauges = {};
   const write = (text: string) => void log.push(text);
   return new Watcher({
+    supervise,
     gauge(name, value, { service = '' } = {}) {
       if (name === 'service_up') gauges[service] = value;
     },

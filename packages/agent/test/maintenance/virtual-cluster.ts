@@ -12,6 +12,7 @@ import { maintenanceProtocol } from '../../src/maintenance/protocol.js';
 import { RecordStore } from '../../src/maintenance/record-store.js';
 import { dispatcher, type Implementation } from '../../src/plugins/calls.js';
 import { TestOperator, trustDomain } from '../../src/testing/test-operator.js';
+import { supervise } from '../system/strict-supervise.js';
 
 export const second = 1_000;
 export const minute = 60 * second;
@@ -77,6 +78,7 @@ export class VirtualNode {
     const stopping = new AbortController();
     const operators = this.#operators();
     const maintenance = new Maintenance({
+      supervise,
       self: this.name,
       store,
       log() {},

@@ -10,6 +10,7 @@ import { TestPeers } from '../../src/testing/test-peers.js';
 import { testStatus } from '../../src/testing/test-status.js';
 import { idleServices } from '../health/idle-services.js';
 import { eventually } from '../running.js';
+import { supervise } from '../system/strict-supervise.js';
 
 /** The handlers of node `web-1` in a simulated cluster. */
 export class FakeCluster {
@@ -19,6 +20,7 @@ export class FakeCluster {
   readonly sent: unknown[][] = [];
   members: readonly SerfMember[] = [testMember({ name: 'web-1', tags: { role: 'web' } })];
   readonly host: ConstructorParameters<typeof Handlers>[0] = {
+    supervise,
     localNode: () => this.#self(),
     rpc: () => ({ host: '127.0.0.1', port: 7373, authKey: '' }),
     self: () => this.#self(),

@@ -176,3 +176,20 @@ test('a failing setup is reported, and an invalid module is refused', async () =
     message: expect.stringContaining("unknown event 'usr'"),
   });
 });
+
+test('a background loop in a thread reports its error, and goes on', async () => {
+  await configure({
+    loop: `setup({ supervise }) {
+      let count = 0;
+      supervise('counting', () => {
+        count += 1;
+        if (count === 1) throw new Error('oops');
+      });
+      return { onUser() {} };
+    }`,
+  });
+  await vi.waitFor(
+    () => expect(cluster.log.join('\n')).toContain('resolved: counting failed: oops'),
+    120_000,
+  );
+});

@@ -10,6 +10,7 @@ import { Inventory } from '../../src/status/inventory/inventory.js';
 import { InventoryFile } from '../../src/status/inventory/inventory-file.js';
 import { inventoryLimits, inventoryProtocol } from '../../src/status/inventory/protocol.js';
 import { InventoryTable } from '../../src/status/inventory/table.js';
+import { supervise } from '../system/strict-supervise.js';
 
 const minuteMs = 60_000;
 const graceMs = 5 * minuteMs;
@@ -43,6 +44,7 @@ class Network {
         ...this.#askerOf(self),
         self,
         log,
+        supervise,
         signal: stopping.signal,
         leaving: stopping.signal,
         config: () => ({ isEphemeral, shutdownGraceMs: graceMs, startupGraceMs: 0 }),

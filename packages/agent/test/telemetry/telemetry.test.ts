@@ -4,6 +4,7 @@ import { hostname } from 'node:os';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { Telemetry, type TelemetryParts } from '../../src/telemetry/telemetry.js';
 import { eventually } from '../running.js';
+import { supervise } from '../system/strict-supervise.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
@@ -56,6 +57,7 @@ async function statsite(port = 0): Promise<Server & { stop(): Promise<void> }> {
 
 function start(config: Partial<TelemetryParts['config']>, said: string[] = []): Telemetry {
   const telemetry = new Telemetry({
+    supervise,
     config: { statsdAddr: undefined, statsiteAddr: undefined, ...config },
     readEngine: async () => [
       { type: 'gauge', name: 'memberlist.health.score', value: 0 },
@@ -131,6 +133,7 @@ describe('telemetry', () => {
   test('does not fail after the engine has stopped', async () => {
     const udp = await statsd();
     const telemetry = new Telemetry({
+      supervise,
       config: { statsdAddr: udp.address, statsiteAddr: undefined },
       readEngine: () => Promise.reject(new Error('the node is shut down')),
       log: () => {},

@@ -60,17 +60,13 @@ const handler: HandlerDefinition<typeof optionsSchema> = defineHandler({
       serialize(() =>
         monitor.update(thresholdsOf(context.options.thresholds, context.options.disk)),
       );
-    async function watchThresholds(): Promise<void> {
-      for (;;) {
-        await pause(context.options.thresholds.every, context.signal);
-        if (context.signal.aborted) return;
-        await checkThresholds();
-      }
-    }
     // Measure before `setup` returns and the node joins, so that its warnings don't look resolved
     // after a restart.
     await checkThresholds();
-    void watchThresholds();
+    void context.supervise('checking the thresholds', checkThresholds, {
+      wait: (signal) => pause(context.options.thresholds.every, signal),
+      waitsFirst: true,
+    });
 
     return {
       async reconfigure() {

@@ -7,9 +7,9 @@ import {
   RequestError,
   servicesQuery,
 } from '@tserf/agent/plugin';
-import { testMember } from '@tserf/agent/testing';
+import { Supervisor, testMember } from '@tserf/agent/testing';
 import type { SerfMember } from '@tserf/core';
-import { onTestFinished, vi } from 'vitest';
+import { expect, onTestFinished, vi } from 'vitest';
 import type { Notice } from '../../src/notify/alerts/notices.js';
 import type { Channel, Report } from '../../src/notify/channels/channel.js';
 import { SavedLedger } from '../../src/notify/senders/saved-ledger.js';
@@ -171,6 +171,11 @@ export class VirtualCluster {
     });
     let respond: Responder = () => undefined;
     const context = {
+      supervise: new Supervisor({
+        signal: new AbortController().signal,
+        logError: (line) => expect.fail(line),
+        report() {},
+      }).supervise,
       log: { error: (text: string) => Promise.reject(new Error(text)) },
       members: () => this.#membersFor(node),
       status: async () => this.#statusFor(node),

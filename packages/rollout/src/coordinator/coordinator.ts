@@ -61,7 +61,7 @@ export class Coordinator {
       const spec = readSpec(saved?.envelope);
       if (saved === undefined || spec === undefined) continue;
       const rollout = new Rollout(this.#parts, spec, saved);
-      this.#supervise(rollout, rollout.resume(host.clockMs() - saved.savedMs));
+      this.#launch(rollout, rollout.resume(host.clockMs() - saved.savedMs));
     }
   }
 
@@ -146,7 +146,7 @@ export class Coordinator {
       if (!(await rollout.acquireLeases(() => this.#isCurrent(spec, census))))
         return { status: 'outdated' };
       staysQueued = false;
-      this.#supervise(rollout, Promise.resolve());
+      this.#launch(rollout, Promise.resolve());
       return { status: 'started', rollout: spec.id, coordinator: host.self.name };
     } catch (error) {
       staysQueued = error instanceof LeaseHeldError;
@@ -262,16 +262,20 @@ export class Coordinator {
     return (await verifier.rejection(spec)) === undefined;
   }
 
-  #supervise(rollout: Rollout, ready: Promise<void>): void {
+  #launch(rollout: Rollout, ready: Promise<void>): void {
     const { host, history } = this.#parts;
     const { id } = rollout.spec;
     const run = async () => {
-      await ready;
-      const entry = await rollout.run();
-      host.announce(entry);
-      await history.add(entry);
-      this.#finished = [...this.#finished, rollout.progress].slice(-finishedLimit);
-      this.#running.delete(id);
+      try {
+        const entry = await ready
+          .then(() => rollout.run())
+          .catch((error) => rollout.abandon(error));
+        host.announce(entry);
+        await history.add(entry);
+      } finally {
+        this.#running.delete(id);
+        this.#finished = [...this.#finished, rollout.progress].slice(-finishedLimit);
+      }
     };
     this.#running.set(id, rollout);
     inBackground(host, run());

@@ -2,7 +2,6 @@
 
 import { reasonOf, z } from '@tserf/agent/plugin';
 import type { Migrations } from '../desired-state/migrations.js';
-import { inBackground } from '../host/host.js';
 import { clipReason } from '../protocol/limits.js';
 import type { MessageReply, StepOutcome } from '../protocol/messages.js';
 import { type MigrationProgress, migrationSchema, versionKey } from '../protocol/migration.js';
@@ -187,7 +186,7 @@ export class Migration {
       this.#isBusy = false;
       this.#context.changed();
     });
-    inBackground(this.#context.host, done);
+    this.#context.inBackground(done);
   }
 
   async #run(node: Participant, sources: readonly string[]): Promise<void> {

@@ -9,7 +9,7 @@ import {
   renewMs,
   z,
 } from '@tserf/agent/plugin';
-import { type Answer, inBackground, type RolloutHost } from '../host/host.js';
+import type { Answer, RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
 import { clipReason } from '../protocol/limits.js';
 import type { Rejection, StepName, StepOutcome } from '../protocol/messages.js';
@@ -81,6 +81,8 @@ export interface RolloutContext {
   changed(): void;
   /** Stops the rollout because it cannot continue. */
   interrupt(error: RolloutError): void;
+  /** Interrupts the rollout if `work` rejects, because it would otherwise wait for it forever. */
+  inBackground(work: Promise<void>): void;
 }
 
 interface DriveOptions {
@@ -121,7 +123,7 @@ export class Participant implements PlanNode {
   #hasReported = false;
   /** When the agent stopped reporting the service. */
   #unreportedMs: number | undefined;
-  #isStopped = false;
+  readonly #stopping = new AbortController();
 
   constructor(context: RolloutContext, record: ParticipantRecord) {
     const { host, scope, holder } = context;
@@ -214,7 +216,7 @@ export class Participant implements PlanNode {
 
   /** Renews the lease in the background until `stop` is called. */
   startRenewing(): void {
-    if (!this.wasGone) inBackground(this.#context.host, this.#renewContinuously());
+    if (!this.wasGone) this.#renewContinuously();
   }
 
   /** Schedules an early refresh of the node's report. */
@@ -223,7 +225,7 @@ export class Participant implements PlanNode {
   }
 
   stop(): void {
-    this.#isStopped = true;
+    this.#stopping.abort();
     this.#wakeup.notify();
   }
 
@@ -282,7 +284,7 @@ export class Participant implements PlanNode {
    */
   run(sources: readonly string[], { isRepeated = false } = {}): void {
     const { step } = this;
-    if (step !== undefined) inBackground(this.#context.host, this.#run(step, sources, isRepeated));
+    if (step !== undefined) this.#context.inBackground(this.#run(step, sources, isRepeated));
   }
 
   /**
@@ -294,7 +296,7 @@ export class Participant implements PlanNode {
     { sources, isRepeated, isWanted, onReply }: DriveOptions,
   ): Promise<EndedStep | undefined> {
     let state = initialStepState(step, isRepeated);
-    while (!this.#isStopped && isWanted()) {
+    while (!this.#stopping.signal.aborted && isWanted()) {
       if (state.status !== 'active') return state;
       const event = await this.#perform(state, sources);
       if (event.type === 'replied' && isWanted()) onReply(event.reply);
@@ -351,7 +353,7 @@ export class Participant implements PlanNode {
         return { type: 'decided', isSpare: await this.#context.canSpare(this) };
       case 'fence':
         await this.lease.release();
-        if (!this.#isStopped) await this.keepLease();
+        if (!this.#stopping.signal.aborted) await this.keepLease();
         return { type: 'fenced', isFenced: this.lease.isFresh };
       case 'pause':
         this.refresh();
@@ -415,16 +417,19 @@ export class Participant implements PlanNode {
     this.#reason = clipReason(reason);
   }
 
-  async #renewContinuously(): Promise<void> {
+  #renewContinuously(): void {
     const { host, scope, changed, interrupt } = this.#context;
     let needsAdmission = false;
     // Jitter the first delay to spread out the renewals of many nodes.
-    for (let pauseMs = renewMs * (0.5 + host.random() / 2); !this.#isStopped; pauseMs = renewMs) {
+    let pauseMs = renewMs * (0.5 + host.random() / 2);
+    const wait = async () => {
       const states = [this.service, ...scope.services].map((service) => this.availability(service));
       const isSettling = this.step === undefined && states.some(isUnsettled);
       const pollsFast = isSettling || needsAdmission || !this.lease.isFresh;
       await this.#wakeup.sleep(pollsFast ? (this.isGone ? recentMs : retryMs) : pauseMs);
-      if (this.#isStopped) return;
+      pauseMs = renewMs;
+    };
+    const renew = async () => {
       const result = await this.keepLease();
       // Ignore a lease held by this same rollout. After this agent restarts, the node may still
       // report the lease from before the restart.
@@ -439,6 +444,8 @@ export class Participant implements PlanNode {
         needsAdmission = this.#isSettled && (await this.admit()) !== 'answered';
       if (this.isGone && (this.state === 'queued' || this.state === 'waiting')) this.skip();
       changed();
-    }
+    };
+    const { signal } = this.#stopping;
+    void host.supervise('renewing leases', renew, { wait, waitsFirst: true, signal });
   }
 }

@@ -94,6 +94,8 @@ export class Rollout {
       canSpare: (node: Participant) => this.#canSpare(node),
       changed: () => this.#wakeup.notify(),
       interrupt: (error: RolloutError) => this.#stopWith(error),
+      inBackground: (work: Promise<void>) =>
+        void work.catch((error) => this.#stopWith(this.#unexpected(error))),
     };
     this.#roster = new Roster(context, nodes);
     const save = () => savedRollouts.file(spec.id).write(this.#snapshot());
@@ -109,9 +111,15 @@ export class Rollout {
    */
   async acquireLeases(confirm: () => Promise<boolean>): Promise<boolean> {
     await this.#roster.acquire();
-    const isConfirmed = await confirm();
-    await (isConfirmed ? this.#save() : this.#roster.release());
-    return isConfirmed;
+    let isKept = false;
+    try {
+      if (!(await confirm())) return false;
+      await this.#save();
+      isKept = true;
+      return true;
+    } finally {
+      if (!isKept) await this.#roster.release();
+    }
   }
 
   /** Prepares a saved rollout for `run`, after the agent was down for `awayMs`. */
@@ -133,7 +141,7 @@ export class Rollout {
   }
 
   /**
-   * Resolves when the rollout has finished, regardless of its result. Rejects if the plugin stops.
+   * Resolves when the rollout has finished, regardless of its result. Call `abandon` if it rejects.
    */
   async run(): Promise<HistoryEntry> {
     const state = this.#state;
@@ -156,6 +164,23 @@ export class Rollout {
     if (state.outcome.result !== 'interrupted') await this.#undo();
     this.#migration.close();
     return this.#endUncommitted(state.outcome);
+  }
+
+  /**
+   * Ends the rollout after `resume` or `run` has thrown. It only releases the leases, and the nodes
+   * then reconcile to the desired state. Rejects if the plugin has stopped, so that the rollout can
+   * be resumed.
+   */
+  async abandon(error: unknown): Promise<HistoryEntry> {
+    for (const node of this.#roster.all) node.stop();
+    const failure = this.#outcomeOf(error);
+    this.#migration.close();
+    const isCommitted = this.#store.of(this.spec.resource).some(({ id }) => id === this.spec.id);
+    const outcome: Outcome = isCommitted
+      ? { ...failure, result: 'succeeded', code: 'unconfirmed' }
+      : failure;
+    await this.#finish(outcome);
+    return this.#entryOf(outcome);
   }
 
   get progress(): Progress {
@@ -386,8 +411,14 @@ export class Rollout {
 
   #outcomeOf(error: unknown): Outcome {
     this.#host.signal.throwIfAborted();
-    if (error instanceof RolloutError) return error.outcome;
-    return new RolloutError('interrupted', 'internal-error', reasonOf(error)).outcome;
+    return (error instanceof RolloutError ? error : this.#unexpected(error)).outcome;
+  }
+
+  #unexpected(error: unknown): RolloutError {
+    const { log, signal } = this.#host;
+    const details = (error instanceof Error && error.stack) || reasonOf(error);
+    if (!signal.aborted) log.error(`the rollout of ${this.spec.resource} threw: ${details}`);
+    return new RolloutError('interrupted', 'internal-error', reasonOf(error));
   }
 
   #entryOf(outcome: Outcome): HistoryEntry {

@@ -68,15 +68,18 @@ export class AntiEntropy {
     this.#searchUntilMs = host.nowMs() + searchMs;
   }
 
-  /** Runs anti-entropy rounds forever. Never resolves. */
-  async run(): Promise<void> {
+  /** Runs anti-entropy rounds until the plugin stops. */
+  start(): void {
     const host = this.#host;
-    for (;;) {
+    const wait = () => {
       const isSearching = !this.#isInContact && host.nowMs() < this.#searchUntilMs;
-      await host.pause((isSearching ? searchRoundMs : roundMs) * (0.5 + host.random()));
+      return host.pause((isSearching ? searchRoundMs : roundMs) * (0.5 + host.random()));
+    };
+    const round = () => {
       this.#forgetDeparted();
-      await this.sync();
-    }
+      return this.sync();
+    };
+    void host.supervise('anti-entropy', round, { wait, waitsFirst: true });
   }
 
   /** Compares digests with one peer immediately. */
@@ -101,16 +104,19 @@ export class AntiEntropy {
     const host = this.#host;
     const { isComplete, untilMs } = this.#caughtUp;
     if (host.nowMs() < untilMs) return Promise.resolve(isComplete);
-    this.#catchingUp ??= this.#search().then((isComplete) => {
-      // Failures are also cached briefly, so that a caller that timed out gets a result when it
-      // retries.
-      this.#caughtUp = {
-        isComplete,
-        untilMs: host.nowMs() + (isComplete ? caughtUpMs : searchRoundMs),
-      };
-      this.#catchingUp = undefined;
-      return isComplete;
-    });
+    this.#catchingUp ??= this.#search()
+      .then((isComplete) => {
+        // Failures are also cached briefly, so that a caller that timed out gets a result when it
+        // retries.
+        this.#caughtUp = {
+          isComplete,
+          untilMs: host.nowMs() + (isComplete ? caughtUpMs : searchRoundMs),
+        };
+        return isComplete;
+      })
+      .finally(() => {
+        this.#catchingUp = undefined;
+      });
     return this.#catchingUp;
   }
 

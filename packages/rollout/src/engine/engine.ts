@@ -10,7 +10,7 @@ import { openExecutorFiles } from '../executor/executor-files.js';
 import { Executors } from '../executor/executors.js';
 import { Target } from '../executor/target.js';
 import { HistoryStore } from '../history/history-store.js';
-import { inBackground, type RolloutHost } from '../host/host.js';
+import type { RolloutHost } from '../host/host.js';
 import type { EngineRequests } from '../protocol/requests.js';
 import type { Spec } from '../protocol/spec.js';
 import { missingFor } from '../reconciliation/first-release.js';
@@ -68,11 +68,11 @@ export class Engine {
    * once the services are declared.
    */
   async start(): Promise<void> {
-    const { host, executors, coordinator, antiEntropy } = this.parts;
+    const { executors, coordinator, antiEntropy } = this.parts;
     await executors.start();
     coordinator.resume();
-    inBackground(host, antiEntropy.run());
-    inBackground(host, this.#reconciler.run());
+    antiEntropy.start();
+    this.#reconciler.start();
   }
 
   /**

@@ -369,10 +369,13 @@ export class Executor {
 
     if (!isSame(before, this.actual))
       host.log.info(`${this.name}: changed to ${this.actual?.version ?? 'no version'}`);
-    await this.condition.update();
+    // A resource's getters may throw. The task must end anyway, because later tasks wait for it,
+    // and reconciliation publishes the state again.
+    const log = (cause: unknown) => host.log.error(`cannot finish a step: ${reasonOf(cause)}`);
+    await this.condition.update().catch(log);
     this.condition.activity = 'idle';
-    await this.#parts.publish();
-    if (!task.aborter.signal.aborted) await this.#settle(task, error);
+    await this.#parts.publish().catch(log);
+    if (!task.aborter.signal.aborted) await this.#settle(task, error).catch(log);
     this.#task = undefined;
     return error === undefined && !task.aborter.signal.aborted;
   }

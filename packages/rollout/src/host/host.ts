@@ -12,6 +12,7 @@ import {
   type OutputOf,
   reasonOf,
   type ServiceDeclaration,
+  type Supervise,
 } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
@@ -104,6 +105,8 @@ export interface RolloutHost {
   announce(entry: HistoryEntry): void;
   /** Reports why resources on this node are not in their desired state. */
   report(problems: readonly string[]): void;
+  /** Runs a background loop until the plugin stops. */
+  readonly supervise: Supervise;
   /** This node's wall clock, in milliseconds since the epoch. It may be skewed. */
   clockMs(): number;
   /** A monotonic clock, in milliseconds. */

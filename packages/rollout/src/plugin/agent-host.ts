@@ -56,6 +56,7 @@ export function agentHost(
     declare: (declared) => services.declare(declared),
     announce: (entry) => announceResult(context, kind, entry),
     report: (problems) => context.problem(problemText(problems)),
+    supervise: context.supervise,
     clockMs: () => Date.now(),
     nowMs: () => performance.now(),
     pause: pausesUntil(signal),

@@ -13,7 +13,7 @@ import {
   type ServiceAvailability,
 } from '@tserf/agent/plugin';
 import type { SpecStore } from '../desired-state/spec-store.js';
-import { inBackground, type Member, type RolloutHost, shuffled } from '../host/host.js';
+import { type Member, type RolloutHost, shuffled } from '../host/host.js';
 import { scopeOf } from '../leases/keys.js';
 import { clipReason } from '../protocol/limits.js';
 import { batchSize, type Spec } from '../protocol/spec.js';
@@ -60,7 +60,7 @@ export class ReconciliationLeases {
   readonly #holder: LeaseHolder;
   readonly #own: NodeLease;
   #escorts: readonly NodeLease[] = [];
-  #isReleased = false;
+  readonly #released = new AbortController();
 
   /** @param options `isLocal` means that the change interrupts nothing, so it needs no escorts. */
   constructor(host: RolloutHost, store: SpecStore, spec: Spec, { isLocal = false } = {}) {
@@ -102,11 +102,11 @@ export class ReconciliationLeases {
       if (first !== undefined && (await this.#own.keep()).status === 'granted') await first();
       const deferral = await this.#acquire();
       if (deferral !== undefined) return deferral;
-      inBackground(this.#host, this.#keepRenewing());
+      this.#keepRenewing();
       await change();
       return undefined;
     } finally {
-      this.#isReleased = true;
+      this.#released.abort();
       const leases = [this.#own, ...this.#escorts];
       await Promise.all(leases.map((lease) => lease.release()));
     }
@@ -211,12 +211,10 @@ export class ReconciliationLeases {
     return { escorts: found.slice(0, wanted), lost: found.length > 0 ? [] : lost };
   }
 
-  async #keepRenewing(): Promise<void> {
-    for (;;) {
-      await this.#host.pause(renewMs);
-      if (this.#isReleased) return;
-      await Promise.all([this.#own, ...this.#escorts].map((lease) => lease.keep()));
-    }
+  #keepRenewing(): void {
+    const renew = () => Promise.all([this.#own, ...this.#escorts].map((lease) => lease.keep()));
+    const options = { wait: renewMs, waitsFirst: true, signal: this.#released.signal };
+    void this.#host.supervise('renewing leases', renew, options);
   }
 
   #leaseOn(node: string, offer?: string): NodeLease {

@@ -76,6 +76,8 @@ export class Reconciler {
   readonly #active = new Set<Executor>();
   /** Executors whose current spec might now produce a different result. */
   readonly #maybeStale = new Set<Executor>();
+  /** When all resources were last inspected. Undefined before the first round. */
+  #inspectedMs: number | undefined;
 
   constructor(parts: ReconcilerParts) {
     this.#parts = parts;
@@ -83,25 +85,31 @@ export class Reconciler {
     this.#wakeup = new Wakeup(parts.host);
   }
 
-  /** Runs the reconciliation loop forever. Never resolves. */
-  async run(): Promise<void> {
+  /** Reconciles until the plugin stops. */
+  start(): void {
+    const host = this.#host;
+    const wait = () =>
+      this.#inspectedMs === undefined
+        ? host.pause(startMs)
+        : this.#wakeup.sleep(compareMs * (0.5 + host.random()));
+    void host.supervise('reconciliation', () => this.#round(), { wait, waitsFirst: true });
+  }
+
+  async #round(): Promise<void> {
     const host = this.#host;
     const { executors } = this.#parts;
-    await host.pause(startMs);
-    for (let inspectedMs = host.nowMs(); ; ) {
-      const opened = executors.openExpected();
-      const isDue = host.nowMs() - inspectedMs > inspectMs;
-      if (isDue) inspectedMs = host.nowMs();
-      const inspected = executors.all.filter(
-        (each) => !each.isRunning && (isDue || each.condition.service?.isDrained),
-      );
-      for (const { condition } of inspected) inBackground(host, condition.update());
-      await Promise.all(opened.map(({ condition }) => condition.update()));
-      await executors.publish();
-      for (const executor of executors.all) this.#compare(executor);
-      this.#reportFailures();
-      await this.#wakeup.sleep(compareMs * (0.5 + host.random()));
-    }
+    this.#inspectedMs ??= host.nowMs();
+    const opened = executors.openExpected();
+    const isDue = host.nowMs() - this.#inspectedMs > inspectMs;
+    if (isDue) this.#inspectedMs = host.nowMs();
+    const inspected = executors.all.filter(
+      (each) => !each.isRunning && (isDue || each.condition.service?.isDrained),
+    );
+    for (const { condition } of inspected) inBackground(host, condition.update());
+    await Promise.all(opened.map(({ condition }) => condition.update()));
+    await executors.publish();
+    for (const executor of executors.all) this.#compare(executor);
+    this.#reportFailures();
   }
 
   /** Triggers an immediate comparison after the desired state or the configuration has changed. */

@@ -4,6 +4,7 @@ import type { Agent } from '../../node/agent.js';
 import type { NodeConfig } from '../../node/settings.js';
 import { RareLog } from '../../system/log/rare-log.js';
 import { AgentStartError } from '../../system/start-error.js';
+import type { Supervise } from '../../system/supervisor.js';
 import {
   type FoundHost,
   HostJoiner,
@@ -29,6 +30,7 @@ export interface DiscoveryParts extends Pick<HostJoinerParts, 'join' | 'alive' |
   readonly config: DiscoveryConfig & Pick<NodeConfig, 'node' | 'bind'>;
   /** The address that this node advertises. */
   readonly self: FoundHost;
+  readonly supervise: Supervise;
 }
 
 /** Starts the agent's discovery service, which stops when the node leaves the cluster. */
@@ -38,6 +40,7 @@ export async function startDiscovery(agent: Agent<DiscoveryConfig>): Promise<{ s
     const discovery = await discover({
       config: agent.config,
       self: { host, port },
+      supervise: agent.supervise,
       ...joinerParts(agent),
     });
     agent.leaving.addEventListener('abort', () => discovery.stop());
@@ -60,6 +63,7 @@ export async function startDiscovery(agent: Agent<DiscoveryConfig>): Promise<{ s
 export async function discover({
   config,
   self,
+  supervise,
   ...parts
 }: DiscoveryParts): Promise<{ stop(): void }> {
   const { discover: cluster, node, bind, replayOnJoin: replay } = config;
@@ -89,7 +93,7 @@ export async function discover({
       return;
     }
     let hasFound = false;
-    while (!signal.aborted) {
+    async function pollOnce(): Promise<void> {
       const { found, failures } = await poll({
         families: asked,
         interface: name,
@@ -104,8 +108,9 @@ export async function discover({
       const others = found.filter((host) => !isSame(host, self));
       hasFound ||= others.length > 0;
       await joiner.joinAll(others);
-      await pause(hasFound ? pollIntervalMs : initialPollIntervalMs, signal);
     }
+    const wait = () => pause(hasFound ? pollIntervalMs : initialPollIntervalMs, signal);
+    await supervise('mDNS discovery', pollOnce, { wait, signal });
   }
 
   void search();

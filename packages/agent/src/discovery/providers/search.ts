@@ -24,11 +24,6 @@ const searchersPerRound = 2;
  * not members. This heals a split cluster even if every node's address has changed.
  */
 export function startSearch(agent: Agent<DiscoveryConfig>): Service {
-  void search(agent);
-  return { stop: () => undefined };
-}
-
-async function search(agent: Agent<DiscoveryConfig>): Promise<void> {
   const { leaving: signal, config } = agent;
   const { startJoin, retryJoin, reconnectIntervalMs } = config;
   const providers = [...new Set([...startJoin, ...retryJoin])].filter(isProviderAddress);
@@ -37,12 +32,14 @@ async function search(agent: Agent<DiscoveryConfig>): Promise<void> {
   const component = 'agent.search';
   const replay = config.replayOnJoin;
   const joiner = new HostJoiner({ ...parts, component, replay, signal });
-  for (;;) {
-    // Add jitter so that nodes that started together don't search in lockstep.
-    const intervalMs = Math.min(reconnectIntervalMs || maxIntervalMs, maxIntervalMs);
-    await pause(intervalMs * (0.5 + Math.random()), signal);
-    if (signal.aborted) return;
-    if (Math.random() > searchersPerRound / parts.alive().length) continue;
+  const intervalMs = Math.min(reconnectIntervalMs || maxIntervalMs, maxIntervalMs);
+  // Add jitter so that nodes that started together don't search in lockstep.
+  const wait = () => pause(intervalMs * (0.5 + Math.random()), signal);
+  void agent.supervise('the search for members', search, { wait, waitsFirst: true, signal });
+  return { stop: () => undefined };
+
+  async function search(): Promise<void> {
+    if (Math.random() > searchersPerRound / parts.alive().length) return;
     for (const provider of providers) {
       try {
         const hosts = await findHosts(agent, provider, signal);

@@ -16,6 +16,7 @@ import { pause, printable } from '@tserf/core/internal';
 import type { ScheduleEvent } from '../../node/events/event-pattern.js';
 import type { Log } from '../../system/log/log-record.js';
 import { RareLog } from '../../system/log/rare-log.js';
+import type { Supervise } from '../../system/supervisor.js';
 import type { Schedule } from './schedule.js';
 
 /** What a member knows about the runs of a handler. Times are milliseconds since the epoch. */
@@ -60,6 +61,7 @@ export interface SchedulerHost {
    */
   run(event: ScheduleEvent): Promise<boolean>;
   readonly log: Log;
+  readonly supervise: Supervise;
 }
 
 /**
@@ -111,16 +113,18 @@ export class Scheduler {
   }
 
   /** Resolves after `stop`, once any run in progress has finished. */
-  async start(): Promise<void> {
-    const { signal } = this.#stopping;
-    await pause(this.#sleepMs(), signal);
-    while (!signal.aborted) {
-      const hasFinishedRun = await this.#reconcile();
-      await pause(
-        hasFinishedRun ? Math.min(this.#dueMs - Date.now(), tickMs) : this.#sleepMs(),
-        signal,
-      );
-    }
+  start(): Promise<void> {
+    let hasFinishedRun = false;
+    const waitMs = () =>
+      hasFinishedRun ? Math.min(this.#dueMs - Date.now(), tickMs) : this.#sleepMs();
+    const tick = async () => {
+      hasFinishedRun = await this.#reconcile();
+    };
+    return this.#host.supervise(`the schedule of ${this.#host.name}`, tick, {
+      wait: (signal) => pause(waitMs(), signal),
+      waitsFirst: true,
+      signal: this.#stopping.signal,
+    });
   }
 
   stop(): void {

@@ -1,6 +1,7 @@
 import { type Cluster, ClusterError, type IncomingRequest } from '@tserf/core';
 import type { ScheduleEvent } from '../../node/events/event-pattern.js';
 import type { Log } from '../../system/log/log-record.js';
+import type { Supervise } from '../../system/supervisor.js';
 import type { Schedule, ScheduleConfig } from './schedule.js';
 import { type PeerReply, type Progress, Scheduler } from './scheduler.js';
 
@@ -27,6 +28,7 @@ interface SchedulesHost {
   self(): { readonly name: string };
   readonly peers: Pick<Cluster, 'request'>;
   readonly log: Log;
+  readonly supervise: Supervise;
 }
 
 interface Active {
@@ -104,6 +106,7 @@ export class Schedules {
       exchange: (member, progress) => this.#exchange(member, key, progress),
       run: (event) => active.handler.run(event),
       log: this.#host.log,
+      supervise: this.#host.supervise,
     });
     // Wait for any run that the handler started under its previous schedule.
     const previous = [...this.#removed].filter((old) => old.handler.name === handler.name);

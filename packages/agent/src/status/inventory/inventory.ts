@@ -4,6 +4,7 @@ import type { Timer } from '@tserf/core/internal';
 import { serviceLimit } from '../../health/protocol.js';
 import type { LocalService } from '../../health/service-report.js';
 import type { NodeRecord } from '../../node/node-record.js';
+import type { Supervise } from '../../system/supervisor.js';
 import type { KnownNode } from '../facts.js';
 import type { StatusConfig } from '../settings.js';
 import type { InventoryFile } from './inventory-file.js';
@@ -17,6 +18,7 @@ export interface InventoryHost extends Omit<ReplicatorHost, 'merged'> {
    * the inventory.
    */
   readonly leaving: AbortSignal;
+  readonly supervise: Supervise;
   config(): StatusConfig;
   records(): readonly NodeRecord[];
   /** The names of the plugins that are active on this node. */
@@ -94,7 +96,6 @@ export class Inventory {
   static async open(host: InventoryHost, fileOf: FileOf): Promise<Inventory> {
     const inventory = new Inventory(host, fileOf);
     await inventory.#file.restore();
-    inventory.#update();
     void inventory.#runRounds();
     return inventory;
   }
@@ -223,12 +224,13 @@ export class Inventory {
     this.#host.warn(isLasting ? message : undefined);
   }
 
-  async #runRounds(): Promise<void> {
-    const { signal, leaving } = this.#host;
-    while (!leaving.aborted && !signal.aborted) {
-      this.replicator.round();
-      await this.#host.clock.pause(roundMs * (0.5 + this.#host.clock.random()), signal);
+  #runRounds(): Promise<void> {
+    const { supervise, clock, signal, leaving } = this.#host;
+    const round = () => {
       this.#update();
-    }
+      if (!leaving.aborted) this.replicator.round();
+    };
+    const wait = () => clock.pause(roundMs * (0.5 + clock.random()), signal);
+    return supervise('the inventory', round, { wait, signal });
   }
 }

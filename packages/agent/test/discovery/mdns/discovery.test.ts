@@ -6,6 +6,7 @@ import { queryFor, readFoundHosts } from '../../../src/discovery/mdns/message.js
 import { defaultConfig } from '../../../src/main/config/agent-config.js';
 import { loopback } from '../../loopback.js';
 import { eventually } from '../../running.js';
+import { supervise } from '../../system/strict-supervise.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
@@ -32,6 +33,7 @@ class Participant {
 
   async start(more: Partial<DiscoveryParts['config']> = {}): Promise<void> {
     this.discovery = await discover({
+      supervise,
       config: {
         ...defaultConfig,
         discover: this.#cluster,

@@ -3,6 +3,7 @@ import type { FoundHost } from '../../../src/discovery/host-joiner.js';
 import { discover } from '../../../src/discovery/mdns/discovery.js';
 import { poll } from '../../../src/discovery/mdns/poll.js';
 import { defaultConfig } from '../../../src/main/config/agent-config.js';
+import { supervise } from '../../system/strict-supervise.js';
 
 /** Replaces the network. Each call of `poll` is one round of queries. */
 vi.mock('../../../src/discovery/mdns/poll.js', () => ({ poll: vi.fn() }));
@@ -26,6 +27,7 @@ const self = { host: '127.0.0.1', port: 7946 };
 async function asked(found: readonly FoundHost[]): Promise<number[]> {
   const asking = vi.mocked(poll).mockReset().mockResolvedValue({ found, failures: [] });
   const discovery = await discover({
+    supervise,
     config: { ...defaultConfig, discover: 'test', node: 'a', bind: self },
     self,
     alive: () => [self],

@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { parseSchedule } from '../../../src/handlers/schedule/schedule.js';
 import { Schedules } from '../../../src/handlers/schedule/schedules.js';
+import { supervise } from '../../system/strict-supervise.js';
 
 const startMs = Date.UTC(2030, 0, 1);
 const second = () => (Date.now() - startMs) / 1_000;
@@ -51,6 +52,7 @@ class World {
 
   async start(member: string, entry: Parameters<World['configure']>[1] = {}): Promise<void> {
     const schedules = new Schedules({
+      supervise,
       self: () => ({ name: member }),
       log: (_, text) => this.log.push(`${member}: ${text}`),
       peers: { request: (to, name, payload) => this.#request(member, to, name, payload) },

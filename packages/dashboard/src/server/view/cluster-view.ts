@@ -9,7 +9,7 @@ import {
   warningsQuery,
 } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
-import { pause, within } from '@tserf/core/internal';
+import { within } from '@tserf/core/internal';
 import type {
   Entry,
   Headline,
@@ -78,6 +78,7 @@ export class ClusterView {
   #coordinates = new Map<string, Node['coordinate']>();
   /** Each live member's down services and warnings as of the last tick. */
   #troubles = new Map<string, string>();
+  readonly #pollErrors: unknown[] = [];
   readonly #dueMs = { nodes: 0, kinds: 0, services: 0 };
 
   /**
@@ -107,16 +108,17 @@ export class ClusterView {
     this.#services = new Survey(host, servicesQuery, {});
     this.#warnings = new Survey(host, warningsQuery, {});
     this.#pluginEntries = new PluginEntries(host);
-    this.complete = this.#start();
-    void this.complete.then(async () => {
-      for (; !signal.aborted; await pause(tickMs, signal)) {
-        void this.#pollNodes();
-        void this.#pollKinds();
-        void this.#fetchEntries();
-        await this.#update();
-        onUpdate(this);
-      }
-    });
+    this.complete = this.#start().catch((error) => void this.#pollErrors.push(error));
+    const tick = async () => {
+      // A tick doesn't wait for replies, so a later tick reports the error of a poll.
+      for (const poll of [this.#pollNodes(), this.#pollKinds(), this.#fetchEntries()])
+        poll.catch((error) => this.#pollErrors.push(error));
+      await this.#update();
+      this.isComplete = true;
+      onUpdate(this);
+      if (this.#pollErrors.length > 0) throw this.#pollErrors.splice(0)[0];
+    };
+    void this.complete.then(() => host.supervise('the dashboard', tick, { wait: tickMs, signal }));
   }
 
   get headline(): Headline {

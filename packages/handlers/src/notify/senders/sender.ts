@@ -1,7 +1,6 @@
 import {
   type ClusterStatus,
   type HandlerContext,
-  pause,
   reasonOf,
   within,
   withSignal,
@@ -25,7 +24,7 @@ import { type Candidate, type Peer, takeoverMs, waitMsOf } from './turns.js';
 export interface SenderHost {
   readonly context: Pick<
     HandlerContext,
-    'ask' | 'log' | 'members' | 'onRequest' | 'request' | 'status'
+    'ask' | 'log' | 'members' | 'onRequest' | 'request' | 'status' | 'supervise'
   >;
   readonly node: string;
   /** The name of the request that this channel's senders exchange. */
@@ -104,7 +103,10 @@ export class Sender {
     });
     if (host.isShared)
       host.context.onRequest(host.requestName, (request) => this.#peers.respond(request));
-    this.#running = this.#run();
+    this.#running = host.context.supervise('evaluating alerts', () => this.#step(), {
+      wait: Math.min(1_000, Math.max(20, host.periods.groupWaitMs / 2)),
+      signal: this.#stopping.signal,
+    });
   }
 
   get channelName(): string {
@@ -144,20 +146,8 @@ export class Sender {
     return { name: this.#host.node, fitness: isUnable ? 'failing' : fitness };
   }
 
-  async #run(): Promise<void> {
-    const { signal } = this.#stopping;
-    const tickMs = Math.min(1_000, Math.max(20, this.#host.periods.groupWaitMs / 2));
-    while (!signal.aborted) {
-      this.#peers.search();
-      await this.#step().catch((error) => {
-        if (!signal.aborted)
-          this.#host.context.log.error(`cannot evaluate alerts: ${reasonOf(error)}`);
-      });
-      await pause(tickMs, signal);
-    }
-  }
-
   async #step(): Promise<void> {
+    this.#peers.search();
     const sinceSyncMs = performance.now() - this.#syncedAtMs;
     const { dueForMs } = await this.#evaluate();
     if (dueForMs === undefined) return sinceSyncMs >= idleSyncMs ? this.#sync() : undefined;

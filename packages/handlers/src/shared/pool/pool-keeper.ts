@@ -52,7 +52,7 @@ export async function keepPool(
   const problemsByTarget = new Map<PoolTarget, readonly string[]>();
   const schedules = targets.map((target) => {
     const table = new BackEndTable(options);
-    return schedule(context, target.intervalMs, async () => {
+    return schedule(context, target, async () => {
       const { backEnds, problems } = table.update(members().filter(isSelected), performance.now());
       try {
         if (backEnds.length > 0 && (await target.apply(backEnds, signal)))
@@ -78,43 +78,54 @@ export async function keepPool(
 }
 
 /** Runs `work` after membership changes, and otherwise every `intervalMs`. Runs never overlap. */
-function schedule(context: HandlerContext, intervalMs: number, work: () => Promise<void>) {
+function schedule(
+  context: HandlerContext,
+  { name, intervalMs }: PoolTarget,
+  work: () => Promise<void>,
+) {
   let hasStarted = false;
   let timer: Timer | undefined;
   let firstChangeMs: number | undefined;
   let isUrgent = false;
-  let running: Promise<void> | undefined;
+  /** Starts the next run. Undefined unless the loop is waiting for one. */
+  let wake: (() => void) | undefined;
 
   const runAfter = (delayMs: number) => {
     timer?.cancel();
-    timer = after(delayMs, () => {
-      hasStarted = true;
-      firstChangeMs = undefined;
-      isUrgent = false;
-      running = work().finally(() => {
-        running = undefined;
-        const afterChangeMs = isUrgent ? 0 : quietMs;
-        if (!context.signal.aborted)
-          runAfter(firstChangeMs === undefined ? intervalMs : afterChangeMs);
-      });
-    });
+    timer = after(delayMs, () => wake?.());
   };
+  const wait = () =>
+    new Promise<void>((resolve) => {
+      wake = resolve;
+      if (!hasStarted) runAfter(joinMs);
+      else if (firstChangeMs === undefined) runAfter(intervalMs);
+      else runAfter(isUrgent ? 0 : quietMs);
+    });
+  const run = () => {
+    wake = undefined;
+    hasStarted = true;
+    firstChangeMs = undefined;
+    isUrgent = false;
+    return work();
+  };
+  const running = context.supervise(`updating ${name}`, run, { wait, waitsFirst: true });
+
   /** Signals a membership change. An urgent change skips the debounce. */
   const changed = (isUrgentChange: boolean) => {
     if (!hasStarted && context.members().length < 2) return;
     const nowMs = performance.now();
     firstChangeMs ??= nowMs;
     isUrgent ||= isUrgentChange && hasStarted;
-    if (running !== undefined) return;
+    if (wake === undefined) return;
     runAfter(isUrgent ? 0 : Math.min(quietMs, firstChangeMs + maxWaitMs - nowMs));
   };
   /** Resolves once `work` has finished. The context's signal must already be aborted. */
   const stop = async () => {
     timer?.cancel();
+    wake?.();
     await running;
   };
 
-  runAfter(joinMs);
   changed(false);
   return { changed, stop };
 }

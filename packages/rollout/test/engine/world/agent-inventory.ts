@@ -29,6 +29,7 @@ export class AgentInventory {
         log: (_level, text) => machine.world.tell(`${machine.name} ${text}`),
         signal,
         leaving: signal,
+        supervise: agent.supervise,
         config: () => ({
           isEphemeral: machine.isEphemeral,
           shutdownGraceMs: graceMs,

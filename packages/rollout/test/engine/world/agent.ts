@@ -1,6 +1,6 @@
 import { basename, dirname } from 'node:path';
 import { StateFiles } from '@tserf/agent/plugin';
-import { LeaseTable } from '@tserf/agent/testing';
+import { LeaseTable, Supervisor } from '@tserf/agent/testing';
 import { Operators } from '@tserf/signing';
 import pLimit from 'p-limit';
 import { Engine } from '../../../src/engine/engine.js';
@@ -32,6 +32,13 @@ export class Agent {
   /** Whether its plugins have started. */
   isStarted = false;
   readonly #stopping = new AbortController();
+  readonly supervise = new Supervisor({
+    signal: this.#stopping.signal,
+    pause: (ms) => this.pause(ms),
+    logError: (line) =>
+      this.machine.world.violate('an unexpected error', `${this.machine.name}: ${line}`),
+    report() {},
+  }).supervise;
   /** Rejects pending waits when the agent stops gracefully. */
   readonly #waiting = new Set<(reason: unknown) => void>();
   #hasExited = false;
@@ -142,6 +149,7 @@ export class Agent {
       prefetch: (version) => content.fetch(version),
       announce: (entry) => world.monitor.announced(machine, entry),
       report() {},
+      supervise: this.supervise,
       clockMs: () => machine.clockMs(),
       nowMs: () => clock.nowMs,
       pause: (ms) => this.pause(ms),
