@@ -49,10 +49,10 @@ export function titleOf(command: NodeCommand): string {
 }
 
 async function putIfNew(host: MaintenanceHost, command: NodeCommand): Promise<string | undefined> {
-  const isNew = () => host.store.table.standingOf(command, Date.now()) === 'new';
+  const isNew = () => host.store.table.standingOf(command, host.clock.clockMs()) === 'new';
   if (!isNew()) return undefined;
   const operators = host.operators();
-  const judgment = await judge(operators, command);
+  const judgment = await judge(host, command);
   // The same command, or a newer one, may have arrived in the meantime.
   if (!isNew()) return undefined;
   if (judgment.result !== 'refused') {

@@ -37,9 +37,9 @@ export class AntiEntropy {
     for (const known of [this.#hasAnswered, this.#mutedUntilMs])
       for (const name of known.keys()) if (!others.has(name)) known.delete(name);
     const candidates = [...others].filter(
-      (name) => performance.now() >= (this.#mutedUntilMs.get(name) ?? 0),
+      (name) => this.#host.clock.nowMs() >= (this.#mutedUntilMs.get(name) ?? 0),
     );
-    const member = candidates[Math.floor(Math.random() * candidates.length)];
+    const member = candidates[Math.floor(this.#host.clock.random() * candidates.length)];
     if (member !== undefined) await this.compareWith(member, { isReply: false });
   }
 
@@ -50,7 +50,7 @@ export class AntiEntropy {
       const keys = await askOne(this.#host, member, compare, { digest: this.digest, isReply });
       if (keys === undefined) {
         if (!this.#hasAnswered.has(member))
-          this.#mutedUntilMs.set(member, performance.now() + muteMs);
+          this.#mutedUntilMs.set(member, this.#host.clock.nowMs() + muteMs);
         return;
       }
       this.#hasAnswered.add(member);

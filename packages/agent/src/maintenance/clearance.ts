@@ -6,6 +6,7 @@ import { type LeaseAsker, type LeaseScope, NodeLease, serviceKey } from '../leas
 import { leaseLimits } from '../leases/limits.js';
 import { describeOtherNodes, mayGoDown, type OtherNode, shortList } from '../leases/may-go-down.js';
 import { type LeaseHolder, leaseProtocol } from '../leases/protocol.js';
+import { nodesWithRelease } from '../status/find-nodes.js';
 import { askEach, askOne, liveNames, type MaintenanceHost } from './host.js';
 import type { Obstacle } from './protocol.js';
 
@@ -29,6 +30,8 @@ interface ServiceNodes {
 interface Group {
   readonly scope: LeaseScope;
   readonly services: readonly ServiceNodes[];
+  /** The live members that have a service according to the inventory, but did not report. */
+  silentOf(service: string): readonly string[];
 }
 
 /**
@@ -74,7 +77,7 @@ export class Clearance {
    */
   async acquire(holder: LeaseHolder): Promise<Obstacle | undefined> {
     const checked: ServiceNodes[] = [];
-    for (const { scope, services } of this.#groups) {
+    for (const { scope, services, silentOf } of this.#groups) {
       const names = new Set([this.#node, ...services.flatMap(witnessesOf)]);
       const leases = new Map<string, NodeLease>();
       // Acquire in a fixed order, so that when two commands race, one of them gets all of its
@@ -88,7 +91,7 @@ export class Clearance {
         leases.set(name, lease);
       }
       const reportOf = (name: string, service: string) => leases.get(name)?.availability(service);
-      checked.push(...this.#nodesOf(scope.services, [...names], reportOf));
+      checked.push(...this.#nodesOf(scope.services, [...names], reportOf, silentOf));
     }
     const stale = this.#leases.find(({ isFresh }) => !isFresh);
     if (stale !== undefined)
@@ -119,9 +122,18 @@ export class Clearance {
     // does. A node that is in the middle of reconciling reports `changing`.
     for (const { holder } of surveys.values())
       if (holder?.isPreemptible === false) return waitingFor(holder);
+    const inventory = await this.#host.inventory();
+    const unheard = inventory.filter(({ name, isAlive }) => isAlive && !surveys.has(name));
     const reportOf = (name: string, service: string) =>
       surveys.get(name)?.services.find((report) => report.name === service)?.availability;
-    this.#groups.push({ scope, services: this.#nodesOf(services, [...surveys.keys()], reportOf) });
+    const silentOf = (service: string) =>
+      nodesWithRelease(unheard, service).map(({ name }) => name);
+    const members = [...surveys.keys()];
+    this.#groups.push({
+      scope,
+      silentOf,
+      services: this.#nodesOf(services, members, reportOf, silentOf),
+    });
     return undefined;
   }
 
@@ -129,16 +141,20 @@ export class Clearance {
     services: readonly string[],
     members: readonly string[],
     reportOf: (member: string, service: string) => ServiceAvailability | undefined,
+    silentOf: Group['silentOf'],
   ): ServiceNodes[] {
     const names = members.filter((name) => name !== this.#node).sort(byCodePoint);
+    const other = (name: string, availability: ObservedAvailability | undefined) =>
+      availability === undefined
+        ? []
+        : { name, availability, recordType: this.#host.store.effectOn(name)?.type };
     return services.map((service) => ({
       service,
       own: reportOf(this.#node, service) ?? 'unknown',
-      others: names.flatMap((name) => {
-        const availability = reportOf(name, service);
-        const recordType = this.#host.store.effectOn(name)?.type;
-        return availability === undefined ? [] : { name, availability, recordType };
-      }),
+      others: [
+        ...names.flatMap((name) => other(name, reportOf(name, service))),
+        ...silentOf(service).flatMap((name) => other(name, 'unknown')),
+      ],
     }));
   }
 
@@ -178,7 +194,7 @@ function lastServing(node: string, services: readonly ServiceNodes[]): Obstacle 
 function delayFor(service: string, unsettled: readonly OtherNode[]): Obstacle {
   if (unsettled.some(({ availability }) => availability === 'changing'))
     return { status: 'waiting', reason: `another node that runs ${service} is being updated` };
-  const reason = `no other node that runs ${service} has passed its check yet (${describeOtherNodes(unsettled)})`;
+  const reason = `no other node that runs ${service} is known to be serving (${describeOtherNodes(unsettled)})`;
   return { status: 'unsettled', reason };
 }
 
@@ -191,7 +207,7 @@ function witnessesOf({ others }: ServiceNodes): string[] {
 
 function leaseAsker(host: MaintenanceHost): LeaseAsker {
   return {
-    nowMs: () => performance.now(),
+    nowMs: () => host.clock.nowMs(),
     async askAgent(member, name, input) {
       const message = { ...input, protocol: 1 };
       const reply = await askOne(host, member, leaseProtocol.queries[name], message as never);

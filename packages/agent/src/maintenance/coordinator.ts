@@ -43,9 +43,10 @@ export async function checkCommand(host: MaintenanceHost, intent: Intent): Promi
 export async function submitCommand(host: MaintenanceHost, text: string): Promise<SubmitReply> {
   const command = parseNodeCommand(text);
   if (command === undefined) return refused(unreadableCommand);
-  const judgment = await judge(host.operators(), command);
+  const judgment = await judge(host, command);
   const { by } = recordOf(command, judgment);
-  const refusal = judgment.result === 'refused' ? judgment.reason : stalenessOf(command, judgment);
+  const refusal =
+    judgment.result === 'refused' ? judgment.reason : stalenessOf(host, command, judgment);
   const reply = refusal === undefined ? await execute(host, command, by) : refused(refusal);
   const entry = auditEntry(command, judgment);
   if (reply.status === 'refused')
@@ -62,12 +63,16 @@ export async function submitCommand(host: MaintenanceHost, text: string): Promis
  * a submitted command must be recent, and its signer's key must be valid for the whole requested
  * duration.
  */
-function stalenessOf(command: NodeCommand, { result, verdict }: Judgment): string | undefined {
-  if (Date.now() - command.atMs > commandLifetimeMs)
+function stalenessOf(
+  host: MaintenanceHost,
+  command: NodeCommand,
+  { result, verdict }: Judgment,
+): string | undefined {
+  if (host.clock.clockMs() - command.atMs > commandLifetimeMs)
     return 'the command is over five minutes old (check the clocks of this node and of the signer)';
   const expiry = result === 'accepted' ? verdict.signerExpiry : undefined;
   if (command.verb !== 'start') return undefined;
-  if (command.untilMs <= Date.now())
+  if (command.untilMs <= host.clock.clockMs())
     return 'according to the clock on this node, the maintenance window has already ended';
   if (expiry === undefined || command.untilMs <= expiry.atMs) return undefined;
   return `the maintenance would end after the key of ${verdict.signer} expires at ${new Date(expiry.atMs).toISOString()}: use a shorter -for, or sign with another key`;
@@ -128,7 +133,7 @@ async function execute(
       id: command.id,
       coordinator: host.self,
       description: `"${command.verb === 'retire' ? 'retire' : 'maintenance'} ${command.node.slice(0, 200)}" by ${by.slice(0, 70)}`,
-      sinceMs: Date.now(),
+      sinceMs: host.clock.clockMs(),
       isPreemptible: false,
     });
     if (obstacle !== undefined) return obstacle;

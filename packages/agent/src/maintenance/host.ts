@@ -3,6 +3,7 @@ import type { SerfMember } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
 import type { TimelineNote } from '../node/timeline.js';
 import type { InventoryNode } from '../status/protocol.js';
+import type { AgentClock } from '../system/clock.js';
 import type { Log } from '../system/log/log-record.js';
 import type { Supervise } from '../system/supervisor.js';
 import type { RecordStore } from './record-store.js';
@@ -15,6 +16,7 @@ export interface MaintenanceHost {
   readonly self: string;
   readonly store: RecordStore;
   readonly log: Log;
+  readonly clock: AgentClock;
   /** Aborted when the agent leaves or stops. */
   readonly signal: AbortSignal;
   readonly supervise: Supervise;

@@ -7,6 +7,7 @@ import { drainedServices } from '../node/tags/drain-tag.js';
 import { timelineEntry } from '../node/timeline.js';
 import { builtInTarget, type QueryTarget } from '../plugins/answer-query.js';
 import { failure, findCall, type Outcome } from '../plugins/calls.js';
+import { realClock } from '../system/clock.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { MaintenanceHost } from './host.js';
 import type { Maintenance } from './maintenance.js';
@@ -97,6 +98,7 @@ export class MaintenanceService {
       operators,
       isOpenToNetwork: !isEncrypted && !isLoopback(agent.bindAddress.host),
       log: agent.log,
+      clock: realClock,
       signal: agent.leaving,
       supervise: agent.supervise,
       ask: agent.ask,

@@ -1,4 +1,4 @@
-import { pause, printable } from '@tserf/core/internal';
+import { printable } from '@tserf/core/internal';
 import { serviceLimit } from '../health/protocol.js';
 import { propagationMs } from '../health/service-report.js';
 import type { CallFunctions } from '../plugins/calls.js';
@@ -27,7 +27,7 @@ type Protocol = typeof maintenanceProtocol;
  */
 export class Maintenance {
   readonly requests: CallFunctions<Protocol['requests']> = {
-    list: () => this.#host.store.table.inEffect(Date.now()),
+    list: () => this.#host.store.table.inEffect(this.#host.clock.clockMs()),
     check: (intent) => checkCommand(this.#host, intent),
     submit: ({ text }) => {
       const submitting = submitCommand(this.#host, text);
@@ -38,7 +38,8 @@ export class Maintenance {
   readonly queries: CallFunctions<Protocol['queries']> = {
     describe: () => {
       const { own, firstStartMs } = this.#host.store;
-      const remainingMs = own?.type === 'maintenance' ? Math.max(0, own.untilMs - Date.now()) : 0;
+      const remainingMs =
+        own?.type === 'maintenance' ? Math.max(0, own.untilMs - this.#host.clock.clockMs()) : 0;
       return { services: this.#host.services().slice(0, serviceLimit), firstStartMs, remainingMs };
     },
     store: ({ text }) => this.#store(text),
@@ -106,7 +107,7 @@ export class Maintenance {
       'WARN',
       `agent: ${printable(host.store.own?.by ?? '')} has retired this node, so it is leaving the cluster`,
     );
-    await pause(propagationMs, host.signal);
+    await host.clock.pause(propagationMs, host.signal);
     // The command may have been submitted through this agent, so let that request finish.
     await Promise.allSettled(this.#submissions);
     if (!host.signal.aborted) await host.exit();
@@ -115,15 +116,15 @@ export class Maintenance {
   #startRounds(): void {
     if (this.#hasRounds || this.#host.store.table.all.length === 0) return;
     this.#hasRounds = true;
-    const { store, signal, supervise } = this.#host;
+    const { store, signal, supervise, clock } = this.#host;
     const round = () => (store.table.all.length > 0 ? this.#round() : undefined);
-    const wait = () => pause(roundMs * (0.5 + Math.random()), signal);
+    const wait = () => clock.pause(roundMs * (0.5 + clock.random()), signal);
     void supervise('maintenance', round, { wait, waitsFirst: true, signal });
   }
 
   async #round(): Promise<void> {
     const { store } = this.#host;
-    const hasDropped = store.table.dropObsolete(Date.now());
+    const hasDropped = store.table.dropObsolete(this.#host.clock.clockMs());
     const hasChanged = await this.#verifyAgain();
     if (hasDropped || hasChanged || this.#saveProblem !== undefined) await this.#settle();
     await this.#pruneRetired();
@@ -139,8 +140,8 @@ export class Maintenance {
     let hasChanged = false;
     for (const record of store.table.all) {
       const { command } = record;
-      if (command.verb !== 'start' || command.untilMs <= Date.now()) continue;
-      const untilMs = await trustedUntilMs(this.#host.operators(), record);
+      if (command.verb !== 'start' || command.untilMs <= this.#host.clock.clockMs()) continue;
+      const untilMs = await trustedUntilMs(this.#host, record);
       const isCurrent = store.table.get('maintenance', command.node) === record;
       if (!isCurrent || untilMs === record.trustedUntilMs) continue;
       store.put({ ...record, trustedUntilMs: untilMs });
@@ -157,7 +158,7 @@ export class Maintenance {
   }
 
   #shouldReact(): boolean {
-    return Math.random() * liveNames(this.#host).length < reactingMembers;
+    return this.#host.clock.random() * liveNames(this.#host).length < reactingMembers;
   }
 
   #inBackground(work: Promise<unknown>): void {

@@ -2,6 +2,7 @@ import { mkdir, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { createMutex, errorCode, replaceFile } from '@tserf/core/internal';
 import type { NodeRecord } from '../node/node-record.js';
+import { type AgentClock, realClock } from '../system/clock.js';
 import type { Log } from '../system/log/log-record.js';
 import { reasonOf } from '../system/reason-of.js';
 import { parseNodeCommand } from './command.js';
@@ -39,18 +40,24 @@ export function recordFile(path: string): RecordFile {
 export class RecordStore {
   readonly table = new RecordTable();
   readonly #self: string;
+  readonly #clock: AgentClock;
   readonly #file: RecordFile;
   readonly #withLock = createMutex();
   /**
    * When this machine first ran under its node name. A retirement dated before this time was meant
    * for a previous machine.
    */
-  #firstStartMs = Date.now();
+  #firstStartMs: number;
   #savedText: string | undefined;
 
   /** Never rejects, because lost records can be recovered from other members. */
-  static async open(self: string, file: RecordFile, log: Log): Promise<RecordStore> {
-    const store = new RecordStore(self, file);
+  static async open(
+    self: string,
+    file: RecordFile,
+    log: Log,
+    clock = realClock,
+  ): Promise<RecordStore> {
+    const store = new RecordStore(self, file, clock);
     try {
       store.#restore(await file.read());
     } catch (error) {
@@ -59,8 +66,10 @@ export class RecordStore {
     return store;
   }
 
-  private constructor(self: string, file: RecordFile) {
+  private constructor(self: string, file: RecordFile, clock: AgentClock) {
     this.#self = self;
+    this.#clock = clock;
+    this.#firstStartMs = clock.clockMs();
     this.#file = file;
   }
 
@@ -78,7 +87,7 @@ export class RecordStore {
   }
 
   effectOn(node: string): NodeRecord | undefined {
-    return this.table.effectOn(node, Date.now());
+    return this.table.effectOn(node, this.#clock.clockMs());
   }
 
   /**

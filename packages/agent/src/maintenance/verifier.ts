@@ -1,7 +1,8 @@
 // See docs/guides/maintenance.md, "Permissions".
 
-import { type AuditEntry, commandLifetimeMs, type Operators, type Verdict } from '@tserf/signing';
+import { type AuditEntry, commandLifetimeMs, type Verdict } from '@tserf/signing';
 import { actionOf, type NodeCommand } from './command.js';
+import type { MaintenanceHost } from './host.js';
 import type { StoredRecord } from './record-table.js';
 
 /** A node's decision on a command. */
@@ -16,21 +17,19 @@ export interface Judgment {
  * Decides whether to accept a command, regardless of its age. A node without `operators` trusts all
  * members, as it does for `force-leave`.
  */
-export async function judge(
-  operators: Operators | undefined,
-  command: NodeCommand,
-): Promise<Judgment> {
+export async function judge(host: MaintenanceHost, command: NodeCommand): Promise<Judgment> {
   // Refuse a future-dated command, which would outrank every command signed before that date.
-  if (command.atMs - Date.now() > commandLifetimeMs) {
+  if (command.atMs - host.clock.clockMs() > commandLifetimeMs) {
     const reason =
       'the command is dated over five minutes in the future (check the clocks of this node and of the signer)';
     return { result: 'refused', reason, verdict: {} };
   }
+  const operators = host.operators();
   if (operators === undefined) return { result: 'accepted', verdict: {} };
   const verdict = await operators.verify(command.text, subjectOf(command));
   const { refusal, signerExpiry } = verdict;
   // The owner of an expired key could backdate a command, so check against this node's clock.
-  const isTooLate = Date.now() >= (signerExpiry?.atMs ?? Infinity);
+  const isTooLate = host.clock.clockMs() >= (signerExpiry?.atMs ?? Infinity);
   const reason = refusal ?? (isTooLate ? signerExpiry?.message : undefined);
   if (reason === undefined) return { result: 'accepted', verdict };
   const isTolerated = operators.policy.signatures === 'log';
@@ -47,10 +46,10 @@ export function recordOf(command: NodeCommand, { result, verdict }: Judgment): S
  * Recomputes a stored record's `trustedUntilMs` against the current `operators` and `revoked_keys`.
  */
 export async function trustedUntilMs(
-  operators: Operators | undefined,
+  host: MaintenanceHost,
   record: StoredRecord,
 ): Promise<number | undefined> {
-  const judgment = await judge(operators, record.command);
+  const judgment = await judge(host, record.command);
   if (judgment.result !== 'refused') return recordOf(record.command, judgment).trustedUntilMs;
   // Keep the previous value if no key was identified. An unreadable file or a clock jump is no
   // evidence that the key was revoked.

@@ -11,6 +11,7 @@ import { Maintenance } from '../../src/maintenance/maintenance.js';
 import { maintenanceProtocol } from '../../src/maintenance/protocol.js';
 import { RecordStore } from '../../src/maintenance/record-store.js';
 import { dispatcher, type Implementation } from '../../src/plugins/calls.js';
+import { realClock } from '../../src/system/clock.js';
 import { TestOperator, trustDomain } from '../../src/testing/test-operator.js';
 import { supervise } from '../system/strict-supervise.js';
 
@@ -83,6 +84,7 @@ export class VirtualNode {
       store,
       log() {},
       timeline() {},
+      clock: realClock,
       signal: stopping.signal,
       ask: cluster.askerFor(this.name).ask,
       members: () =>

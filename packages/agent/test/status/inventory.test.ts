@@ -5,11 +5,11 @@ import type { Asker } from '@tserf/client';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { LocalService } from '../../src/health/service-report.js';
 import { clusterStatus } from '../../src/status/cluster-status.js';
-import { realClock } from '../../src/status/inventory/clock.js';
 import { Inventory } from '../../src/status/inventory/inventory.js';
 import { InventoryFile } from '../../src/status/inventory/inventory-file.js';
 import { inventoryLimits, inventoryProtocol } from '../../src/status/inventory/protocol.js';
 import { InventoryTable } from '../../src/status/inventory/table.js';
+import { realClock } from '../../src/system/clock.js';
 import { supervise } from '../system/strict-supervise.js';
 
 const minuteMs = 60_000;

@@ -13,7 +13,7 @@ import {
   type ServiceAvailability,
 } from '@tserf/agent/plugin';
 import type { SpecStore } from '../desired-state/spec-store.js';
-import { type Member, type RolloutHost, shuffled } from '../host/host.js';
+import { askEach, type Member, type RolloutHost, shuffled } from '../host/host.js';
 import { scopeOf } from '../leases/keys.js';
 import { clipReason } from '../protocol/limits.js';
 import { batchSize, type Spec } from '../protocol/spec.js';
@@ -191,11 +191,15 @@ export class ReconciliationLeases {
     const isEnough = () =>
       found.length >= wanted && (service === undefined || found.some((each) => each.isServing));
     for (let start = 0; start < candidates.length && !isEnough(); start += searchWidth) {
-      const surveys = candidates.slice(start, start + searchWidth).map(async (member) => ({
-        member,
-        survey: (await host.askAgent(member.name, 'survey', this.#scope)).reply,
-      }));
-      for (const { member, survey } of await Promise.all(surveys)) {
+      const batch = candidates.slice(start, start + searchWidth);
+      // One try is enough, because a silent server counts as lost, and reconciliation is retried.
+      const { replies } = await askEach(
+        batch.map(({ name }) => name),
+        (name) => host.askAgent(name, 'survey', this.#scope),
+        { tries: 1 },
+      );
+      for (const member of batch) {
+        const survey = replies.get(member.name)?.reply;
         if (survey === undefined) continue;
         answered.add(member.name);
         const { holder, offer, services } = survey;

@@ -1,14 +1,15 @@
 // @module-tag slow
+
 import { expect, test } from 'vitest';
 import { statusResult } from '../../src/commands/status.js';
 import { minute } from './world/clock.js';
 import { runningCluster, statesOf } from './world/cluster.js';
 import type { Machine } from './world/machine.js';
+import { submitMaintenance } from './world/maintenance-client.js';
 
-function beginMaintenance(machine: Machine): void {
-  const { name: node, world } = machine;
-  world.records.set(node, { type: 'maintenance', node, by: 'ada', atMs: 0, untilMs: Infinity });
-  machine.isDrained = true;
+async function command(verb: 'start' | 'retire', { name: node, world }: Machine): Promise<void> {
+  const reply = await world.finish(submitMaintenance(world.machine('ops'), { verb, node }));
+  expect(reply).toMatchObject({ status: 'done' });
 }
 
 const faults: Record<string, (machine: Machine) => void> = {
@@ -23,7 +24,7 @@ test.for(Object.keys(faults))(
   'a deploy and the status succeed while a node in maintenance is %s, and it catches up later',
   async (fault) => {
     const { world, clock, web, client, deploy, versions } = await runningCluster(3);
-    beginMaintenance(web[0]);
+    await command('start', web[0]);
     faults[fault]?.(web[0]);
     await clock.run(minute);
 
@@ -49,7 +50,7 @@ test.for(['running', 'failed', 'shut down'])(
   'a deploy does not take down the only other server while one in maintenance is %s',
   async (fault) => {
     const { clock, web, deploy } = await runningCluster(2);
-    beginMaintenance(web[1]);
+    await command('start', web[1]);
     faults[fault]?.(web[1]);
     await clock.run(minute);
 
@@ -62,18 +63,53 @@ test.for(['running', 'failed', 'shut down'])(
 
 test('a deploy changes nodes in maintenance if it has no other targets', async () => {
   const { web, deploy, versions } = await runningCluster(2);
-  beginMaintenance(web[0]);
+  await command('start', web[0]);
 
   expect((await deploy('2', { to: { zone: 'a' } })).end).toMatchObject({ result: 'succeeded' });
   expect(versions()).toEqual(['2', '1']);
 });
 
 test('a retired server no longer counts as a server', async () => {
-  const { world, clock, web, deploy } = await runningCluster(2);
+  const { clock, web, deploy } = await runningCluster(2);
   web[1].crash();
   await clock.run(minute);
 
-  world.records.set('web-2', { type: 'retired', node: 'web-2', by: 'ada', atMs: 0 });
+  await command('retire', web[1]);
 
   expect((await deploy('2')).end).toMatchObject({ result: 'succeeded' });
+});
+
+test('a deploy does not rely on a server that has missed its own maintenance', async () => {
+  const { world, clock, web, deploy } = await runningCluster(2);
+  web[1].crash();
+  await clock.run(minute);
+  await command('start', web[1]);
+  world.network.drops = ({ plugin }) => plugin === 'maintenance';
+  web[1].start();
+  await clock.run(minute);
+  expect(web[1].service().isServing).toBe(true);
+
+  expect((await deploy('2', { to: { zone: 'a' } })).end).toMatchObject({
+    code: 'last-serving-node',
+  });
+});
+
+test('a live server that is retired leaves, and the other one cannot follow it', async () => {
+  const { world, ops, web } = await runningCluster(2);
+
+  await command('retire', web[1]);
+  await world.until(() => ops.member('web-2') === undefined, minute);
+
+  const second = submitMaintenance(ops, { verb: 'retire', node: 'web-1' });
+  expect(await world.finish(second)).toMatchObject({ status: 'refused' });
+});
+
+test('maintenance does not take silence to mean that a member lacks the service', async () => {
+  const { world, ops, web } = await runningCluster(2);
+  web[1].isDeafTo.add(ops);
+
+  expect(await world.finish(submitMaintenance(ops, { verb: 'start', node: 'web-1' }))).toEqual({
+    status: 'unsettled',
+    reason: expect.stringContaining('web-2 is not responding'),
+  });
 });

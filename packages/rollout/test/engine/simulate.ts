@@ -7,6 +7,7 @@ import { Clock, minute, second } from './world/clock.js';
 import { Convergence } from './world/convergence.js';
 import { Faults } from './world/faults.js';
 import { type MachineOptions, type PluginName, pluginNames } from './world/machine.js';
+import { type MaintenanceIntent, submitMaintenance } from './world/maintenance-client.js';
 import { pluginOf, resourceOf } from './world/service.js';
 import { World } from './world/world.js';
 
@@ -66,6 +67,9 @@ class Simulation {
     const faults = new Faults(world);
     faults.onDataLoss = (machine) => this.#convergence.losingData(machine);
     this.#keepOperating();
+    // Maintenance needs clocks that agree within five minutes, even without signatures.
+    if (world.machines.every(({ clockErrorMs }) => Math.abs(clockErrorMs) <= 2 * minute))
+      this.#keepMaintaining();
     await this.#watch(troubledMs);
     this.#isTroubled = false;
     faults.heal();
@@ -149,6 +153,42 @@ class Simulation {
       while (clock.chance(0.3));
       this.#keepOperating();
     });
+  }
+
+  /** Keeps putting nodes into maintenance, often several at once. Some are brought back early. */
+  #keepMaintaining(): void {
+    const { clock, machines } = this.#world;
+    clock.after(clock.between(10, 150) * second, () => {
+      if (!this.#isTroubled) return;
+      do {
+        const node = clock.pick(machines).name;
+        const forMs = clock.pick([20, 60, 150]) * second;
+        void this.#maintain({ verb: 'start', node, forMs, allowDowntime: clock.chance(0.05) });
+        if (clock.chance(0.5))
+          clock.after(clock.between(0, forMs), () => void this.#maintain({ verb: 'end', node }));
+      } while (clock.chance(0.4));
+      this.#keepMaintaining();
+    });
+  }
+
+  /** Retries like the CLI, so that commands race with queued rollouts for the leases. */
+  async #maintain(intent: MaintenanceIntent): Promise<void> {
+    const world = this.#world;
+    const via = world.clock.pick(world.machines);
+    let previous: string | undefined;
+    for (let tries = 0; tries < 30 && this.#isTroubled; tries += 1) {
+      const reply = await submitMaintenance(via, intent);
+      const reason = reply.status === 'done' ? '' : reply.reason;
+      const result = reason.includes('is the last node') ? 'kept the last node' : reply.status;
+      if (result !== previous)
+        world.count(
+          `maintenance ${intent.verb} ${result}`,
+          `${intent.node} on ${via.name} ${reason}`,
+        );
+      if (reply.status === 'done' || reply.status === 'refused') return;
+      previous = result;
+      await world.clock.pause(second);
+    }
   }
 
   async #command(): Promise<void> {

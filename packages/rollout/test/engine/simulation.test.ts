@@ -1,6 +1,7 @@
 // Each of these changes to the engine makes the default seeds fail. Try them again after changing
 // the seeds or the scenario.
 // - Always allow downtime in `Rollout`: "the last serving node is taken".
+// - Always allow downtime in `Clearance`: "maintenance takes the last serving node".
 // - Leave the services out of a lease's keys: "two rollouts change one service".
 // - Accept a commit without its proof in `authorize`: "a failed rollout becomes the desired state".
 // - Never start anti-entropy: "a node does not start to fetch", "members disagree".
@@ -26,6 +27,11 @@ const minimums = {
   'command queued': 10,
   'serving node taken out': 150,
   reconciliation: 20,
+  'maintenance start done': 15,
+  'maintenance start waiting': 5,
+  'maintenance start kept the last node': 2,
+  'maintenance end done': 2,
+  'serving node drained for maintenance': 5,
   undo: 5,
   promote: 1,
   cancel: 1,

@@ -1,15 +1,15 @@
 import type { Asker, InputOf, OutputOf } from '@tserf/client';
+import type { AgentClock } from '../../system/clock.js';
 import type { Log } from '../../system/log/log-record.js';
 import { reasonOf } from '../../system/reason-of.js';
 import type { StatusMember } from '../facts.js';
-import type { InventoryClock } from './clock.js';
 import { bucketCount, inventoryProtocol, type SharedEntry } from './protocol.js';
 import type { InventoryTable } from './table.js';
 
 export interface ReplicatorHost extends Asker {
   readonly self: string;
   readonly log: Log;
-  readonly clock: InventoryClock;
+  readonly clock: AgentClock;
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
   members(): readonly StatusMember[];

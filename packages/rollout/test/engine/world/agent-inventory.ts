@@ -1,7 +1,6 @@
 import type { Asker, ClusterStatus, InventoryNode, StatusFacts } from '@tserf/agent/plugin';
 import { clusterStatus, inventoryNodes } from '../../../../agent/src/status/cluster-status.js';
 import type { InventoryOptions } from '../../../../agent/src/status/facts.js';
-import type { InventoryClock } from '../../../../agent/src/status/inventory/clock.js';
 import { Inventory, inventoryQueries } from '../../../../agent/src/status/inventory/inventory.js';
 import type { InventoryTable } from '../../../../agent/src/status/inventory/table.js';
 import type { Agent } from './agent.js';
@@ -25,7 +24,7 @@ export class AgentInventory {
       {
         ...this.#asker(),
         self: machine.name,
-        clock: this.#clock(),
+        clock: agent.localClock,
         log: (_level, text) => machine.world.tell(`${machine.name} ${text}`),
         signal,
         leaving: signal,
@@ -76,7 +75,8 @@ export class AgentInventory {
   }
 
   #records(): StatusFacts['records'] {
-    return [...this.#agent.machine.world.records.values()];
+    const { maintenance, machine } = this.#agent;
+    return maintenance?.store.table.inEffect(machine.clockMs()) ?? [];
   }
 
   #facts(): StatusFacts {
@@ -84,26 +84,6 @@ export class AgentInventory {
     const inventory = this.#inventory?.nodes() ?? [];
     const members = machine.members();
     return { nowMs: machine.clockMs(), graceMs, members, inventory, records: this.#records() };
-  }
-
-  #clock(): InventoryClock {
-    const agent = this.#agent;
-    const { machine, clock } = agent;
-    const after = (ms: number, run: () => void) => {
-      const timer = clock.after(ms, () => machine.agent === agent && run());
-      return {
-        cancel() {
-          timer.fire = undefined;
-        },
-      };
-    };
-    return {
-      after,
-      pause: (ms) => new Promise((resolve) => after(ms, resolve)),
-      clockMs: () => machine.clockMs(),
-      nowMs: () => clock.nowMs,
-      random: () => clock.random(),
-    };
   }
 
   #file(table: InventoryTable) {

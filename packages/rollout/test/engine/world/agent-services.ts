@@ -136,7 +136,8 @@ export class AgentServices {
   }
 
   #isDrained(entry: Entry): boolean {
-    return this.#agent.machine.isDrained || isDrained(entry);
+    const { machine, maintenance } = this.#agent;
+    return machine.isDrained || maintenance?.isDrained || isDrained(entry);
   }
 
   #recent({ fresh }: Entry): FreshCheck | undefined {

@@ -3,9 +3,11 @@ import { StateFiles } from '@tserf/agent/plugin';
 import { LeaseTable, Supervisor } from '@tserf/agent/testing';
 import { Operators } from '@tserf/signing';
 import pLimit from 'p-limit';
+import type { AgentClock } from '../../../../agent/src/system/clock.js';
 import { Engine } from '../../../src/engine/engine.js';
 import type { Answer, RolloutHost } from '../../../src/host/host.js';
 import { AgentInventory } from './agent-inventory.js';
+import { AgentMaintenance } from './agent-maintenance.js';
 import { AgentServices } from './agent-services.js';
 import type { Clock } from './clock.js';
 import { Content } from './content.js';
@@ -24,11 +26,15 @@ const parallelLimit = 100;
 export class Agent {
   readonly machine: Machine;
   readonly clock: Clock;
+  /** The machine's view of time. Its timers stop with this agent. */
+  readonly localClock: AgentClock;
   readonly startedMs: number;
   readonly services: AgentServices;
   readonly inventory: AgentInventory;
   readonly leases: LeaseTable;
   readonly engines = new Map<PluginName, Engine>();
+  /** Undefined until the records have been read. */
+  maintenance: AgentMaintenance | undefined;
   /** Whether its plugins have started. */
   isStarted = false;
   readonly #stopping = new AbortController();
@@ -47,6 +53,7 @@ export class Agent {
     const { clock } = machine.world;
     this.machine = machine;
     this.clock = clock;
+    this.localClock = this.#localClock();
     this.startedMs = clock.nowMs;
     this.services = new AgentServices(this);
     this.inventory = new AgentInventory(this, this.#stopping.signal);
@@ -55,11 +62,12 @@ export class Agent {
       newToken: () => clock.newId(),
       known: (service) => this.services.known(service),
       probe: async (service) => this.services.probe(service),
-      recordOf: (node) => machine.world.records.get(node),
+      recordOf: (node) => this.maintenance?.store.effectOn(node),
     });
   }
 
   async start(): Promise<void> {
+    this.maintenance = await AgentMaintenance.open(this, this.#stopping.signal, this.#operators());
     for (const plugin of this.machine.plugins) {
       const engine = await Engine.open(this.#host(plugin));
       this.engines.set(plugin, engine);
@@ -91,6 +99,25 @@ export class Agent {
 
   pause(ms: number): Promise<void> {
     return this.#whileRunning((resolve) => this.clock.after(ms, resolve));
+  }
+
+  #localClock(): AgentClock {
+    const { machine, clock } = this;
+    const after = (ms: number, run: () => void) => {
+      const timer = clock.after(ms, () => machine.agent === this && run());
+      return {
+        cancel() {
+          timer.fire = undefined;
+        },
+      };
+    };
+    return {
+      after,
+      pause: (ms) => new Promise((resolve) => after(ms, resolve)),
+      clockMs: () => machine.clockMs(),
+      nowMs: () => clock.nowMs,
+      random: () => clock.random(),
+    };
   }
 
   #whileRunning<Result>(begin: (resolve: (result?: Result) => void) => void): Promise<Result> {
@@ -132,15 +159,15 @@ export class Agent {
       get self() {
         return machine.as('alive');
       },
-      operators: world.isSigned ? (world.operators ?? this.#operators()) : undefined,
+      operators: this.#operators(),
       action: () => plugin,
       members: () => machine.members(),
       member: (name) => machine.member(name),
       inventory: (options) => this.inventory.read(options),
       resources: () => [...resources.keys()],
       resource: (name) => resources.get(name) ?? `${name} is not configured here`,
-      ask: this.#asker(plugin),
-      askAgent: this.#asker('agent'),
+      ask: this.asker(plugin),
+      askAgent: this.asker('agent'),
       leases: this.leases,
       declare: async (services) => {
         if (machine.agent === this) this.services.declare(plugin, services);
@@ -161,7 +188,7 @@ export class Agent {
     };
   }
 
-  #asker(plugin: Query['plugin']) {
+  asker(plugin: Query['plugin'], timeoutMs?: number) {
     const from = this.machine;
     const { world } = from;
     const send = (member: string, name: string, input: Query['input']) =>
@@ -176,6 +203,7 @@ export class Agent {
               name,
               input,
               sentMs: world.clock.nowMs,
+              timeoutMs,
             })
             .then(resolve);
       });
@@ -211,8 +239,10 @@ export class Agent {
     else files.set(name, text);
   }
 
-  #operators(): Operators {
+  #operators(): Operators | undefined {
     const { machine } = this;
+    if (!machine.world.isSigned) return undefined;
+    if (machine.world.operators !== undefined) return machine.world.operators;
     const { usedCommands, audit } = machine.disk;
     return new Operators({
       policy: () => ({ trustDomain, signatures: 'require', files: { operators: '' } }),

@@ -71,7 +71,7 @@ export class Convergence {
 
   /** Returns what has not converged yet, as pairs of an invariant and a detail. */
   unsettled(): [string, string][] {
-    const problems: [string, string][] = [];
+    const problems = this.#unsettledMaintenance();
     for (const machine of this.#world.machines) {
       for (const name of machine.agent?.services.drained ?? [])
         if (machine.service(name).installed.deploy !== undefined)
@@ -99,6 +99,22 @@ export class Convergence {
       if (desired && installed !== desired.version && !this.#mustWait(place, desired))
         problems.push(['a node stays behind', detail]);
     }
+    return problems;
+  }
+
+  #unsettledMaintenance(): [string, string][] {
+    const problems: [string, string][] = [];
+    const tables = new Set<string>();
+    for (const machine of this.#world.machines) {
+      const maintenance = machine.agent?.maintenance;
+      if (maintenance === undefined) continue;
+      const { table } = maintenance.store;
+      const ids = table.all.map(({ command }) => command.id);
+      tables.add(ids.sort().join());
+      if (maintenance.isDrained || table.inEffect(machine.clockMs()).length > 0)
+        problems.push(['a maintenance never ends', machine.name]);
+    }
+    if (tables.size > 1) problems.push(['members disagree', 'about maintenance']);
     return problems;
   }
 

@@ -29,9 +29,15 @@ export class Faults {
     this.#world = world;
     network.loss = clock.pick([0, 0.01, 0.05]);
     network.drops = (query) => {
-      const isRoutine = ['digest', 'poll', 'renew', 'survey', 'sync', 'announce'].includes(
-        query.name,
-      );
+      const isRoutine = [
+        'digest',
+        'poll',
+        'renew',
+        'survey',
+        'sync',
+        'announce',
+        'compare',
+      ].includes(query.name);
       if (!isRoutine || clock.chance(0.02)) this.#recorded.push(query);
       return false;
     };

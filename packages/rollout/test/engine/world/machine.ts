@@ -29,6 +29,7 @@ class Disk {
   readonly content = new Map<string, number>();
   readonly usedCommands = new Set<string>();
   readonly audit: AuditEntry[] = [];
+  records: string | undefined;
   inventory: { readonly savedMs: number; readonly entries: readonly SharedEntry[] } | undefined;
 }
 

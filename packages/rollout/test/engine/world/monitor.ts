@@ -2,6 +2,7 @@ import type { LeaseHolder } from '@tserf/agent/plugin';
 import type { EngineStep } from '../../../src/host/managed-resource.js';
 import type { HistoryEntry } from '../../../src/protocol/history.js';
 import { batchSize, type Envelope, type Spec, specIdOf } from '../../../src/protocol/spec.js';
+import type { Agent } from './agent.js';
 import { minute, second } from './clock.js';
 import type { Machine, PluginName } from './machine.js';
 import type { Query } from './network.js';
@@ -54,6 +55,8 @@ export class Monitor {
    * sides may act at such times.
    */
   splitMs = Number.NEGATIVE_INFINITY;
+  /** The maintenance commands in progress that must not cause an outage, by their text. */
+  readonly guardedCommands = new Map<string, { readonly agent: Agent; readonly sinceMs: number }>();
   readonly #world: World;
   readonly #changes = new Map<Service, Change[]>();
   readonly #traces = new Map<string, Trace>();
@@ -145,6 +148,28 @@ export class Monitor {
 
   wentDown(machine: Machine): void {
     for (const service of machine.services.values()) this.#changes.delete(service);
+  }
+
+  /** Called just before a command drains a machine, or without one, before the drain ends. */
+  maintenanceChanging(machine: Machine, command: string | undefined): void {
+    const world = this.#world;
+    const guarded = this.guardedCommands.get(command ?? '');
+    world.tell(`${machine.name} ${command === undefined ? 'leaves' : 'enters'} maintenance`);
+    for (const service of machine.services.values()) {
+      // Without leases, as when a node learns of its maintenance late, the change is like a fault.
+      // A guarded one is not, so it is no excuse for a rollout that takes the last serving node.
+      if (guarded === undefined || guarded.agent !== guarded.agent.machine.agent) service.disturb();
+      else if (service.isServing) this.#checkMaintenance(service, guarded.sinceMs - blindMs);
+    }
+  }
+
+  #checkMaintenance(service: Service, sinceMs: number): void {
+    const world = this.#world;
+    world.count('serving node drained for maintenance');
+    const all = world.machines.flatMap(({ services }) => services.get(service.name) ?? []);
+    if (all.some(({ disturbedMs }) => disturbedMs >= sinceMs)) return;
+    if (!all.some((other) => other !== service && other.isServing))
+      world.violate('maintenance takes the last serving node', nameOf(service));
   }
 
   /** Called when the service is drained or stopped. */

@@ -1,4 +1,5 @@
 import { leaseProtocol, reasonOf, type z } from '@tserf/agent/plugin';
+import { maintenanceProtocol } from '../../../../agent/src/maintenance/protocol.js';
 import { inventoryProtocol } from '../../../../agent/src/status/inventory/protocol.js';
 import type { Answer } from '../../../src/host/host.js';
 import {
@@ -18,10 +19,11 @@ export interface Query {
   readonly from: Machine;
   readonly to: Machine;
   /** `agent` refers to the lease table. */
-  readonly plugin: PluginName | 'agent' | 'inventory';
+  readonly plugin: PluginName | 'agent' | 'inventory' | 'maintenance';
   readonly name: string;
   readonly input: Readonly<Record<string, unknown>>;
   readonly sentMs: number;
+  readonly timeoutMs?: number | undefined;
 }
 
 /** Carries queries as JSON, through their real schemas and within the real size limits. */
@@ -39,9 +41,9 @@ export class Network {
   }
 
   ask(query: Query): Promise<Answer<never>> {
-    const { from, to } = query;
+    const { from, to, timeoutMs = replyLimitMs } = query;
     return new Promise((resolve) => {
-      const timeout = this.#world.clock.after(replyLimitMs, () => resolve({ failure: 'silent' }));
+      const timeout = this.#world.clock.after(timeoutMs, () => resolve({ failure: 'silent' }));
       if (this.drops(query)) return;
       this.#transmit(from, to, async () => {
         const answer = await this.deliver(query);
@@ -67,16 +69,11 @@ export class Network {
     const { from, to, plugin, name, input } = query;
     const { agent } = to;
     if (plugin === 'inventory') return deliverToInventory(query);
-    const handlers =
-      plugin === 'agent' ? agent?.leases.queries : agent?.engines.get(plugin)?.messages;
+    const { handlers, schemas } = receiverOf(query);
     if (agent === undefined || handlers === undefined)
       return {
         failure: agent && !to.plugins.includes(plugin as PluginName) ? 'no-plugin' : 'silent',
       };
-    const schemas =
-      plugin === 'agent'
-        ? leaseProtocol.queries[name as 'survey']
-        : engineMessages[name as MessageName];
     try {
       const text = encode({ ...input, protocol: protocolVersion }, sizeLimits.queryBytes);
       const handler = Reflect.get(handlers, name);
@@ -115,6 +112,18 @@ async function deliverToInventory({ from, to, name, input }: Query): Promise<Ans
     return { reply: sync.output.parse(await queries.sync(sync.input.parse(input), call)) as never };
   await queries?.announce(announce.input.parse(input), call);
   return { failure: 'silent' };
+}
+
+function receiverOf({ to: { agent }, plugin, name }: Query) {
+  if (plugin === 'agent')
+    return { handlers: agent?.leases.queries, schemas: leaseProtocol.queries[name as 'survey'] };
+  if (plugin === 'maintenance')
+    return {
+      handlers: agent?.maintenance?.running.queries,
+      schemas: maintenanceProtocol.queries[name as 'store'],
+    };
+  const handlers = agent?.engines.get(plugin as PluginName)?.messages;
+  return { handlers, schemas: engineMessages[name as MessageName] };
 }
 
 function encode(value: unknown, limitBytes: number): string {

@@ -1,4 +1,3 @@
-import type { NodeRecord } from '@tserf/agent/plugin';
 import type { Operators } from '@tserf/signing';
 import { Clock, minute, second } from './clock.js';
 import { Database } from './database.js';
@@ -40,8 +39,6 @@ export class World {
   readonly counts = new Map<string, number>();
   /** The violated invariants, with the first occurrence of each. */
   readonly violations = new Map<string, string>();
-  /** The maintenance and retirement records that all nodes know, by node. */
-  readonly records = new Map<string, NodeRecord>();
   /** Skips the search for a holder, to speed up very large clusters. */
   isContentEverywhere = false;
   /** The operators file of all nodes. */
@@ -143,6 +140,7 @@ export class World {
           one.agent?.inventory.changed();
           if (!isAlive) return void one.missing.set(other, hasLeft ? 'left' : 'failed');
           one.missing.delete(other);
+          one.agent?.maintenance?.running.membersJoined([other.name]);
           one.agent?.inventory.changed([other.name]);
           for (const engine of one.agent?.engines.values() ?? []) engine.membersJoined();
         });

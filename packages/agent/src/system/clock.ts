@@ -1,7 +1,7 @@
 import { after, pause, type Timer } from '@tserf/core/internal';
 
-/** The inventory's source of time and randomness, which a simulation replaces. */
-export interface InventoryClock {
+/** A source of time and randomness, which a simulation replaces. */
+export interface AgentClock {
   /** The wall clock, in milliseconds since the epoch. */
   clockMs(): number;
   /** A monotonic clock, in milliseconds. */
@@ -12,7 +12,7 @@ export interface InventoryClock {
   random(): number;
 }
 
-export const realClock: InventoryClock = {
+export const realClock: AgentClock = {
   clockMs: () => Date.now(),
   nowMs: () => performance.now(),
   after,
