@@ -257,6 +257,19 @@ test('a changed variable shows in the status until a restart applies it', async 
   expect(sh(`cat ${shop}/shared/migrations`)).toBe('2\n3');
 });
 
+test('the status reports a process that was started from another release', async () => {
+  sh(`sed -i 's/^ln -sfn 3/ln -sfn 2/; s,releases/3,releases/2,' ${shop}/control/run
+    systemctl restart tserf-app-run@shop`);
+
+  await eventually(
+    () => expect(fails('tserf deploy status shop')).toContain('another release'),
+    soon,
+  );
+  sh('tserf deploy shop 3');
+
+  await untilInSync();
+});
+
 test('the app keeps its process while the agent restarts', async () => {
   const pid = pidOf('shop');
 
@@ -286,6 +299,21 @@ test('the app starts at boot without the agent', async () => {
   await untilInSync();
 });
 
+test('an app keeps running while its release list is unreadable, and recovers without it', async () => {
+  const list = sh('find /var/lib/tserf -name releases-shop.json');
+  const pid = pidOf('shop');
+  sh(`truncate -s 20 ${list}; systemctl restart tserf`);
+
+  await eventually(() => expect(fails('tserf deploy status shop')).toContain(list), soon);
+  expect(fails('tserf deploy shop 4 ./release')).toContain(list);
+  expect(pidOf('shop')).toBe(pid);
+
+  sh(`rm ${list}; systemctl restart tserf`);
+  await untilInSync();
+  sh('tserf deploy restart shop; tserf deploy rollback shop');
+  expect(environment()).toContain('DEPLOY_VERSION=2');
+});
+
 test('removing an app stops it permanently and keeps its data', () => {
   expect(sh('tserf deploy remove shop')).toContain(`${shop}/shared`);
 
@@ -295,7 +323,12 @@ test('removing an app stops it permanently and keeps its data', () => {
   expect(sh(`cat ${shop}/shared/uploads/photo`)).toBe('photo');
 });
 
-test('removing an app with its data also deletes its user', () => {
+test('removing an app with its data also deletes its user, even after its kind has changed', () => {
+  sh(
+    "sed -i 's,other: { run: exec sh run,other: { dir: /srv/other,' /etc/tserf/apps.yaml; tserf reload",
+  );
+  expect(fails('tserf deploy status other')).toContain("was started with 'run'");
+
   sh('tserf deploy remove -delete-data -yes other');
 
   expect(fails('ls /var/lib/tserf-apps/other')).toContain('No such file');

@@ -5,12 +5,13 @@ import { TestCluster, TestOperator } from '@tserf/agent/testing';
 import { invokeCommand } from '@tserf/command/testing';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
+import type { App } from '../../packages/handlers/src/deploy/app/life-cycle.js';
 import { optionsSchema } from '../../packages/handlers/src/deploy/app/options.js';
 import { command as deployCommand } from '../../packages/handlers/src/deploy/commands/index.js';
-import { ContainerApp } from '../../packages/handlers/src/deploy/container/container-app.js';
+import { type AppFiles, createApp } from '../../packages/handlers/src/deploy/create-app.js';
 import deploy from '../../packages/handlers/src/deploy/index.js';
 import { command as logsCommand } from '../../packages/handlers/src/deploy/logs/commands/index.js';
-import { appContext } from '../../packages/handlers/test/deploy/app-context.js';
+import { appContext, appFiles } from '../../packages/handlers/test/deploy/app-context.js';
 import { testSpec } from '../../packages/handlers/test/shared/rollouts.js';
 import type { AcceptedSpec, StepContext } from '../../packages/rollout/src/resource/resource.js';
 import { docker, inside } from '../harness/docker.ts';
@@ -31,9 +32,11 @@ const context: StepContext = {
 };
 let image: string;
 let port: number;
+let state: AppFiles;
 
 beforeAll(async () => {
   buildShellImage();
+  state = await appFiles(dir);
   const registry = `127.0.0.1:${await freePort()}`;
   port = await freePort();
   image = `${registry}/${app}`;
@@ -73,8 +76,8 @@ afterAll(async () => {
 });
 
 /** Pushes an image that runs this script to the registry, and keeps no local copy. */
-function publish(version: string, script: string, change = 'EXPOSE 80'): void {
-  const name = `${image}:${version}`;
+function publish(version: string, script: string, change = 'EXPOSE 80', repository = image): void {
+  const name = `${repository}:${version}`;
   const build = docker('create', '--entrypoint', 'sh', shellImage, '-c', script);
   docker('cp', join(dir, 'app'), `${build}:/app`);
   docker('commit', `--change=${change}`, build, name);
@@ -83,12 +86,12 @@ function publish(version: string, script: string, change = 'EXPOSE 80'): void {
   docker('image', 'rm', name);
 }
 
-function open(given: object = {}, secrets: Record<string, string> = {}): ContainerApp {
+function open(given: object = {}, secrets: Record<string, string> = {}): App {
   const published = `--init -p 127.0.0.1:${port}:80 -e GREETING="hello from $DEPLOY_VERSION"`;
   const entry = { image, docker_options: published, keep: 2, ...given };
   const options = optionsSchema.parse({ apps: { [app]: entry } }).apps[app];
   if (options === undefined) throw new Error('no options');
-  return new ContainerApp({ ...appContext(dir, { secrets }), name: app }, { ...options, image });
+  return createApp({ ...appContext({ secrets }), name: app }, options, state);
 }
 
 function specFor(version: string, content: AcceptedSpec['content']): AcceptedSpec {
@@ -97,10 +100,10 @@ function specFor(version: string, content: AcceptedSpec['content']): AcceptedSpe
 
 /** Returns the spec that a deploy without -checksum resolves to. */
 async function resolved(version: string): Promise<AcceptedSpec> {
-  return specFor(version, { digest: await open().lookUp(version, signal), isFromTag: true });
+  return specFor(version, { digest: await open().lookUp?.(version, signal), isFromTag: true });
 }
 
-async function change(resource: ContainerApp, spec: AcceptedSpec, step = context): Promise<void> {
+async function change(resource: App, spec: AcceptedSpec, step = context): Promise<void> {
   await resource.prepare(spec, step);
   await resource.activate(spec, step);
   await resource.start(spec, step);
@@ -149,9 +152,38 @@ test('a container is replaced by the next version, and restored if that fails', 
 
   await resource.activate(undefined, context);
   await resource.start(undefined, context);
-  expect(resource.health).toBeUndefined();
+  expect(await resource.isEmpty()).toBe(true);
   expect(docker('ps', '-aq', `--filter=name=${app}`)).toBe('');
 });
+
+test("after 'image' changes, each release still comes from its own repository", async () => {
+  const moved = `${image}-moved`;
+  publish('4', 'exit 1', undefined, moved);
+  const one = await resolved('1.0');
+  await change(open(), one);
+  await open().prune([one]);
+  const resource = open({ image: moved });
+  const bad = specFor('4', { digest: await resource.lookUp?.('4', signal) });
+
+  await change(resource, bad);
+  expect(await resource.difference(one)).toMatch(`it is running ${moved}:4`);
+  await resource.activate(one, { ...context, isRollingBack: true });
+  await resource.start(one, { ...context, isRollingBack: true });
+  await eventually(async () => expect(await page()).toBe('1.0\n'), patience);
+  expect(await resource.difference(one)).toBeUndefined();
+
+  // An operator's rollback is an ordinary change to a kept release.
+  await change(resource, bad);
+  await change(resource, one);
+  await eventually(async () => expect(await page()).toBe('1.0\n'), patience);
+
+  await open({ image: undefined, docker_options: undefined, dir }).remove({
+    deletesData: false,
+    signal,
+  });
+  expect(docker('ps', '-aq', `--filter=name=${app}`)).toBe('');
+  for (const name of [image, moved]) expect(docker('image', 'ls', '-q', name)).toBe('');
+}, 180_000);
 
 test('rejects a manually started container, and anything that is not a pinned image', async () => {
   const resource = open();
@@ -223,10 +255,10 @@ test('a changed secret is pending until a restart, and a rollback restores the p
   expect(seen()).toBe(original);
 
   secrets.TOKEN = 'wrong';
-  expect(await resource.difference()).toMatch('restart pending: secret TOKEN changed');
+  expect(await resource.difference(spec)).toMatch('restart pending: secret TOKEN changed');
   await change(resource, spec);
   expect(seen()).toMatch('[wrong]');
-  expect(await resource.difference()).toBeUndefined();
+  expect(await resource.difference(spec)).toBeUndefined();
 
   await change(resource, spec, { ...context, isRollingBack: true });
   expect(seen()).toBe(original);

@@ -1,17 +1,15 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, manifestOf, type RolloutContext } from '@tserf/rollout';
-import type { App } from './app/app.js';
+import type { App } from './app/life-cycle.js';
 import { appNameSchema, nameSchema, optionsSchema } from './app/options.js';
 import { reviewApps } from './app/review.js';
-import { ContainerApp } from './container/container-app.js';
-import { HooksApp } from './hooks/hooks-app.js';
+import { createApp, openAppFiles } from './create-app.js';
 import { operationsProtocol, operationsRoles, startOperations } from './operations.js';
 import { kind } from './protocol.js';
 import { resolveContent } from './resolve-content.js';
 import { appOf } from './secrets/names.js';
 import { secretsProtocol } from './secrets/protocol.js';
 import { Secrets } from './secrets/secrets.js';
-import { SupervisedApp } from './supervised/supervised-app.js';
 
 /**
  * Installs app releases on this node, and coordinates the deploys that `tserf deploy` starts on
@@ -48,7 +46,7 @@ export default defineRolloutPlugin({
   otherRoles: operationsRoles,
   async setup(context, rollouts) {
     const secrets = await Secrets.open(context, rollouts);
-    let apps = appsOf(context, secrets);
+    let apps = await appsOf(context, secrets);
     const operations = startOperations(context, rollouts, (name) => apps.get(name));
     return {
       requests: secrets.requests,
@@ -65,11 +63,11 @@ export default defineRolloutPlugin({
       },
       resolveContent: (update) => resolveContent(update, context, rollouts),
       async keptManifests() {
-        const releases = await Promise.all([...apps.values()].map((app) => app.releases()));
-        return releases.flat().flatMap((release) => manifestOf(release) ?? []);
+        const releases = [...apps.values()].flatMap((app) => app.releases());
+        return releases.flatMap((release) => manifestOf(release) ?? []);
       },
-      reconfigure() {
-        apps = appsOf(context, secrets);
+      async reconfigure() {
+        apps = await appsOf(context, secrets);
       },
       // Refresh on startup, because the agent may have stopped after storing a missed secret but
       // before restarting the app.
@@ -82,17 +80,14 @@ export default defineRolloutPlugin({
 const updateSchema = z.object({ app: appNameSchema, version: nameSchema });
 
 /** The apps that may be deployed to this node, by name. */
-function appsOf(
-  { options, dir: stateDir, log }: RolloutContext<z.output<typeof optionsSchema>>,
+async function appsOf(
+  context: RolloutContext<z.output<typeof optionsSchema>>,
   secrets: Secrets,
-): ReadonlyMap<string, App> {
+): Promise<ReadonlyMap<string, App>> {
   const apps = new Map<string, App>();
-  for (const [name, app] of Object.entries(options.apps)) {
-    const context = { name, stateDir, log, secrets: secrets.of(name) };
-    const { run, dir, image } = app;
-    if (run !== undefined) apps.set(name, new SupervisedApp(context, { ...app, run }));
-    else if (dir !== undefined) apps.set(name, new HooksApp(context, { ...app, dir }));
-    else if (image !== undefined) apps.set(name, new ContainerApp(context, { ...app, image }));
+  for (const [name, options] of Object.entries(context.options.apps)) {
+    const appContext = { name, log: context.log, secrets: secrets.of(name) };
+    apps.set(name, createApp(appContext, options, await openAppFiles(context, name)));
   }
   return apps;
 }

@@ -1,10 +1,9 @@
 import { type CallFunctions, defineProtocol } from '@tserf/agent/plugin';
 import type { RolloutContext, Rollouts } from '@tserf/rollout';
 import { Sessions } from '../shared/sessions/sessions.js';
-import type { App } from './app/app.js';
 import { inspectionProtocol } from './app/inspection.js';
+import type { App } from './app/life-cycle.js';
 import { hasSettings } from './app/settings.js';
-import { ContainerApp } from './container/container-app.js';
 import { containerProtocol } from './container/protocol.js';
 import { TagLookups } from './container/tag-lookups.js';
 import { logsProtocol } from './logs/protocol.js';
@@ -51,9 +50,9 @@ export function startOperations(
       remove: (poll, call) =>
         removals.answer(poll, call, removalTask(poll, appOf(poll.app), rollouts)),
       lookUpTag(request) {
-        const app = appOf(request.app);
-        if (!(app instanceof ContainerApp)) return { status: 'not-a-container' };
-        return lookups.answer(request, () => app.lookUp(request.version, context.signal));
+        const lookUp = appOf(request.app)?.lookUp;
+        if (lookUp === undefined) return { status: 'not-a-container' };
+        return lookups.answer(request, () => lookUp(request.version, context.signal));
       },
     },
     async stop() {

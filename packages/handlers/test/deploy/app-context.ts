@@ -1,14 +1,15 @@
+import { join } from 'node:path';
+import { StateFiles } from '@tserf/agent/plugin';
 import type { AppContext } from '../../src/deploy/app/app.js';
+import { type AppFiles, openAppFiles } from '../../src/deploy/create-app.js';
 
 /** Creates a context for the app `shop`. Changes to `secrets` take effect immediately. */
 export function appContext(
-  stateDir: string,
   given: Partial<Pick<AppContext, 'log'>> & { readonly secrets?: Record<string, string> } = {},
 ): AppContext {
   const { log = { debug() {}, info() {}, warn() {}, error() {} }, secrets = {} } = given;
   return {
     name: 'shop',
-    stateDir,
     log,
     secrets: {
       missing: async () => undefined,
@@ -17,4 +18,10 @@ export function appContext(
       markApplied: async () => {},
     },
   };
+}
+
+/** Reads the state files of `shop` from a directory, as a freshly started agent would. */
+export function appFiles(dir: string): Promise<AppFiles> {
+  const files = new StateFiles({ warn() {}, logError() {} });
+  return openAppFiles({ stateFile: (name, format) => files.open(join(dir, name), format) }, 'shop');
 }

@@ -3,21 +3,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runCommand } from '@tserf/agent/plugin';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { type ContainerOptions, optionsSchema } from '../../src/deploy/app/options.js';
-import { ContainerApp } from '../../src/deploy/container/container-app.js';
+import { type AppOptions, optionsSchema } from '../../src/deploy/app/options.js';
+import { type AppFiles, createApp } from '../../src/deploy/create-app.js';
 import { testSpec } from '../shared/rollouts.js';
-import { appContext } from './app-context.js';
+import { appContext, appFiles } from './app-context.js';
 
 vi.mock('@tserf/agent/plugin', async (original) => ({
   ...(await original<object>()),
   runCommand: vi.fn(),
 }));
 
-const spec = testSpec({
-  resource: 'shop',
-  version: '1',
-  content: { digest: `sha256:${'a'.repeat(64)}` },
-});
+const content = { digest: `sha256:${'a'.repeat(64)}` };
+const spec = { ...testSpec({ resource: 'shop', version: '1', content }), content };
 const step = {
   signal: new AbortController().signal,
   sources: [],
@@ -28,8 +25,10 @@ const step = {
 let dir: string;
 /** Docker's containers. Undefined while Docker is down. */
 let containers: Set<string> | undefined;
-beforeEach(() => {
+let state: AppFiles;
+beforeEach(async () => {
   dir = mkdtempSync(join(tmpdir(), 'tserf-container-'));
+  state = await appFiles(dir);
   containers = new Set();
   vi.useFakeTimers({ toFake: ['performance'] });
   vi.mocked(runCommand).mockImplementation(async (given) => {
@@ -39,7 +38,7 @@ beforeEach(() => {
     if (command.startsWith('docker rename')) containers = new Set(['shop']);
     if (command.startsWith('docker container inspect')) return 'tserf:[[],null,null]\n';
     const isListed = containers.has(/name=\^\/(.*)\$/.exec(command)?.[1] ?? '');
-    return isListed ? `tserf:shop:1@${spec.content?.['digest']}\n` : '';
+    return isListed ? `tserf:shop:1@${content.digest}\n` : '';
   });
 });
 afterEach(() => {
@@ -47,9 +46,9 @@ afterEach(() => {
   rmSync(dir, { recursive: true });
 });
 
-function open(): ContainerApp {
+function open() {
   const { shop } = optionsSchema.parse({ apps: { shop: { image: 'shop' } } }).apps;
-  return new ContainerApp(appContext(dir), shop as ContainerOptions);
+  return createApp(appContext(), shop as AppOptions, state);
 }
 
 test('has nothing to serve before its container exists, or after it is removed', async () => {

@@ -12,24 +12,25 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { replaceFile, syncTree, type z } from '@tserf/agent/plugin';
+import { syncTree, type z } from '@tserf/agent/plugin';
 import { stepError } from '@tserf/rollout';
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { diskStorage } from '../../../agent/src/state/storage.js';
 import { ResourceChanger } from '../../../rollout/src/executor/resource-changer.js';
 import type { RolloutHost } from '../../../rollout/src/host/host.js';
 import type { EngineStep, ManagedResource } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
 import type { Spec } from '../../../rollout/src/protocol/spec.js';
 import { optionsSchema } from '../../src/deploy/app/options.js';
-import { HooksApp } from '../../src/deploy/hooks/hooks-app.js';
+import { type AppFiles, createApp } from '../../src/deploy/create-app.js';
 import { kind } from '../../src/deploy/protocol.js';
 import { testStore, unprivileged } from '../shared/files.js';
 import { testSpec } from '../shared/rollouts.js';
-import { appContext } from './app-context.js';
+import { appContext, appFiles } from './app-context.js';
 
 vi.mock('@tserf/agent/plugin', async (original) => {
-  const actual = await original<{ replaceFile: typeof replaceFile }>();
-  return { ...actual, replaceFile: vi.fn(actual.replaceFile), syncTree: vi.fn(async () => {}) };
+  const actual = await original<object>();
+  return { ...actual, syncTree: vi.fn(async () => {}) };
 });
 
 const store = await testStore();
@@ -41,9 +42,11 @@ const context: EngineStep = {
 
 let root: string;
 let appDir: string;
-beforeEach(() => {
+let state: AppFiles;
+beforeEach(async () => {
   root = mkdtempSync(join(tmpdir(), 'tserf-item-'));
   appDir = join(root, 'shop');
+  state = await appFiles(root);
 });
 afterEach(() => rmSync(root, { recursive: true, force: true }));
 
@@ -55,11 +58,7 @@ function open(
 ): ReturnType<typeof manageResource> {
   const { shop: app } = optionsSchema.parse({ apps: { shop: { dir: appDir, ...options } } }).apps;
   if (app === undefined) throw new Error('no options');
-  return manageResource(
-    new HooksApp(appContext(root, { secrets }), { ...app, dir: appDir }),
-    kind,
-    store,
-  );
+  return manageResource(createApp(appContext({ secrets }), app, state), kind, store);
 }
 
 /** A spec for a release whose file `version` contains this text. */
@@ -117,13 +116,13 @@ describe('without a spec, the app returns to its original state', () => {
   test('nothing runs if there was no release', async () => {
     const resource = open({ after: 'true', health: 'true' });
     await deploy(resource, specFor('1'));
-    expect(resource.health).toBeDefined();
+    expect(await resource.isEmpty?.()).toBe(false);
 
     await resource.activate(undefined, context);
     await resource.start(undefined, context);
 
     expect(existsSync(join(appDir, 'current'))).toBe(false);
-    expect(resource.health).toBeUndefined();
+    expect(await resource.isEmpty?.()).toBe(true);
   });
 
   test('a release that was installed by other means runs again', async () => {
@@ -175,19 +174,95 @@ test('the engine rolls back to the previous release when a new one is unhealthy'
   expect(await resource.find('1')).toBeDefined();
 });
 
-test('rolls back even if the disk is full', async () => {
-  const resource = open();
-  const one = specFor('1');
-  const two = specFor('2');
-  for (const spec of [one, two]) {
+async function deployHealthy(resource: ManagedResource, ...specs: Spec[]): Promise<void> {
+  for (const spec of specs) {
     await deploy(resource, spec);
     await resource.prune([spec]);
   }
-  vi.mocked(replaceFile).mockRejectedValueOnce(Object.assign(new Error(), { code: 'ENOSPC' }));
+}
+
+test('rolls back even if the disk is full', async () => {
+  const one = specFor('1');
+  await deployHealthy(open({ after: 'echo old > ../../log' }), one);
+  const resource = open({ after: 'echo new > ../../log' });
+  await deployHealthy(resource, specFor('2'));
+  const write = vi.spyOn(diskStorage, 'write').mockRejectedValue(new Error('the disk is full'));
+  onTestFinished(() => write.mockRestore());
 
   await resource.activate(one, { ...context, isRollingBack: true });
+  await resource.start(one, context);
 
+  expect(write).toHaveBeenCalled();
   expect(runs()).toBe('1');
+  expect(readFileSync(join(appDir, 'log'), 'utf8')).toBe('old\n');
+});
+
+test('a release that still runs after a failed rollback does not become good', async () => {
+  const resource = open();
+  await deploy(resource, specFor('2'));
+
+  await resource.prune([specFor('1')]);
+
+  expect(await resource.find('2')).toBeUndefined();
+});
+
+describe('the records of an app', () => {
+  const one = specFor('1');
+  const two = specFor('2');
+  const three = specFor('3');
+  const unreadable = { code: 'STATE_UNREADABLE' };
+  const read = (name: string) => readFileSync(join(root, name), 'utf8');
+
+  async function rewrite(name: string, text: string): Promise<void> {
+    writeFileSync(join(root, name), text);
+    state = await appFiles(root);
+  }
+
+  beforeEach(() => deployHealthy(open({}, { TOKEN: 'hunter2' }), one, two, three));
+
+  test('have no secrets in the release list', () => {
+    expect(read('releases-shop.json')).not.toContain('hunter2');
+  });
+
+  test.for(['releases-shop.json', 'settings-shop.json'])(
+    'if %s is unreadable, the app keeps serving and nothing changes',
+    async (name) => {
+      await rewrite(name, '{"vers');
+      const resource = open({ keep: 2, health: 'grep 3 version' });
+
+      await expect(resource.refuses(specFor('4'))).rejects.toMatchObject(unreadable);
+      await expect(resource.prepare(specFor('4'), context)).rejects.toMatchObject(unreadable);
+      await expect(resource.prune([three])).rejects.toMatchObject(unreadable);
+
+      expect(await resource.difference?.(three).catch(String)).toContain(name);
+      expect(await resource.isEmpty?.()).toBe(false);
+      await resource.health?.check(context.signal);
+      expect(releases()).toEqual(['1', '2', '3']);
+      expect(read(name)).toBe('{"vers');
+    },
+  );
+
+  test('one bad entry does not prevent a return to another release', async () => {
+    const text = read('releases-shop.json').replace('"good"', '"fine"');
+    await rewrite('releases-shop.json', text);
+
+    expect(await open().find('2')).toEqual(two.content);
+    await deploy(open(), two);
+
+    expect(runs()).toBe('2');
+    expect(read('releases-shop.json')).toBe(text);
+  });
+
+  test('if they are deleted, the releases are found again, and pruned in time', async () => {
+    await state.releases.delete();
+    await state.settings.delete();
+    const resource = open({ keep: 2 });
+
+    expect(await resource.refuses(specFor('3', 'other'))).toContain('with different content');
+    await deployHealthy(resource, three, specFor('4'));
+
+    expect(releases()).toEqual(['3', '4']);
+  });
 });
 
 describe('keeps releases', () => {

@@ -6,13 +6,12 @@ import type { Spec } from '@tserf/rollout';
 import { readDirectory } from '@tserf/rollout/commands';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
-import { type HooksOptions, optionsSchema } from '../../src/deploy/app/options.js';
-import { AppSettings } from '../../src/deploy/app/settings.js';
-import { HooksApp } from '../../src/deploy/hooks/hooks-app.js';
+import { type AppOptions, optionsSchema } from '../../src/deploy/app/options.js';
+import { type AppFiles, createApp } from '../../src/deploy/create-app.js';
 import { kind } from '../../src/deploy/protocol.js';
 import { limits, readTree, testDir, testStore, unprivileged, writeTree } from '../shared/files.js';
 import { testSpec } from '../shared/rollouts.js';
-import { appContext } from './app-context.js';
+import { appContext, appFiles } from './app-context.js';
 
 vi.mock('@tserf/agent/plugin', async (original) => {
   const actual = await original<{ removeDir: typeof removeDir }>();
@@ -31,9 +30,11 @@ const files = { 'app.js': 'app', 'lib/a.js': 'a', 'lib/b.js': 'b', start: '→ a
 
 let root: string;
 let dir: string;
-beforeEach(() => {
+let state: AppFiles;
+beforeEach(async () => {
   vi.resetAllMocks();
   root = testDir();
+  state = await appFiles(root);
   dir = join(root, 'srv', 'shop');
 });
 
@@ -41,7 +42,7 @@ beforeEach(() => {
 function open(options: object = {}, secrets: Record<string, string> = {}) {
   const { shop } = optionsSchema.parse({ apps: { shop: { dir, ...options } } }).apps;
   const resource = manageResource(
-    new HooksApp(appContext(root, { log, secrets }), shop as HooksOptions),
+    createApp(appContext({ log, secrets }), shop as AppOptions, state),
     kind,
     store,
   );
@@ -79,20 +80,19 @@ test("a release and its parent directories are readable regardless of umask, and
   expect(fs.statSync(current('app.js'))).toMatchObject({ mode: 0o100644, mtimeMs: 1e12 });
 });
 
-test.for(['run', 'image'])(
+test.for([
+  ['run', { runtime: 'systemd' }],
+  ['image', { runtime: 'container', image: 'shop' }],
+] as const)(
   "an app that was started with '%s' must be removed before it changes kind",
-  async (key) => {
-    const previous = new AppSettings(appContext(root), { [key]: 'shop', shared: [], env: {} });
-    await previous.activate('1', {});
-    const { shop } = optionsSchema.parse({ apps: { shop: { dir } } }).apps;
-    const app = new HooksApp(appContext(root), shop as HooksOptions);
-    const problem = `shop was started with '${key}', and would keep running`;
+  async ([key, location]) => {
+    const active = { version: '1', content: {}, location, shared: [], env: {}, secrets: {} };
+    await state.settings.write({ active, healthy: [] });
 
-    expect(await app.refuses(specFor('2'))).toContain(problem);
-    await expect(app.remove({ deletesData: true, signal })).rejects.toThrow(problem);
+    expect(await open().refuses(specFor('2'))).toContain(`shop was started with '${key}'`);
 
-    await previous.clear();
-    expect(await app.refuses(specFor('2'))).toBeUndefined();
+    await state.settings.delete();
+    expect(await open().refuses(specFor('2'))).toBeUndefined();
   },
 );
 
@@ -315,6 +315,16 @@ describe('a damaged release', () => {
     expect(built['app.js']).toBe('appbuilt\n');
   });
 
+  test('is not repaired if the list of what its build changed is unreadable', async () => {
+    const spec = specFor('1');
+    await open({ build: 'printf built > app.js' }).deploy(spec);
+    fs.truncateSync(join(dir, '.tserf/1/changed-by-commands.json'));
+
+    await expect(open().deploy(spec)).rejects.toThrow('under a new version');
+
+    expect(readTree(current())['app.js']).toBe('built');
+  });
+
   test('left by a failed `before` is restored before it runs again', async () => {
     const spec = specFor('1');
     await expect(open({ before: 'echo half >> app.js; false' }).deploy(spec)).rejects.toThrow();
@@ -360,7 +370,10 @@ describe('an old release', () => {
 
   test('that cannot be deleted blocks nothing, and is reported until a later deploy deletes it', async () => {
     const app = open({ keep: 2 });
-    vi.mocked(removeDir).mockRejectedValue(new Error('permission denied'));
+    vi.mocked(removeDir).mockImplementation(async (path) => {
+      if (path.includes('/releases/')) throw new Error('permission denied');
+      fs.rmSync(path, { recursive: true });
+    });
 
     for (const version of ['1', '2', '3', '1']) await app.deploy(specFor(version, small));
 

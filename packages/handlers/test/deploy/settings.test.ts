@@ -1,31 +1,50 @@
-import { readFileSync, statSync } from 'node:fs';
+import { readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { StepError } from '@tserf/rollout';
 import { beforeEach, expect, test } from 'vitest';
+import { type AppOptions, optionsSchema } from '../../src/deploy/app/options.js';
+import type { Release } from '../../src/deploy/app/release.js';
 import { AppSettings, environmentOf } from '../../src/deploy/app/settings.js';
+import type { AppFiles } from '../../src/deploy/create-app.js';
 import { testDir } from '../shared/files.js';
-import { appContext } from './app-context.js';
+import { appContext, appFiles } from './app-context.js';
 
 let dir: string;
 let secrets: Record<string, string>;
-beforeEach(() => {
+let state: AppFiles;
+beforeEach(async () => {
   dir = testDir();
+  state = await appFiles(dir);
   secrets = { PASSWORD: 'first-password' };
 });
 
 /** Opens the settings as they would be after a reload with these options. */
 function open(options: object = {}): AppSettings {
   const defaults = { run: './shop', shared: [], env: { GREETING: 'hello' } };
-  return new AppSettings(appContext(dir, { secrets }), { ...defaults, ...options });
+  const { shop } = optionsSchema.parse({ apps: { shop: { ...defaults, ...options } } }).apps;
+  return new AppSettings(appContext({ secrets }), shop as AppOptions, state.settings);
+}
+
+function release(version: string): Release {
+  return { version, content: {}, location: { runtime: 'systemd' } };
+}
+
+async function start(settings: AppSettings, version: string): Promise<void> {
+  await settings.activate(await settings.desired(release(version)), undefined);
+}
+
+async function rollBack(settings: AppSettings, version: string) {
+  await settings.restore(await settings.lastHealthy(release(version)));
+  return settings.of(release(version));
 }
 
 async function startHealthy(settings: AppSettings, version: string): Promise<void> {
-  await settings.activate(version, {});
+  await start(settings, version);
   await settings.confirm();
 }
 
 test('a change is pending until the app restarts, and is reported without its value', async () => {
-  expect(await open().pendingChange()).toBeUndefined();
+  expect(await open().pendingChange()).toContain('its settings are unknown');
   await startHealthy(open(), '1');
   expect(await open().pendingChange()).toBeUndefined();
 
@@ -35,7 +54,7 @@ test('a change is pending until the app restarts, and is reported without its va
   expect(await changed.pendingChange()).toBe(
     `restart pending: 'run', env COLOR, env GREETING, secret PASSWORD changed (run "tserf deploy restart shop")`,
   );
-  await changed.activate('1', {});
+  await start(changed, '1');
   expect(await changed.pendingChange()).toBeUndefined();
 });
 
@@ -45,10 +64,10 @@ test('a failed restart restores the settings that were healthy, so the change st
   const settings = open({ run: './broken' });
 
   // After an agent crash, a step runs twice.
-  await settings.activate('1', {});
-  await settings.activate('1', {});
+  await start(settings, '1');
+  await start(settings, '1');
 
-  expect(await settings.activate('1', { isRollingBack: true })).toMatchObject({
+  expect(await rollBack(settings, '1')).toMatchObject({
     run: './shop',
     secrets: { PASSWORD: 'first-password' },
   });
@@ -60,8 +79,8 @@ test('undoing a deploy restores the settings of the previous version; a later ro
   const settings = open({ run: './shop2' });
   await startHealthy(settings, '2');
 
-  expect((await settings.activate('1', { isRollingBack: true })).run).toBe('./shop');
-  expect((await settings.activate('1', {})).run).toBe('./shop2');
+  expect((await rollBack(settings, '1')).run).toBe('./shop');
+  expect((await settings.desired(release('1'))).run).toBe('./shop2');
 });
 
 test('the file is private, and forgets the secrets of older versions', async () => {
@@ -81,14 +100,14 @@ test('errors mask current and previous secrets, including individual lines of a 
   secrets['KEY'] = 'line one\nline two';
   const error = new StepError('bad first-password', 'first-password-2 and line two');
 
-  await expect(settings.masked(Promise.reject(error))).rejects.toMatchObject({
+  await expect(settings.masking.masked(Promise.reject(error))).rejects.toMatchObject({
     message: 'bad ***',
     output: '*** and ***',
   });
 });
 
 test('a secret overrides a variable of the same name', async () => {
-  const settings = await open({ env: { PASSWORD: 'default' } }).desired('1');
+  const settings = await open({ env: { PASSWORD: 'default' } }).desired(release('1'));
 
   expect(environmentOf('shop', settings)).toEqual({
     PASSWORD: 'first-password',
@@ -104,4 +123,23 @@ test('a restart without a secret also deletes it from the settings of the previo
   await startHealthy(open(), '2');
 
   expect(readFileSync(join(dir, 'settings-shop.json'), 'utf8')).not.toContain('first-password');
+});
+
+test('a new health check applies at once, unless the app still has its old options', async () => {
+  const health = { http: 'http://127.0.0.1:1/', max_response_time: '1.5s', status: [200, '3xx'] };
+  const started = open({ health });
+  await startHealthy(started, '1');
+  state = await appFiles(dir);
+
+  expect(open({ health: 'new' }).inEffect.health?.command).toBe('new');
+  expect(await open({ health: 'new' }).pendingChange()).toBeUndefined();
+  expect(open({ health: 'new', env: { PORT: 2 } }).inEffect).toStrictEqual(started.inEffect);
+});
+
+test('masking a line does not read the file', async () => {
+  await startHealthy(open(), '1');
+  delete secrets['PASSWORD'];
+  rmSync(join(dir, 'settings-shop.json'));
+
+  expect((await open().masking.masker())('first-password')).toBe('***');
 });

@@ -1,19 +1,4 @@
 import type { HandlerLog } from '@tserf/agent/plugin';
-import type { Resource, Version } from '@tserf/rollout';
-
-/** An app on this node. It is supervised by systemd, started by hooks, or runs in a container. */
-export interface App extends Resource {
-  /** All releases on this node, including those that have never been healthy. */
-  releases(): Promise<readonly Version[]>;
-  /**
-   * Yields the app's output on this node, oldest first, with secrets masked.
-   *
-   * @throws {Error} If this node cannot read or follow it.
-   */
-  logs(options: LogOptions): AsyncIterable<LogLine>;
-  /** Stops the app permanently and deletes its releases. Idempotent. */
-  remove(options: RemoveOptions): Promise<Removal>;
-}
 
 export interface LogOptions {
   /** The number of recent lines to start with. */
@@ -63,8 +48,6 @@ export interface AppSecrets {
 /** The context that the plugin provides to each app. */
 export interface AppContext {
   readonly name: string;
-  /** The plugin's directory, which only the agent can read. */
-  readonly stateDir: string;
   readonly secrets: AppSecrets;
   readonly log: HandlerLog;
 }

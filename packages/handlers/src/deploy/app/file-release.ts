@@ -1,45 +1,6 @@
-// Helpers shared by the kinds of app that are installed from files.
+// Helpers shared by the runtimes that install files.
 
-import { z } from '@tserf/agent/plugin';
-import {
-  type FileChange,
-  type Files,
-  manifestOf,
-  type Spec,
-  sha256Schema,
-  type Version,
-} from '@tserf/rollout';
-import { versionProblem } from './options.js';
-import type { Release } from './release-list.js';
-
-const contentSchema = z.strictObject({ manifest: sha256Schema });
-
-/** Returns why a spec is not a valid file-based release. */
-export function specProblem({ resource, version, content }: Spec): string | undefined {
-  if (!contentSchema.safeParse(content).success)
-    return `${resource} is installed from files, but the spec has none`;
-  return versionProblem(version);
-}
-
-/**
- * Returns the reason why a version cannot be reused for different files, or undefined if it can.
- * Reuse is allowed only if the existing release is not running and has never been healthy.
- */
-export function reuseProblem(
-  spec: Spec,
-  known: Release,
-  running: string | undefined,
-): string | undefined {
-  const isReplaceable = known.state !== 'good' && running !== spec.version;
-  if (isReplaceable || manifestOf(known) === manifestOf(spec)) return undefined;
-  return `${spec.version} already exists on this node with different content: choose a new version (tserf deploy ${spec.resource} VERSION SOURCE)`;
-}
-
-/** Whether the `known` release is fully installed and has the same files as `desired`. */
-export function isComplete(known: Release | undefined, desired: Version): boolean {
-  if (known === undefined || known.state === 'installing') return false;
-  return manifestOf(known) === manifestOf(desired);
-}
+import type { FileChange, Files } from '@tserf/rollout';
 
 /**
  * Lists the file changes for a dry run. If this node no longer has the previous manifest, all files

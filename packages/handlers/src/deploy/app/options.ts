@@ -139,14 +139,6 @@ const appFieldsSchema = z.strictObject({
 
 export type AppOptions = Readonly<z.output<typeof appFieldsSchema>>;
 
-/** An app that systemd runs as its own user. */
-export type SupervisedOptions = AppOptions & { readonly run: string };
-
-/** An app whose releases are installed in a directory and restarted by hooks. */
-export type HooksOptions = AppOptions & { readonly dir: string };
-
-export type ContainerOptions = AppOptions & { readonly image: string };
-
 const kindKeys = ['run', 'dir', 'image'] as const;
 
 /** Options that apply only to some kinds of app, mapped to the keys that select those kinds. */

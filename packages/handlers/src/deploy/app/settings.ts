@@ -1,108 +1,170 @@
 import { existsSync } from 'node:fs';
-import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import {
-  ControlError,
-  isDiskFull,
-  readJson,
-  replaceFile,
-  ShellCommandError,
-  withDiskFullContext,
+  checkSchema,
+  formatGoDuration,
+  type StateFile,
+  type StateFormat,
+  validEntries,
   z,
 } from '@tserf/agent/plugin';
-import { InterruptedStepError, type StepContext, StepError, stepError } from '@tserf/rollout';
-import { unlessMissing } from '../../shared/unless-missing.js';
 import type { AppContext } from './app.js';
+import { Masking } from './masking.js';
+import type { AppOptions } from './options.js';
+import {
+  isSameRelease,
+  isSameVersion,
+  locationOf,
+  type Release,
+  releaseSchema,
+  runtimeKey,
+} from './release.js';
+import type { Current } from './runtime.js';
 
-/** The options that take effect when the app starts. */
-const startOptionsSchema = z.object({
+/** The options that take effect when the app starts, apart from `env` and its location. */
+const startOptions = ['run', 'command', 'docker_options', 'shared'] as const;
+
+/**
+ * The options that only have to suit the way the app was started. They normally take effect at
+ * once. See `inEffect`.
+ */
+const dependentOptions = ['after', 'health'] as const;
+
+const settingsSchema = releaseSchema.extend({
   run: z.string().optional(),
-  image: z.string().optional(),
   command: z.string().optional(),
   docker_options: z.string().optional(),
   shared: z.array(z.string()),
   env: z.record(z.string(), z.string()),
-});
-
-const settingsSchema = startOptionsSchema.extend({
-  version: z.string(),
+  after: z.string().optional(),
+  health: z.preprocess(withDurationTexts, checkSchema).optional(),
   secrets: z.record(z.string(), z.string()),
 });
 
-/** Everything that a release is started with. */
+/** A release, with everything that it is started with. */
 export type Settings = Readonly<z.output<typeof settingsSchema>>;
 
-const fileSchema = z.object({
+const activeSchema = settingsSchema.extend({
+  /** The name of what the runtime had selected before. */
+  replaced: z.string().optional(),
+  /** Set if a rollback has restored dependent options that differ from the configured ones. */
+  isRestored: z.boolean().optional(),
+});
+
+type ActiveSettings = Readonly<z.output<typeof activeSchema>>;
+
+const recordSchema = z.object({
   /** The settings that the app was last started with. */
-  active: settingsSchema.optional(),
+  active: activeSchema.optional(),
   /** The last healthy settings of the two most recent versions, oldest first. */
   healthy: z.array(settingsSchema),
 });
 
-/**
- * Shorter values are not masked, because doing so would garble the output and make the value easy
- * to guess.
- */
-const minMaskedLength = 4;
+type SettingsRecord = Readonly<z.output<typeof recordSchema>>;
+
+export const settingsFormat: StateFormat<SettingsRecord> = {
+  version: 1,
+  kind: 'record',
+  schema: recordSchema,
+  empty: { healthy: [] },
+  salvage: (data) => ({
+    active: activeSchema.safeParse(Object(data).active).data,
+    healthy: validEntries(settingsSchema, Object(data).healthy),
+  }),
+  remedy: 'correct or delete it, then restart the agent and the app',
+};
 
 /**
  * Records the options and secrets that an app runs with, so that pending changes can be detected
  * and a rollback can restore the previous settings along with the previous release.
  */
 export class AppSettings {
+  /** Masks the current secrets, and those in the record. */
+  readonly masking = new Masking(() => this.#secretValues());
   readonly #context: AppContext;
-  readonly #options: z.output<typeof startOptionsSchema>;
-  readonly #path: string;
+  readonly #options: AppOptions;
+  readonly #file: StateFile<SettingsRecord>;
 
-  constructor(context: AppContext, options: z.input<typeof startOptionsSchema>) {
+  constructor(context: AppContext, options: AppOptions, file: StateFile<SettingsRecord>) {
     this.#context = context;
-    this.#options = startOptionsSchema.parse(options);
-    this.#path = pathOf(context.stateDir, context.name);
+    this.#options = options;
+    this.#file = file;
   }
 
-  /** The configured options and the current secrets. */
-  async desired(version: string): Promise<Settings> {
-    return { ...this.#options, version, secrets: { ...(await this.#context.secrets.values()) } };
-  }
-
-  /** Returns the settings that a version runs with, or would run with if it is not active. */
-  async of(version: string): Promise<Settings> {
-    const { active } = await this.#read();
-    return active?.version === version ? active : this.desired(version);
+  /** What the app was last started with. Undefined if it never was, or if that is unknown. */
+  get active(): ActiveSettings | undefined {
+    return this.#file.salvaged.active;
   }
 
   /**
-   * Chooses and records the settings to start the app with. Normally these are the desired
-   * settings. A rollback uses the settings with which that version was last healthy.
+   * The dependent options for the app as it runs now. The configured ones may be meant for settings
+   * that it doesn't have yet, such as another port, or for a release that has failed.
    */
-  async activate(
-    version: string,
-    { isRollingBack }: Pick<StepContext, 'isRollingBack'>,
-  ): Promise<Settings> {
-    const { healthy } = await this.#read();
-    const restored = isRollingBack ? healthy.find((each) => each.version === version) : undefined;
-    const active = restored ?? (await this.desired(version));
-    try {
-      await this.#write({ active, healthy });
-      if (restored === undefined) await this.#context.secrets.markApplied();
-    } catch (error) {
-      // Ignore a full disk during a rollback, because the failed release may have filled it.
-      if (!isRollingBack || !isDiskFull(Object(error).cause ?? error)) throw error;
-    }
-    return active;
+  get inEffect(): Pick<Settings, (typeof dependentOptions)[number]> {
+    const { active } = this;
+    const isBehind =
+      active !== undefined && (active.isRestored || this.#pendingOptions(active).length > 0);
+    const { after, health } = isBehind ? active : this.#options;
+    return { after, health };
+  }
+
+  assertReadable(): void {
+    this.#file.assertReadable();
+  }
+
+  /** The configured options and the current secrets. */
+  async desired(release: Release): Promise<Settings> {
+    const secrets = await this.#context.secrets.values();
+    return settingsSchema.parse({ ...release, ...this.#options, secrets });
+  }
+
+  /** Returns the settings that a release runs with, or would run with if it is not active. */
+  async of(release: Release): Promise<Settings> {
+    const { active } = this;
+    return active?.version === release.version
+      ? { ...active, ...this.inEffect }
+      : this.desired(release);
+  }
+
+  /** Returns the settings with which a version was last healthy, or else the desired ones. */
+  async lastHealthy(release: Release): Promise<Settings> {
+    return (
+      this.#file.salvaged.healthy.find((each) => isSameVersion(each, release)) ??
+      this.desired(release)
+    );
+  }
+
+  /** Records that the app is about to start with these desired settings, in place of `current`. */
+  async activate(settings: Settings, current: Current | undefined): Promise<void> {
+    await this.#file.update(({ active, healthy }) => {
+      // After a crash, a step runs twice.
+      const isRepeated = active && isSameRelease(active, settings) && current?.is(settings);
+      const replaced = isRepeated ? active.replaced : current?.name;
+      return { active: { ...settings, replaced }, healthy };
+    });
+    await this.#context.secrets.markApplied();
+  }
+
+  /** Records that a rollback is about to start the app with these settings. Never rejects. */
+  async restore(settings: Settings): Promise<void> {
+    const isRestored = changedOptions(dependentOptions, settings, this.#options).length > 0;
+    await this.#file.save({ ...this.#file.salvaged, active: { ...settings, isRestored } });
   }
 
   /** Records that the app is healthy with the active settings. */
   async confirm(): Promise<void> {
-    const { active, healthy } = await this.#read();
-    if (active === undefined || isDeepStrictEqual(active, healthy.at(-1))) return;
-    const previous = healthy.filter(({ version }) => version !== active.version).slice(-1);
+    const { active, healthy } = this.#file.value;
+    if (active === undefined) return;
+    const confirmed = settingsSchema.parse(active);
+    const last = healthy.at(-1);
+    if (isDeepStrictEqual(confirmed, last)) return;
+    const previous = healthy.filter((each) => !isSameVersion(each, active)).slice(-1);
     // After a restart, no rollout can return to the previous version with its old settings, so
     // secrets that have been unset are also removed from that version's saved settings.
-    const isRestart = healthy.at(-1)?.version === active.version;
+    const isRestart = last !== undefined && isSameVersion(last, active);
     const kept = isRestart ? previous.map((each) => withoutUnset(each, active)) : previous;
-    await this.#write({ active, healthy: [...kept, active] });
+    await this.#file.write({ active, healthy: [...kept, confirmed] });
   }
 
   /**
@@ -110,83 +172,45 @@ export class AppSettings {
    * Never includes values.
    */
   async pendingChange(): Promise<string | undefined> {
-    const { active } = await this.#read();
-    if (active === undefined) return undefined;
-    const desired = await this.desired(active.version);
-    const options = (['run', 'command', 'docker_options', 'shared'] as const).filter(
-      (key) => !isDeepStrictEqual(active[key], desired[key]),
-    );
+    const { active } = this.#file.value;
+    const remedy = `run "tserf deploy restart ${this.#context.name}"`;
+    if (active === undefined) return `restart pending: its settings are unknown (${remedy})`;
+    const secrets = await this.#context.secrets.values();
     const changes = [
-      ...options.map((key) => `'${key}'`),
-      ...changedNames(active.env, desired.env).map((name) => `env ${name}`),
-      ...changedNames(active.secrets, desired.secrets).map((name) => `secret ${name}`),
+      ...changedOptions(dependentOptions, this.inEffect, this.#options),
+      ...this.#pendingOptions(active),
+      ...changedNames(active.secrets, secrets).map((name) => `secret ${name}`),
     ];
     if (changes.length === 0) return undefined;
-    return `restart pending: ${changes.join(', ')} changed (run "tserf deploy restart ${this.#context.name}")`;
+    return `restart pending: ${changes.join(', ')} changed (${remedy})`;
   }
 
-  /**
-   * Reports a problem if the app was started as one kind (`run` or `image`) and is now configured
-   * as another, because the new kind could not stop the running app.
-   */
-  async kindProblem(): Promise<string | undefined> {
-    const { active } = await this.#read();
-    const lost = (['run', 'image'] as const).find((key) => active?.[key] && !this.#options[key]);
-    if (lost === undefined) return undefined;
-    const { name } = this.#context;
-    return `${name} was started with '${lost}', and would keep running after this change: restore its previous configuration entry, reload the agent, run "tserf deploy remove ${name}", and then change the entry`;
+  clear(): Promise<void> {
+    return this.#file.delete();
   }
 
-  /** @throws {Error} If there is a `kindProblem`. */
-  async requireSameKind(): Promise<void> {
-    const problem = await this.kindProblem();
-    if (problem !== undefined) throw new Error(problem);
+  #pendingOptions(active: Settings): string[] {
+    const isMoved = runtimeKey(active.location) !== runtimeKey(locationOf(this.#options));
+    return [
+      ...(isMoved ? ["'dir'"] : []),
+      ...changedOptions(startOptions, active, this.#options),
+      ...changedNames(active.env, this.#options.env).map((name) => `env ${name}`),
+    ];
   }
 
-  /** Returns a function that replaces current and recent secrets in a string with `***`. */
-  async masker(): Promise<(text: string) => string> {
-    const { active, healthy } = await this.#read();
-    const recent = [active, ...healthy].map((settings) => settings?.secrets ?? {});
-    const values = [await this.#context.secrets.values(), ...recent].flatMap(Object.values);
-    // Output is processed line by line, so mask each line of a multiline value such as a private
-    // key.
-    const lines = new Set(values.flatMap((value: string) => value.split(/\r?\n/)));
-    const longestFirst = [...lines]
-      .filter((line) => line.length >= minMaskedLength)
-      .sort((one, other) => other.length - one.length);
-    return (text) => longestFirst.reduce((rest, line) => rest.replaceAll(line, '***'), text);
-  }
-
-  /** Converts a command's failure into a `StepError` with secrets masked. */
-  async masked<T>(command: Promise<T>): Promise<T> {
-    try {
-      return await command;
-    } catch (error) {
-      const { message, output } = stepError(error);
-      const mask = await this.masker();
-      const Failure = isOutcomeUnknown(error) ? InterruptedStepError : StepError;
-      throw new Failure(mask(message), mask(output));
-    }
-  }
-
-  async clear(): Promise<void> {
-    await rm(this.#path, { force: true });
-  }
-
-  async #read(): Promise<z.output<typeof fileSchema>> {
-    const text = await unlessMissing(readFile(this.#path, 'utf8'));
-    return readJson(fileSchema, text ?? '') ?? { healthy: [] };
-  }
-
-  #write(content: z.output<typeof fileSchema>): Promise<void> {
-    const text = JSON.stringify(content);
-    return withDiskFullContext(this.#context.stateDir, replaceFile(this.#path, text, 0o600));
+  async #secretValues(): Promise<string[]> {
+    const recorded = [this.active, ...this.#file.salvaged.healthy];
+    const all = [
+      await this.#context.secrets.values(),
+      ...recorded.map((each) => each?.secrets ?? {}),
+    ];
+    return all.flatMap(Object.values);
   }
 }
 
 /** Whether an app has been started on this node, and not removed. */
 export function hasSettings(stateDir: string, app: string): boolean {
-  return existsSync(pathOf(stateDir, app));
+  return existsSync(join(stateDir, `settings-${app}.json`));
 }
 
 /** The environment for an app and its commands. Secrets override `env`. */
@@ -199,14 +223,23 @@ export function environmentOf(app: string, settings: Settings): Record<string, s
   };
 }
 
-function isOutcomeUnknown(error: unknown): boolean {
-  if (error instanceof ShellCommandError) return error.wasKilled;
-  if (error instanceof ControlError) return error.status === undefined;
-  return error instanceof InterruptedStepError;
+/** A check is recorded with milliseconds, but its schema expects durations as users write them. */
+function withDurationTexts(check: unknown): unknown {
+  const durations = ['every', 'timeout', 'max_response_time'];
+  const entries = Object.entries(Object(check)).map(([key, value]) =>
+    durations.includes(key) && typeof value === 'number'
+      ? [key, formatGoDuration(value)]
+      : [key, value],
+  );
+  return Object.fromEntries(entries);
 }
 
-function pathOf(stateDir: string, app: string): string {
-  return join(stateDir, `settings-${app}.json`);
+function changedOptions(
+  keys: readonly (keyof AppOptions)[],
+  before: Partial<AppOptions>,
+  after: AppOptions,
+): string[] {
+  return keys.filter((key) => !isDeepStrictEqual(before[key], after[key])).map((key) => `'${key}'`);
 }
 
 function withoutUnset(old: Settings, { secrets }: Settings): Settings {

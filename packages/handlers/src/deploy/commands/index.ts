@@ -2,7 +2,7 @@ import { bool, commandTable, printLine, showText, text } from '@tserf/command';
 import { defineRolloutCommand } from '@tserf/rollout/commands';
 import type { Content } from '@tserf/rollout/protocol';
 import { subcommands } from '../app/options.js';
-import { imageContentSchema } from '../container/protocol.js';
+import { imageContentSchema } from '../app/release.js';
 import { kind } from '../protocol.js';
 import { versionFromGit } from './git-version.js';
 import { readSource } from './read-source.js';

@@ -1,113 +1,106 @@
-import { join } from 'node:path';
-import { createMutex } from '@tserf/agent/plugin';
-import { type Spec, type StepContext, StepError, type Version } from '@tserf/rollout';
-import type { AppContext } from '../app/app.js';
-import type { ContainerOptions } from '../app/options.js';
-import { ReleaseList } from '../app/release-list.js';
+import { createMutex, type StateFile, type StateFormat } from '@tserf/agent/plugin';
+import { type StepContext, StepError } from '@tserf/rollout';
+import {
+  digestOf,
+  digestSchema,
+  isSameRelease,
+  type Release,
+  releaseSchema,
+} from '../app/release.js';
+import type { ReleaseList } from '../app/release-list.js';
 import { type Docker, noSignal } from './docker.js';
-import { digestSchema, imageContentSchema } from './protocol.js';
 
 /** The download timeout is long because images can be gigabytes in size. */
 export const downloadLimitMs = 60 * 60_000;
 
-/** Manages one app's images on this node. It deletes only images that it pulled. */
-export class Images {
-  /** The releases, identified by `referenceOf`. */
-  readonly list: ReleaseList;
+export const lookupFormat: StateFormat<Release | null> = {
+  version: 1,
+  kind: 'cache',
+  schema: releaseSchema.nullable(),
+  empty: null,
+};
+
+export interface ImageRecords {
+  readonly list: Pick<ReleaseList, 'all'>;
   /**
    * The image from the most recent `lookUp`. Only one such image is kept, because any member can
    * request a lookup.
    */
-  readonly #lookedUp: ReleaseList;
+  readonly lookedUp: StateFile<Release | null>;
+}
+
+/** Returns a release's image reference. Docker pulls by its digest, and displays its tag. */
+export function referenceOf(release: Release): string {
+  return `${tagOf(release)}@${digestOf(release)}`;
+}
+
+/** Manages one app's images on this node. It deletes only images that it pulled. */
+export class Images {
   readonly #docker: Docker;
-  readonly #repository: string;
+  readonly #records: ImageRecords;
   readonly #serialize = createMutex();
 
-  constructor(docker: Docker, { name, stateDir }: AppContext, { image, keep }: ContainerOptions) {
-    const keyOf = (release: Version) => this.referenceOf(release);
+  constructor(docker: Docker, records: ImageRecords) {
     this.#docker = docker;
-    this.#repository = image;
-    this.list = new ReleaseList({
-      path: join(stateDir, `images-${name}.json`),
-      keep,
-      keyOf,
-      remove: (release) => this.#deleteUnless(release, (other) => keyOf(other) !== keyOf(release)),
-    });
-    this.#lookedUp = new ReleaseList({
-      path: join(stateDir, `lookup-${name}.json`),
-      keep,
-      keyOf,
-      remove: (release) => this.#deleteUnless(release, () => true),
-    });
-  }
-
-  /** Returns a release's image reference. Docker pulls by its digest, and displays its tag. */
-  referenceOf(release: Version): string {
-    return `${this.#repository}:${release.version}@${digestOf(release)}`;
+    this.#records = records;
   }
 
   /** Pulls the image that a version's tag currently points to, and returns its digest. */
-  lookUp(version: string, signal: AbortSignal): Promise<string> {
+  lookUp({ version, location }: Omit<Release, 'content'>, signal: AbortSignal): Promise<string> {
+    const { list, lookedUp } = this.#records;
     return this.#serialize(async () => {
-      const output = await this.#pull(`${this.#repository}:${version}`, signal);
+      const output = await this.#pull(tagOf({ version, location }), signal);
       const digest = digestSchema.safeParse(/^Digest: (\S+)$/m.exec(output)?.[1]).data;
       if (digest === undefined) throw new StepError("'docker pull' printed no digest");
-      const release = { version, content: { digest } };
-      if ((await this.#lookedUp.find(this.referenceOf(release))) === undefined)
-        await this.#lookedUp.add(release, undefined);
+      const release = { version, location, content: { digest } };
+      const previous = lookedUp.value;
+      if (previous !== null && !isSameRelease(previous, release))
+        await this.delete(previous, list.all);
+      await lookedUp.write(release);
       return digest;
     });
   }
 
-  /** Pulls a spec's image and adds it to the release list. */
-  async add(spec: Spec, running: string | undefined, step: StepContext): Promise<void> {
-    const isListed = (await this.list.find(this.referenceOf(spec))) !== undefined;
-    // Check the tag only during the original rollout. The tag may be moved later, but by then the
-    // targets have already verified the spec.
-    const isNew = !isListed && !step.isReconciling && !spec.isKept;
-    if (isNew && spec.content?.['isFromTag']) await this.#checkTag(spec, step);
-    if (!isListed) await this.list.add(spec, running);
-    await this.ensure(spec, step);
+  /** @throws {StepError} If the release's tag points to another image. */
+  async checkTag(release: Release, { enter, signal }: StepContext): Promise<void> {
+    enter('downloading the image');
+    const found = await this.lookUp(release, signal);
+    if (found === digestOf(release)) return;
+    throw new StepError(
+      `the tag ${release.version} points to ${found} on this node, but the deploy expects ${digestOf(release)}: use -checksum to specify which image to deploy`,
+    );
+  }
+
+  async has(release: Release, signal: AbortSignal): Promise<boolean> {
+    return (await this.#digestsOf(referenceOf(release), signal)) !== undefined;
   }
 
   /**
    * Pulls an image if it is missing, which can happen to a kept release after `docker image prune`.
    */
-  async ensure(release: Version, { enter, signal }: StepContext): Promise<void> {
-    const reference = this.referenceOf(release);
-    if ((await this.#digestsOf(reference, signal)) !== undefined) return;
+  async ensure(release: Release, { enter, signal }: StepContext): Promise<void> {
+    if (await this.has(release, signal)) return;
     enter('downloading the image');
-    await this.#pull(reference, signal);
+    await this.#pull(referenceOf(release), signal);
   }
 
-  /** Deletes all images. */
-  async clear(): Promise<void> {
-    const { releases } = await this.list.read();
-    for (const release of releases) await this.#delete(release);
-    await this.list.clear();
-    await this.#serialize(() => this.#lookedUp.clear());
+  /** Deletes these images, and the one that was looked up last. */
+  clear(releases: readonly Release[]): Promise<void> {
+    const { lookedUp } = this.#records;
+    return this.#serialize(async () => {
+      for (const release of releases) await this.delete(release, []);
+      if (lookedUp.value !== null) await this.delete(lookedUp.value, []);
+      await lookedUp.delete();
+    });
   }
 
-  async #checkTag(spec: Spec, { enter, signal }: StepContext): Promise<void> {
-    enter('downloading the image');
-    const found = await this.lookUp(spec.version, signal);
-    if (found === digestOf(spec)) return;
-    throw new StepError(
-      `the tag ${spec.version} points to ${found} on this node, but the deploy expects ${digestOf(spec)}: use -checksum to specify which image to deploy`,
-    );
-  }
-
-  /** Deletes an image unless another release uses it. Several versions can share one image. */
-  async #deleteUnless(release: Version, counts: (other: Version) => boolean): Promise<void> {
-    const { releases } = await this.list.read();
-    if (!releases.some((other) => counts(other) && digestOf(other) === digestOf(release)))
-      await this.#delete(release);
-  }
-
-  async #delete(release: Version): Promise<void> {
-    const tag = `${this.#repository}:${release.version}`;
+  /** Deletes an image unless a kept release uses it. Several versions can share one image. */
+  async delete(release: Release, kept: readonly Release[]): Promise<void> {
+    if (kept.some((other) => isSameRelease({ ...other, version: release.version }, release)))
+      return;
+    const tag = tagOf(release);
     const isTagged = (await this.#digestsOf(tag, noSignal))?.includes(`@${digestOf(release)}`);
-    const references = [...(isTagged ? [tag] : []), this.referenceOf(release)];
+    const references = [...(isTagged ? [tag] : []), referenceOf(release)];
     // Ignore errors: the image may already be gone, or may be in use by another container.
     await this.#docker.run(['image', 'rm', ...references], noSignal).catch(() => undefined);
   }
@@ -123,6 +116,7 @@ export class Images {
   }
 }
 
-function digestOf({ content }: Version): string | undefined {
-  return imageContentSchema.safeParse(content).data?.digest;
+function tagOf({ version, location }: Omit<Release, 'content'>): string {
+  if (location.runtime !== 'container') throw new Error(`the release ${version} is not an image`);
+  return `${location.image}:${version}`;
 }

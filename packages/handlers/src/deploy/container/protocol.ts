@@ -1,17 +1,6 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
 import { appNameSchema, nameSchema } from '../app/options.js';
-
-export const digestSchema = z.string().regex(/^sha256:[0-9a-f]{64}$/);
-
-/** The content of a container's spec. The same digest means the same image on all nodes. */
-export const imageContentSchema = z.strictObject({
-  digest: digestSchema,
-  /**
-   * Set if the signer got the digest from an agent. Each target then verifies the digest against
-   * the tag in its own registry.
-   */
-  isFromTag: z.literal(true).optional(),
-});
+import { digestSchema } from '../app/release.js';
 
 const lookupReplySchema = z.discriminatedUnion('status', [
   z.object({ status: z.literal('found'), digest: digestSchema }),

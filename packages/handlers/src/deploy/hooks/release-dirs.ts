@@ -1,13 +1,15 @@
 import { randomUUID } from 'node:crypto';
-import { access, readdir, readlink, rename, rm, symlink } from 'node:fs/promises';
-import { basename, join, resolve } from 'node:path';
+import { access, readdir, readFile, readlink, rename, rm, symlink } from 'node:fs/promises';
+import { join } from 'node:path';
 import {
   createPublicDir,
   errorCode,
   reasonOf,
   removeDir,
+  replaceFile,
   runCommand,
   syncDir,
+  withDiskFullContext,
   withDiskTimeout,
 } from '@tserf/agent/plugin';
 import { unlessMissing } from '../../shared/unless-missing.js';
@@ -17,12 +19,6 @@ const draftPrefix = '.tserf-new-';
 const trashPrefix = '.tserf-old-';
 
 const chmodLimitMs = 60_000;
-
-/** The release that `current` points to, which another tool may have installed. */
-interface Running {
-  readonly version: string;
-  readonly releaseDir: string;
-}
 
 /**
  * An app's directory. It contains `releases/VERSION` for each release, `.tserf/VERSION` for the
@@ -83,11 +79,15 @@ export class ReleaseDirs {
     }
   }
 
-  async running(): Promise<Running | undefined> {
-    const target = await this.target();
-    return target === undefined
-      ? undefined
-      : { version: basename(target), releaseDir: resolve(this.#dir, target) };
+  /** Returns the manifest that a deploy installed as this version, or undefined if none did. */
+  manifestOf(version: string): Promise<string | undefined> {
+    const path = join(this.notesOf(version), 'manifest');
+    return unlessMissing(withDiskTimeout(this.#dir, () => readFile(path, 'utf8')));
+  }
+
+  /** The names in `releases`, including those that other tools have created. */
+  async names(): Promise<string[]> {
+    return (await unlessMissing(withDiskTimeout(this.#dir, () => readdir(this.releasesDir)))) ?? [];
   }
 
   async create(): Promise<void> {
@@ -100,10 +100,15 @@ export class ReleaseDirs {
   }
 
   /** Calls `write` to create the directory under a temporary name, then renames it into place. */
-  async add(version: string, write: (draft: string) => Promise<void>): Promise<void> {
+  async add(
+    version: string,
+    manifest: string,
+    write: (draft: string) => Promise<void>,
+  ): Promise<void> {
     const draft = this.#newPath(draftPrefix);
     try {
       await write(draft);
+      await withDiskFullContext(this.#dir, this.#noteManifest(version, manifest));
       await rename(draft, this.pathOf(version));
     } catch (error) {
       // Delete the draft right away, because it may have filled the disk.
@@ -172,9 +177,13 @@ export class ReleaseDirs {
     return `left over: ${first}${more} (delete it as root)${reason ? `: ${reason}` : ''}`;
   }
 
+  async #noteManifest(version: string, manifest: string): Promise<void> {
+    await createPublicDir(this.notesOf(version));
+    await replaceFile(join(this.notesOf(version), 'manifest'), manifest, 0o644);
+  }
+
   async #temporaryPaths(): Promise<string[]> {
-    const names = await unlessMissing(withDiskTimeout(this.#dir, () => readdir(this.releasesDir)));
-    return (names ?? [])
+    return (await this.names())
       .filter((name) => name.startsWith(draftPrefix) || name.startsWith(trashPrefix))
       .map((name) => join(this.releasesDir, name));
   }

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createPublicDir, readJson, replaceFile, z } from '@tserf/agent/plugin';
-import type { Difference, Files } from '@tserf/rollout';
+import { type Difference, type Files, StepError } from '@tserf/rollout';
 import { unlessMissing } from '../../shared/unless-missing.js';
 import { describeDamage } from '../app/file-release.js';
 import { isShared } from '../app/shared-dirs.js';
@@ -39,7 +39,13 @@ export async function findDrift(
   signal: AbortSignal,
 ): Promise<Difference[]> {
   const text = await unlessMissing(readFile(expectedPath(notesDir), 'utf8'));
-  const expected = new Set((readJson(expectedSchema, text ?? '') ?? []).map(keyOf));
+  const accepted = readJson(expectedSchema, text ?? '[]');
+  // Without this list, a repair would undo the build.
+  if (accepted === undefined)
+    throw new StepError(
+      `${expectedPath(notesDir)} is damaged: deploy the release under a new version`,
+    );
+  const expected = new Set(accepted.map(keyOf));
   const differences = await files.verify(releaseDir, signal);
   return differences.filter(
     (each) =>

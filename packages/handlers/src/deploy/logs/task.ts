@@ -1,6 +1,6 @@
 import type { SessionIo } from '../../shared/sessions/session.js';
 import type { SessionTask } from '../../shared/sessions/sessions.js';
-import type { App } from '../app/app.js';
+import type { App } from '../app/life-cycle.js';
 import { type LogRecord, type LogsTerms, lineLimit, logsSubject, termsSchema } from './protocol.js';
 
 type LogSource = Pick<App, 'logs'>;

@@ -1,6 +1,6 @@
 import type { Rollouts } from '@tserf/rollout';
 import type { SessionTask } from '../../shared/sessions/sessions.js';
-import type { App } from '../app/app.js';
+import type { App } from '../app/life-cycle.js';
 import { type RemovalRequest, type RemovalTerms, removalSubject, termsSchema } from './protocol.js';
 
 /**

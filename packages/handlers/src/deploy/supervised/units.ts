@@ -1,5 +1,15 @@
 import { randomBytes } from 'node:crypto';
-import { lstat, open, readlink, rename, rm, statfs, symlink, writeFile } from 'node:fs/promises';
+import {
+  lstat,
+  open,
+  readdir,
+  readlink,
+  rename,
+  rm,
+  statfs,
+  symlink,
+  writeFile,
+} from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import {
   ControlError,
@@ -124,6 +134,11 @@ export class AppUnits {
     return (await unlessMissing(lstat(join(this.releasesDir, version)))) !== undefined;
   }
 
+  /** The names in `releases`, which the app's jobs can choose freely. */
+  async releaseNames(): Promise<string[]> {
+    return (await unlessMissing(readdir(this.releasesDir))) ?? [];
+  }
+
   /** The version that the next start or boot will run. */
   async current(): Promise<string | undefined> {
     const target = await unlessMissing(readlink(join(this.controlDir, 'current')));
@@ -175,6 +190,11 @@ export class AppUnits {
     const stats = await unlessMissing(lstat(`/run/tserf-app-${this.#app}/.started`));
     // Take the absolute value, because the clock may have been set back.
     return stats && Math.abs(Date.now() - stats.mtimeMs);
+  }
+
+  /** The version that the app's process was started with; undefined if it isn't running. */
+  async startedVersion(): Promise<string | undefined> {
+    return unlessMissing(readlink(`/run/tserf-app-${this.#app}/.started`));
   }
 
   /**
@@ -270,9 +290,9 @@ export function commandScript(
   return `set -e\n${lines.join('\n')}\n`;
 }
 
-/** Builds the script that starts the app. It creates the marker file that `uptimeMs` reads. */
-export function startScript(...args: Parameters<typeof commandScript>): string {
-  return `: >"$RUNTIME_DIRECTORY/.started"\n${commandScript(...args)}`;
+/** Builds the script that starts the app. It leaves a link for `uptimeMs` and `startedVersion`. */
+export function startScript(version: string, script: string): string {
+  return `ln -sfn ${shellWord(version)} "$RUNTIME_DIRECTORY/.started"\n${script}`;
 }
 
 /**

@@ -1,0 +1,365 @@
+import { reasonOf } from '@tserf/agent/plugin';
+import {
+  type AcceptedSpec,
+  manifestOf,
+  type Preview,
+  type Resource,
+  type ResourceHealth,
+  type Spec,
+  type StepContext,
+  type Version,
+} from '@tserf/rollout';
+import type { AppContext, LogLine, LogOptions, Removal, RemoveOptions } from './app.js';
+import { type AppOptions, versionProblem } from './options.js';
+import {
+  isSameRelease,
+  isSameVersion,
+  type Location,
+  locationOf,
+  type Release,
+} from './release.js';
+import type { ReleaseList } from './release-list.js';
+import {
+  contentProblem,
+  expiredReleases,
+  hasFailed,
+  isComplete,
+  preparationFor,
+  reuseProblem,
+  runtimeProblem,
+} from './release-rules.js';
+import type { InstallStep, Runtime } from './runtime.js';
+import type { AppSettings, Settings } from './settings.js';
+
+interface AppParts {
+  readonly list: ReleaseList;
+  readonly settings: AppSettings;
+  /** Returns the same object for locations with the same `runtimeKey`. */
+  runtimeAt(location: Location): Runtime;
+}
+
+/**
+ * The life cycle of an app on this node. The configured options decide how the next release is
+ * installed and started. Everything that concerns an existing release goes by what was recorded for
+ * it, because the options may have changed since.
+ */
+export class App implements Resource {
+  readonly service: string;
+  /** Where new releases are installed. */
+  readonly #location: Location;
+  readonly #runtimeAt: AppParts['runtimeAt'];
+  readonly #context: AppContext;
+  readonly #options: AppOptions;
+  readonly #list: ReleaseList;
+  readonly #settings: AppSettings;
+  /**
+   * The spec that was most recently prepared and has not run since. `prepare` runs twice per spec,
+   * and uses this to avoid repeating the work.
+   */
+  #prepared: { readonly id: string; readonly damage: string | undefined } | undefined;
+
+  constructor(context: AppContext, options: AppOptions, parts: AppParts) {
+    this.service = context.name;
+    this.#location = locationOf(options);
+    this.#runtimeAt = parts.runtimeAt;
+    this.#context = context;
+    this.#options = options;
+    this.#list = parts.list;
+    this.#settings = parts.settings;
+  }
+
+  async refuses(spec: AcceptedSpec): Promise<string | undefined> {
+    this.#settings.assertReadable();
+    const problem =
+      runtimeProblem(this.service, this.#activeLocation, this.#location) ??
+      contentProblem(this.service, spec, this.#location) ??
+      versionProblem(spec.version) ??
+      (await this.#context.secrets.missing());
+    if (problem !== undefined) return problem;
+    const release = await this.#releaseFor(spec);
+    const runtime = this.#runtimeAt(release.location);
+    // Returning to a good release doesn't change the list, so other entries may be unreadable.
+    if (this.#isGood(release)) return runtime.refuses?.(release, true);
+    const all = this.#list.including(await runtime.discover?.());
+    // A tag may be deployed with several images.
+    if (manifestOf(spec) === undefined) return undefined;
+    const current = await runtime.current();
+    const isKnown = all.some((each) => isSameRelease(each, release));
+    return reuseProblem(spec, all, current?.version) ?? runtime.refuses?.(release, isKnown);
+  }
+
+  async prepare(spec: AcceptedSpec, context: StepContext): Promise<void> {
+    this.#settings.assertReadable();
+    const step = { ...context, spec };
+    const settings = await this.#settings.desired(await this.#releaseFor(spec));
+    const runtime = this.#runtimeAt(settings.location);
+    if (!this.#isGood(settings)) await this.#list.recover(await runtime.discover?.());
+    const known = this.#list.find(settings);
+    if (this.#prepared?.id === spec.id && (await runtime.has(settings))) return;
+    this.#prepared = undefined;
+    await runtime.setUp?.(settings, step, known !== undefined);
+    const preparation = preparationFor(spec, {
+      known,
+      exists: await runtime.has(settings),
+      isCurrent: await this.#isCurrent(settings),
+      hasBuild: this.#options.build !== undefined,
+    });
+    let damage: string | undefined;
+    if (preparation === 'install') await this.#install(settings, step);
+    else damage = await this.#damageOf(settings, step);
+    if (preparation === 'repair' && damage !== undefined)
+      await runtime.repair?.(settings, step, damage);
+    this.#prepared = { id: spec.id, damage };
+  }
+
+  get migrate(): Resource['migrate'] {
+    const { migrate } = this.#options;
+    if (migrate === undefined) return undefined;
+    return async (spec, step) => {
+      const settings = await this.#settings.desired(await this.#releaseFor(spec));
+      await this.#runtimeAt(settings.location).migrate(migrate, settings, step);
+    };
+  }
+
+  async activate(spec: AcceptedSpec | undefined, context: StepContext): Promise<void> {
+    const prepared = this.#prepared;
+    this.#prepared = undefined;
+    if (spec === undefined || context.isRollingBack) return this.#rollBack(spec, context);
+
+    const step = { ...context, spec };
+    const settings = await this.#settings.desired(await this.#releaseFor(spec));
+    const runtime = this.#runtimeAt(settings.location);
+    const current = await runtime.current();
+    if (current?.is(settings)) {
+      const damage =
+        prepared?.id === spec.id ? prepared.damage : await this.#damageOf(settings, step);
+      if (damage !== undefined) await runtime.repair?.(settings, step, damage);
+    }
+    await this.#settings.activate(settings, current);
+    const state = this.#list.find(settings)?.state;
+    if (state === 'prepared') await runtime.beforeFirstStart?.(settings, step);
+    if (state !== 'good') await this.#list.put(settings, 'tried');
+    await runtime.select(settings, step);
+  }
+
+  async start(spec: AcceptedSpec | undefined, step: StepContext): Promise<void> {
+    const settings = await (spec === undefined ? this.#runningSettings() : this.#settingsOf(spec));
+    if (settings !== undefined) await this.#runtimeAt(settings.location).start(settings, step);
+  }
+
+  /** Records the running release as healthy, and deletes the oldest ones that no spec needs. */
+  async prune(specs: readonly Spec[]): Promise<void> {
+    this.#settings.assertReadable();
+    const { active } = this.#settings;
+    const isWanted = active !== undefined && specs.some((spec) => isSameVersion(spec, active));
+    // After a failed rollback, what runs is not what was asked for.
+    if (isWanted && (await this.#isCurrent(active))) {
+      await this.#settings.confirm();
+      await this.#list.put(active, 'good');
+    }
+    await this.#delete(expiredReleases(this.#list.all, specs, this.#options.keep));
+  }
+
+  /** A version that has been healthy on this node keeps its content, even if its tag has moved. */
+  async find(version: string): Promise<Version['content']> {
+    const good = this.#list.good.filter(
+      (each) => each.version === version && !contentProblem(this.service, each, this.#location),
+    );
+    if (good.length === 0) this.#list.assertReadable();
+    // With -checksum, one version may have been deployed with several images.
+    const { active } = this.#settings;
+    return (good.find((each) => active && isSameRelease(each, active)) ?? good.at(-1))?.content;
+  }
+
+  /** Resolves a version's tag to a digest. Undefined unless the app has an `image`. */
+  get lookUp(): ((version: string, signal: AbortSignal) => Promise<string>) | undefined {
+    const location = this.#location;
+    const runtime = this.#runtimeAt(location);
+    const lookUp = runtime.lookUp?.bind(runtime);
+    if (lookUp === undefined) return undefined;
+    return async (version, signal) => {
+      this.#list.assertReadable();
+      return lookUp({ version, location }, signal);
+    };
+  }
+
+  /** All releases on this node, including those that have never been healthy. */
+  releases(): readonly Release[] {
+    return this.#list.all;
+  }
+
+  /** Stops the app permanently and deletes its releases. Idempotent. */
+  async remove(options: RemoveOptions): Promise<Removal> {
+    this.#settings.assertReadable();
+    const active = this.#runtime;
+    const all = this.#list.including(await active.discover?.());
+    const removals: Removal[] = [];
+    for (const runtime of new Set([active, ...all.map((each) => this.#runtimeAt(each.location))])) {
+      const releases = all.filter(({ location }) => this.#runtimeAt(location) === runtime);
+      // A directory that the app has left may hold another app's data by now.
+      const deletesData = options.deletesData && runtime === active;
+      removals.push(await runtime.remove(releases, { ...options, deletesData }));
+    }
+    await this.#list.clear();
+    await this.#settings.clear();
+    return {
+      keptData: removals.flatMap(({ keptData }) => keptData ?? []).join(' and ') || undefined,
+      mayStillRun: removals[0]?.mayStillRun,
+    };
+  }
+
+  get health(): ResourceHealth | undefined {
+    const { masking, inEffect } = this.#settings;
+    const health = this.#runtime.health(inEffect.health, () => this.#runningSettings());
+    if (health === undefined) return undefined;
+    return {
+      ...health,
+      check: (signal) => masking.masked(health.check(signal)),
+      output: async (signal) => (await masking.masker())(await health.output(signal)),
+    };
+  }
+
+  get drainMs(): number | undefined {
+    return this.#options.drain ?? this.#runtime.defaultDrainMs;
+  }
+
+  isEmpty(): Promise<boolean> {
+    return this.#runtime.isEmpty();
+  }
+
+  isStale(): Promise<boolean> {
+    return this.#context.secrets.wasMissed();
+  }
+
+  async difference(spec: AcceptedSpec): Promise<string | undefined> {
+    this.#settings.assertReadable();
+    return (
+      (await this.#runtime.difference({ ...spec, location: this.#activeLocation })) ??
+      runtimeProblem(this.service, this.#activeLocation, this.#location) ??
+      this.#list.problem ??
+      this.#settings.pendingChange()
+    );
+  }
+
+  async verify(spec: AcceptedSpec, step: StepContext): Promise<string | undefined> {
+    return this.#runtime.verify?.(await this.#settingsOf(spec), step);
+  }
+
+  async warning(): Promise<string | undefined> {
+    return this.#runtime.warning?.();
+  }
+
+  async preview(spec: AcceptedSpec, step: StepContext): Promise<Preview> {
+    const settings = await this.#settings.desired(await this.#releaseFor(spec));
+    const running = (await this.isEmpty()) ? undefined : await this.#runningSettings();
+    return this.#runtimeAt(settings.location).preview?.(settings, running, step) ?? { changes: [] };
+  }
+
+  /** Yields the app's output on this node, oldest first, with secrets masked. */
+  async *logs(options: LogOptions): AsyncGenerator<LogLine> {
+    // Without its settings, the secrets that the app was started with could not be masked.
+    this.#settings.assertReadable();
+    for await (const line of this.#runtime.logs(options, () => this.#runningSettings())) {
+      // A secret may change while the log is being followed.
+      const mask = await this.#settings.masking.masker();
+      yield { ...line, text: mask(line.text) };
+    }
+  }
+
+  async #install(settings: Settings, step: InstallStep): Promise<void> {
+    const failed = this.#list.all.filter(hasFailed);
+    await this.#delete(failed.filter((release) => !isSameRelease(release, settings)));
+    await this.#list.put(settings, 'installing');
+    await this.#runtimeAt(settings.location).install(settings, step);
+    await this.#list.put(settings, 'prepared');
+  }
+
+  async #damageOf(settings: Settings, step: StepContext): Promise<string | undefined> {
+    const runtime = this.#runtimeAt(settings.location);
+    if (runtime.verify === undefined) return undefined;
+    // Fetch the files now, so that a repair doesn't wait for them while the node is drained.
+    await step.fetchFiles();
+    if (!isComplete(this.#list.find(settings), settings)) return 'its files were not on record';
+    step.enter('verifying');
+    return runtime.verify(settings, step);
+  }
+
+  /**
+   * Returns to a release, with the settings that it was last healthy with. It continues if it
+   * cannot update the records, because the failed release may have filled the disk.
+   */
+  async #rollBack(spec: AcceptedSpec | undefined, step: StepContext): Promise<void> {
+    const failed = this.#settings.active;
+    const settings =
+      spec && (await this.#settings.lastHealthy({ ...spec, location: this.#location }));
+    const runtime = settings && this.#runtimeAt(settings.location);
+    const warn = (error: unknown) => this.#warn('cannot record the rollback', error);
+    if (failed !== undefined) {
+      const isRestart = settings !== undefined && isSameRelease(failed, settings);
+      const isSelected = await this.#isCurrent(failed);
+      if (isSelected && !isRestart) await this.#list.put(failed, 'tried').catch(warn);
+      if (isSelected && this.#runtime !== runtime)
+        await this.#runtime.deselect(step.signal, failed.replaced);
+    }
+    if (settings === undefined) return this.#settings.clear().catch(warn);
+    await this.#settings.restore(settings);
+    await runtime?.select(settings, step);
+  }
+
+  /** Deletes those releases that are not in use. One that fails is tried again the next time. */
+  async #delete(releases: readonly Release[]): Promise<void> {
+    for (const release of releases) {
+      try {
+        if (await this.#isCurrent(release)) continue;
+        const kept = this.#list.all.filter((other) => !isSameRelease(other, release));
+        await this.#runtimeAt(release.location).delete(release, kept);
+        await this.#list.drop(release);
+      } catch (error) {
+        this.#warn(`cannot delete the release ${release.version}`, error);
+      }
+    }
+  }
+
+  /**
+   * Returns the release that applying a spec leads to. Files can be installed anywhere, but a kept
+   * image may exist only under the name of the repository that it came from.
+   */
+  async #releaseFor({ version, content }: AcceptedSpec): Promise<Release> {
+    const release = { version, content, location: this.#location };
+    if (this.#location.runtime !== 'container') return release;
+    const kept = this.#list.good.findLast((each) => isSameVersion(each, release));
+    const isUsable = kept !== undefined && (await this.#runtimeAt(kept.location).has(kept));
+    return isUsable ? { ...release, location: kept.location } : release;
+  }
+
+  get #activeLocation(): Location {
+    return this.#settings.active?.location ?? this.#location;
+  }
+
+  /** The runtime that the app was last started in. */
+  get #runtime(): Runtime {
+    return this.#runtimeAt(this.#activeLocation);
+  }
+
+  #isGood(release: Release): boolean {
+    const known = this.#list.find(release);
+    return known?.state === 'good' && isSameVersion(known, release);
+  }
+
+  async #isCurrent(release: Release): Promise<boolean> {
+    return (await this.#runtimeAt(release.location).current())?.is(release) ?? false;
+  }
+
+  #settingsOf({ version, content = {} }: Version): Promise<Settings> {
+    return this.#settings.of({ version, content, location: this.#activeLocation });
+  }
+
+  async #runningSettings(): Promise<Settings | undefined> {
+    const current = await this.#runtime.current();
+    return current && this.#settingsOf(current);
+  }
+
+  #warn(what: string, error: unknown): void {
+    this.#context.log.warn(`${this.service}: ${what}: ${reasonOf(error)}`);
+  }
+}

@@ -1,0 +1,89 @@
+import type { HandlerLog } from '@tserf/agent/plugin';
+import type { Preview, ResourceHealth, Spec, StepContext } from '@tserf/rollout';
+import type { LogLine, LogOptions, Removal, RemoveOptions } from './app.js';
+import type { Masking } from './masking.js';
+import type { AppOptions } from './options.js';
+import type { Release } from './release.js';
+import type { Settings } from './settings.js';
+
+/**
+ * Installs and runs the releases of one app: through hooks, under systemd, or in a container.
+ * `App` decides what to do, and keeps the records. Every function is idempotent.
+ */
+export interface Runtime {
+  /** Applies unless the app sets `drain`. */
+  readonly defaultDrainMs?: number;
+
+  /** Asks the machine which release is selected. Undefined if none is. */
+  current(): Promise<Current | undefined>;
+  /** Whether there is nothing to serve. It is called often. */
+  isEmpty(): Promise<boolean>;
+  /** Whether the release's directory or image exists. */
+  has(release: Release): Promise<boolean>;
+  /** Lists the releases that deploys have left on disk. Their content is empty if it is unknown. */
+  discover?(): Promise<Release[]>;
+  /** Describes what runs instead of this release. Undefined if the release itself does. */
+  difference(release: Release): Promise<string | undefined>;
+  /** @param isKnown Whether a deploy has installed this release before. */
+  refuses?(release: Release, isKnown: boolean): Promise<string | undefined>;
+  /** @param running The release that this one would replace. */
+  preview?(settings: Settings, running: Release | undefined, step: StepContext): Promise<Preview>;
+  /** Resolves a tag to the digest of its image. */
+  lookUp?(tag: Omit<Release, 'content'>, signal: AbortSignal): Promise<string>;
+  warning?(): Promise<string | undefined>;
+
+  /** Runs first whenever a release is prepared, even if it is already installed. */
+  setUp?(release: Release, step: InstallStep, isKnown: boolean): Promise<void>;
+  /** Installs and builds a release that is not in use, replacing any earlier attempt. */
+  install(settings: Settings, step: InstallStep): Promise<void>;
+  /** Describes the damage to an installed release. Undefined if it is intact. */
+  verify?(settings: Settings, step: StepContext): Promise<string | undefined>;
+  /** Repairs a release, and may stop the app if it uses that release. */
+  repair?(settings: Settings, step: InstallStep, damage: string): Promise<void>;
+  migrate(command: string, settings: Settings, step: StepContext): Promise<void>;
+
+  /** Runs the `before` hook. */
+  beforeFirstStart?(settings: Settings, step: StepContext): Promise<void>;
+  /** Chooses what the next `start` runs. */
+  select(settings: Settings, step: StepContext): Promise<void>;
+  /**
+   * Takes the selected release out of service.
+   *
+   * @param replaced The name of what was current before it. A runtime that can adopt an app that
+   *   was installed by other means selects that again.
+   */
+  deselect(signal: AbortSignal, replaced: string | undefined): Promise<void>;
+  /** Starts or restarts what is selected. */
+  start(settings: Settings, step: StepContext): Promise<void>;
+  /** @param running Returns the settings for commands. */
+  health(check: AppOptions['health'], running: RunningSettings): ResourceHealth | undefined;
+  logs(options: LogOptions, running: RunningSettings): AsyncIterable<LogLine>;
+
+  /** Deletes a release that is not in use, except for what it shares with those that are `kept`. */
+  delete(release: Release, kept: readonly Release[]): Promise<void>;
+  /** Stops the app permanently, and deletes these releases. */
+  remove(releases: readonly Release[], options: RemoveOptions): Promise<Removal>;
+}
+
+/** What a runtime has selected, which a deploy may not have installed. */
+export interface Current {
+  /** The target of a link, or an image reference. */
+  readonly name: string;
+  readonly version: string;
+  is(release: Release): boolean;
+}
+
+export interface InstallStep extends StepContext {
+  readonly spec: Spec;
+}
+
+/** Resolves to the settings of what is selected, or to undefined if nothing is. */
+export type RunningSettings = () => Promise<Settings | undefined>;
+
+export interface RuntimeContext {
+  readonly name: string;
+  readonly log: HandlerLog;
+  readonly masking: Masking;
+  /** The configured options, without those that a runtime must take from a release's settings. */
+  readonly options: Omit<AppOptions, keyof Settings | 'dir' | 'image'>;
+}

@@ -1,0 +1,263 @@
+import { join } from 'node:path';
+import { type Check, checkSchema, reasonOf } from '@tserf/agent/plugin';
+import {
+  healthOf,
+  manifestOf,
+  type Preview,
+  type ResourceHealth,
+  type StepContext,
+  StepError,
+} from '@tserf/rollout';
+import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
+import { changesSince } from '../app/file-release.js';
+import { defaultDrainMs, versionProblem } from '../app/options.js';
+import type { Release } from '../app/release.js';
+import type {
+  Current,
+  InstallStep,
+  RunningSettings,
+  Runtime,
+  RuntimeContext,
+} from '../app/runtime.js';
+import { environmentOf, type Settings } from '../app/settings.js';
+import { failureOutput, type JournalEntry, readJournal } from './journal.js';
+import { ReleaseJobs } from './release-jobs.js';
+import { AppUnits, commandScript, type JobOptions, startScript } from './units.js';
+
+/**
+ * Without `health`, an app is healthy while its process is running. This placeholder check only
+ * provides the polling interval.
+ */
+const processCheck = checkSchema.parse({ command: 'true', every: '5s' });
+
+/**
+ * The minimum uptime for a process to count as healthy. A process in a crash loop never reaches it.
+ * Any earlier, the health check could be answered by another process on the same port.
+ */
+const startedMs = 2_000;
+
+const shownLines = 20;
+
+/** Maximum length of a displayed line, in characters. */
+const shownLineLimit = 2_000;
+
+/** A build can create any number of directories next to its release. Further ones are ignored. */
+const discoveredLimit = 100;
+
+/** Runs an app and all its commands under systemd, as the app's own user. */
+export class SystemdRuntime implements Runtime {
+  readonly defaultDrainMs = defaultDrainMs;
+  readonly #context: RuntimeContext;
+  readonly #units: AppUnits;
+  readonly #jobs: ReleaseJobs;
+  /** When this agent last started the app, on the monotonic clock. */
+  #startedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: RuntimeContext) {
+    this.#context = context;
+    this.#units = new AppUnits(context.name);
+    this.#jobs = new ReleaseJobs(this.#units, context.options.command_timeout);
+  }
+
+  async current(): Promise<Current | undefined> {
+    const version = await this.#units.current();
+    if (version === undefined) return undefined;
+    return { name: version, version, is: (release) => release.version === version };
+  }
+
+  async isEmpty(): Promise<boolean> {
+    const current = await this.#units.current();
+    return current === undefined || !(await this.#units.hasRelease(current));
+  }
+
+  has({ version }: Release): Promise<boolean> {
+    return this.#units.hasRelease(version);
+  }
+
+  async discover(): Promise<Release[]> {
+    return (await this.#units.releaseNames())
+      .filter((name) => versionProblem(name) === undefined)
+      .slice(0, discoveredLimit)
+      .map((version) => ({ version, content: {}, location: { runtime: 'systemd' } }));
+  }
+
+  async difference(release: Release): Promise<string | undefined> {
+    const current = await this.#units.current();
+    if (current !== release.version) return `it is running ${current ?? 'no release'}`;
+    // The app can replace the link, so its target is never shown.
+    const started = await this.#units.startedVersion();
+    if (started !== undefined && started !== current) return 'its process runs another release';
+    return (await this.has(release)) ? undefined : this.#missing(release);
+  }
+
+  async preview(_: Settings, running: Release | undefined, step: StepContext): Promise<Preview> {
+    const files = await step.fetchFiles({ isListOnly: true });
+    return { changes: await changesSince(files, manifestOf(running)) };
+  }
+
+  setUp(): Promise<void> {
+    return this.#units.create();
+  }
+
+  async install(settings: Settings, step: InstallStep): Promise<void> {
+    // If the current release's directory was deleted, deselect the release so that systemd cannot
+    // start it while it is half installed.
+    if ((await this.#units.current()) === settings.version) {
+      await step.fetchFiles();
+      await this.#units.deselect();
+    }
+    if (await this.has(settings)) await this.delete(settings);
+    try {
+      await this.#build(settings, step);
+    } catch (error) {
+      await this.#freeDisk(settings).catch(reasonOf);
+      throw error;
+    }
+  }
+
+  async verify(release: Release, { signal }: StepContext): Promise<string | undefined> {
+    if (!(await this.has(release))) return this.#missing(release);
+    return this.#jobs.verify(release.version, signal);
+  }
+
+  /**
+   * Reinstalls and rebuilds the release. If that fails, the damaged release is restored, since it
+   * is better than no release at all.
+   */
+  async repair(settings: Settings, step: InstallStep, damage: string): Promise<void> {
+    const { version } = settings;
+    if ((await this.#units.current()) === version) await this.#units.stop();
+    try {
+      await this.#build(settings, step);
+    } catch (error) {
+      await this.#jobs.restore(version);
+      throw error;
+    }
+    this.#context.log.warn(`${this.#context.name} ${version}: rebuilt, because ${damage}`);
+  }
+
+  async migrate(command: string, settings: Settings, { signal }: StepContext): Promise<void> {
+    await this.#run(command, settings, { name: "'migrate'", signal, isUninterruptible: true });
+    // The migration may have written to the release, as Rails does, so seal it again. A failure
+    // here must not fail the migration.
+    await this.#jobs
+      .seal(settings.version, signal)
+      .catch((error) => this.#context.log.warn(`${this.#context.name}: ${reasonOf(error)}`));
+  }
+
+  async select(settings: Settings, { signal }: StepContext): Promise<void> {
+    const { version, shared, run } = settings;
+    if (run === undefined) throw new Error(`the settings of ${version} have no command`);
+    if (!(await this.has(settings))) throw new StepError(this.#missing(settings));
+    await this.#jobs.link(version, shared, signal);
+    await this.#units.select(version, startScript(version, this.#script(run, settings)));
+  }
+
+  deselect(): Promise<void> {
+    return this.#units.deselect();
+  }
+
+  async start(_: Settings, { enter }: StepContext): Promise<void> {
+    enter('starting');
+    await this.#units.start();
+    this.#startedAtMs = performance.now();
+  }
+
+  /** The process must be running, and must pass the configured check, if any. */
+  health(health: Check | undefined, running: RunningSettings): ResourceHealth | undefined {
+    const service = healthOf({ ...this.#context.options, health: health ?? processCheck });
+    if (service === undefined) return undefined;
+    return {
+      ...service,
+      check: async (signal) => {
+        await this.#checkProcess();
+        if (health === undefined) return {};
+        if (health.command === undefined) return service.check(signal);
+        const settings = await running();
+        if (settings === undefined) throw new StepError('the app has no release');
+        const job = { name: 'the health command', timeoutMs: health.timeout, signal };
+        await this.#run(health.command, settings, { ...job, slot: 'check' });
+        return {};
+      },
+      output: (signal) => this.#failureOutput(signal).catch(reasonOf),
+    };
+  }
+
+  logs(options: LogOptions): AsyncIterable<LogLine> {
+    return readJournal(this.#context.name, options);
+  }
+
+  delete({ version }: Release): Promise<void> {
+    return this.#jobs.delete(version);
+  }
+
+  async remove(releases: readonly Release[], { deletesData }: RemoveOptions): Promise<Removal> {
+    if (!(await this.#units.exists())) return {};
+    if (deletesData) {
+      await this.#units.destroy();
+      return {};
+    }
+    await this.#units.deselect();
+    for (const release of releases) await this.delete(release);
+    return { keptData: this.#units.sharedDir };
+  }
+
+  async #build(settings: Settings, step: InstallStep): Promise<void> {
+    const { build } = this.#context.options;
+    const { enter, signal, spec } = step;
+    await this.#jobs.copy(spec, settings.shared, step);
+    if (build !== undefined) {
+      enter("running 'build'");
+      await this.#run(build, settings, { name: "'build'", signal });
+    }
+    enter('syncing');
+    await this.#jobs.seal(settings.version, signal);
+  }
+
+  /** Deletes a failed release if the disk is nearly full. Otherwise it is kept for inspection. */
+  async #freeDisk(release: Release): Promise<void> {
+    if (await this.#units.isDiskNearlyFull()) await this.delete(release);
+  }
+
+  async #run(
+    command: string,
+    settings: Settings,
+    job: Omit<JobOptions, 'timeoutMs'> & { readonly timeoutMs?: number },
+  ): Promise<void> {
+    const { masking, options } = this.#context;
+    const timeoutMs = job.timeoutMs ?? options.command_timeout;
+    await masking.masked(this.#units.run(this.#script(command, settings), { ...job, timeoutMs }));
+  }
+
+  #script(command: string, settings: Settings): string {
+    const environment = environmentOf(this.#context.name, settings);
+    return commandScript(command, this.#dirOf(settings.version), environment);
+  }
+
+  async #checkProcess(): Promise<void> {
+    const uptimeMs = await this.#units.uptimeMs();
+    if (uptimeMs !== undefined && uptimeMs >= startedMs) return;
+    const isFirstStart = performance.now() - this.#startedAtMs - (uptimeMs ?? 0) < startedMs;
+    throw new StepError(isFirstStart ? 'the app is starting' : 'the app has exited');
+  }
+
+  async #failureOutput(signal: AbortSignal): Promise<string> {
+    const mask = await this.#context.masking.masker();
+    const entries: JournalEntry[] = [];
+    for await (const entry of readJournal(this.#context.name, {
+      lines: 500,
+      follows: false,
+      signal,
+    }))
+      entries.push({ ...entry, text: mask(entry.text).slice(0, shownLineLimit) });
+    return failureOutput(entries).slice(-shownLines).join('\n');
+  }
+
+  #dirOf(version: string): string {
+    return join(this.#units.releasesDir, version);
+  }
+
+  #missing({ version }: Release): string {
+    return `${this.#dirOf(version)} is missing`;
+  }
+}
