@@ -169,3 +169,30 @@ test('agents without plugins send no queries and keep no inventory', async () =>
   expect(await one.leave()).toBe(0);
   expect(readdirSync(dir, { recursive: true }).join()).not.toContain('.inventory');
 });
+
+test('force-leave -missing removes the nodes that no member list has anymore, for good', async () => {
+  const first = await start('web-1', checking('notes'));
+  const ghosts = await Promise.all(
+    ['a', 'b'].map((name) => start(`ghost-${name}`, checking(name))),
+  );
+  await shows(first, /(1\/1 serving.*){3}/s, 0);
+  await Promise.all(ghosts.map(shutDown));
+  await shutDown(first);
+  const web1 = await start('web-1', checking('notes'));
+  const web2 = await start('web-2', checking('notes'));
+  await eventually(
+    async () => expect((await run(web2, 'status')).stdout).toContain('ghost-b'),
+    patiently,
+  );
+  expect((await run(web2, 'members')).stdout).not.toContain('ghost');
+
+  expect(await run(web2, 'force-leave', '-missing')).toMatchObject({
+    stdout: 'Removed 2 nodes\n',
+    code: 0,
+  });
+
+  const healthy = /^notes is up.\n\nnotes {2}2\/2 serving\n$/;
+  await shows(web1, healthy, 0);
+  await shutDown(web1);
+  await shows(await start('web-1', checking('notes')), healthy, 0);
+});

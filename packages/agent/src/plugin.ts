@@ -93,6 +93,7 @@ export {
   type NodeSummary,
   type ServiceInstance,
   type ServiceSummary,
+  statusProtocol,
 } from './status/protocol.js';
 export { readInventory, readStatus } from './status/read-status.js';
 

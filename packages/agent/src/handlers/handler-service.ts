@@ -147,7 +147,8 @@ export async function startHandlers(
       return outcome.status === 'ok' ? outcome.reply : encodeFailure(outcome);
     },
     actionFor(request) {
-      if (isStatusRequest(request)) return 'read';
+      if (isStatusRequest(request))
+        return request.name === 'removeMissing' ? 'force-leave' : 'read';
       if (request.plugin === maintenancePlugin) return maintenance.actionFor(request);
       return pluginAction(handlers.plugins.permissionFor(request) ?? 'plugin', request.handler);
     },
@@ -158,7 +159,7 @@ export async function startHandlers(
 }
 
 function isStatusRequest({ plugin, name }: Pick<PluginRequest, 'plugin' | 'name'>): boolean {
-  return plugin === agentPlugin && (name === 'status' || name === 'inventory');
+  return plugin === agentPlugin && ['status', 'inventory', 'removeMissing'].includes(name);
 }
 
 function bytesOf(payload: Payload): Uint8Array | undefined {

@@ -10,10 +10,15 @@ import { statusProtocol } from '../status/protocol.js';
  */
 export function answerStatusRequest(request: PluginRequest, status: NodeStatus): Promise<Outcome> {
   const target = builtInTarget(statusProtocol, {
-    requests: { status: () => status.read(), inventory: () => status.nodes() },
+    requests: {
+      status: () => status.read(),
+      inventory: () => status.nodes(),
+      removeMissing: () => status.removeMissing(),
+    },
   });
+  const { requests } = statusProtocol;
   const { kind, name, permission } =
-    statusProtocol.requests[request.name === 'inventory' ? 'inventory' : 'status'];
+    Object.values(requests).find((each) => each.name === request.name) ?? requests.status;
   return target.answer(
     { ...request, kind, from: '' },
     { kind, name, permission, signedAction: undefined },

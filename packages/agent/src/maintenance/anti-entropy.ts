@@ -2,14 +2,11 @@
 
 import { createHash } from 'node:crypto';
 import { admit } from './admission.js';
-import { askOne, liveNames, type MaintenanceHost } from './host.js';
+import { askOne, type MaintenanceHost } from './host.js';
 import { fetchLimit, maintenanceProtocol } from './protocol.js';
 import type { StoredRecord } from './record-table.js';
 
 const { compare, fetch } = maintenanceProtocol.queries;
-
-/** How long to skip a member that has never responded, such as a Serf agent, unless it rejoins. */
-const muteMs = 600_000;
 
 /** Maximum number of concurrent comparisons. Additional ones are left to later rounds. */
 const parallelLimit = 8;
@@ -22,8 +19,6 @@ export class AntiEntropy {
   readonly #host: MaintenanceHost;
   readonly #onChange: () => Promise<unknown>;
   readonly #comparing = new Set<string>();
-  readonly #hasAnswered = new Set<string>();
-  readonly #mutedUntilMs = new Map<string, number>();
 
   /** @param onChange Called after records have been fetched. */
   constructor(host: MaintenanceHost, onChange: () => Promise<unknown>) {
@@ -31,16 +26,21 @@ export class AntiEntropy {
     this.#onChange = onChange;
   }
 
-  /** Compares records with one random member. */
+  /**
+   * Compares records with two random members: one that has an inventory entry, and one that doesn't.
+   * The latter may run Serf and never respond, but a cluster without plugins has no entries at all.
+   */
   async round(): Promise<void> {
-    const others = new Set(liveNames(this.#host).filter((name) => name !== this.#host.self));
-    for (const known of [this.#hasAnswered, this.#mutedUntilMs])
-      for (const name of known.keys()) if (!others.has(name)) known.delete(name);
-    const candidates = [...others].filter(
-      (name) => this.#host.clock.nowMs() >= (this.#mutedUntilMs.get(name) ?? 0),
+    const host = this.#host;
+    const others = (await host.inventory()).filter(
+      ({ name, isAlive }) => isAlive && name !== host.self,
     );
-    const member = candidates[Math.floor(this.#host.clock.random() * candidates.length)];
-    if (member !== undefined) await this.compareWith(member, { isReply: false });
+    const comparisons = [true, false].map(async (hasEntry) => {
+      const group = others.filter(({ plugins }) => (plugins !== undefined) === hasEntry);
+      const member = group[Math.floor(host.clock.random() * group.length)];
+      if (member !== undefined) await this.compareWith(member.name, { isReply: false });
+    });
+    await Promise.all(comparisons);
   }
 
   async compareWith(member: string, { isReply }: { readonly isReply: boolean }): Promise<void> {
@@ -48,14 +48,7 @@ export class AntiEntropy {
     this.#comparing.add(member);
     try {
       const keys = await askOne(this.#host, member, compare, { digest: this.digest, isReply });
-      if (keys === undefined) {
-        if (!this.#hasAnswered.has(member))
-          this.#mutedUntilMs.set(member, this.#host.clock.nowMs() + muteMs);
-        return;
-      }
-      this.#hasAnswered.add(member);
-      this.#mutedUntilMs.delete(member);
-      await this.#fetchMissing(member, keys);
+      if (keys !== undefined) await this.#fetchMissing(member, keys);
     } finally {
       this.#comparing.delete(member);
     }

@@ -99,6 +99,11 @@ export class NodeStatus {
     await (await this.#inventoryIfAny())?.remove(node);
   }
 
+  /** Removes all absent nodes that are not in maintenance, and resolves to their number. */
+  async removeMissing(): Promise<number> {
+    return (await this.#inventoryIfAny())?.removeMissing() ?? 0;
+  }
+
   async stop(): Promise<void> {
     this.#stopping.abort();
     await (await this.#opening)?.stop();

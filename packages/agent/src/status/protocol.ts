@@ -153,5 +153,7 @@ export const statusProtocol = defineProtocol({
   requests: {
     status: { permission: 'read', input: z.object({}), output: clusterStatusSchema },
     inventory: { permission: 'read', input: z.object({}), output: z.array(inventoryNodeSchema) },
+    /** Returns the number of removed nodes. A client needs the `force-leave` permission. */
+    removeMissing: { permission: 'plugin', input: z.object({}), output: count },
   },
 });

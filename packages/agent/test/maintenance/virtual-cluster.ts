@@ -89,7 +89,8 @@ export class VirtualNode {
       ask: cluster.askerFor(this.name).ask,
       members: () =>
         cluster.nodes.flatMap(({ name, status }) => (status === 'pruned' ? [] : { name, status })),
-      inventory: async () => [],
+      inventory: async () =>
+        cluster.live.map(({ name }) => ({ name, isAlive: true, services: [] })),
       knownNodes: async () => [],
       operators: () => (cluster.signatures === 'none' ? undefined : operators),
       isOpenToNetwork: cluster.isOpenToNetwork,

@@ -320,3 +320,103 @@ test('a table refuses a revision that could not be refuted, and more services th
   for (let index = 0; index < 110; index++) merge({ node: `node-${index}`, services });
   expect(table.nodes).toHaveLength(inventoryLimits.services / 1_000);
 });
+
+const invented = (index: number) => ({
+  entry: { ...entry, node: `fake-${index}`, services: [{ ...notes, name: `fake-${index}` }] },
+});
+
+/** Makes an agent add 200 invented nodes to each of its replies. */
+function lieOn(name: string): void {
+  const entries = Array.from({ length: 200 }, (_, index) => invented(index));
+  vi.spyOn(network.agent(name).inventory.replicator, 'onSync').mockReturnValue({
+    entries,
+    isTruncated: false,
+  });
+}
+
+test('an announced node is ignored unless it is a member or becomes one', () => {
+  const { replicator } = network.agent('monitor').inventory;
+  for (const index of [1, 2]) replicator.onAnnounce({ changed: invented(index) }, 'web-1');
+  expect(services()).toHaveLength(1);
+
+  network.statuses.set('fake-2', 'alive');
+  replicator.greet(['fake-2']);
+
+  expect(services().map(({ name }) => name)).toEqual(['fake-2', 'notes']);
+});
+
+test('a tombstone does not make an invented node known', () => {
+  const { replicator } = network.agent('monitor').inventory;
+
+  for (const fields of [{ isRemoved: true }, { revision: 2 }])
+    replicator.onAnnounce({ changed: { entry: { ...invented(1).entry, ...fields } } }, 'web-1');
+
+  expect(services()).toHaveLength(1);
+});
+
+test('an established agent does not believe in nodes that it has never seen', async () => {
+  await network.pass(5 * minuteMs);
+  lieOn('web-2');
+
+  await network.pass(20 * minuteMs);
+
+  expect(services()).toHaveLength(1);
+});
+
+test('after a partition, an agent learns of a node that came and went on the other side', async () => {
+  await network.pass(5 * minuteMs);
+  network.statuses.set('web-2', 'failed');
+  await network.pass(minuteMs);
+  lieOn('web-2');
+
+  network.statuses.set('web-2', 'alive');
+  network.agent('monitor').inventory.replicator.greet(['web-2']);
+  await network.pass(1_000);
+
+  expect(services()).toHaveLength(201);
+});
+
+test('invented nodes that new agents believed can all be removed, and stay removed', async () => {
+  lieOn('web-2');
+  await network.start('web-3', []);
+  await network.stop('web-2', 'failed');
+  expect(services('web-3')).toHaveLength(201);
+
+  expect(await network.agent('web-3').inventory.removeMissing()).toBe(201);
+  await network.pass(1_000);
+  await network.stop('web-3', 'left');
+  await network.start('web-3', []);
+
+  for (const name of network.agents.keys())
+    expect(network.statusOn(name).headline.level).toBe('ok');
+});
+
+test.each([
+  { limit: 'nodes', count: inventoryLimits.nodes, each: 0 },
+  { limit: 'services', count: inventoryLimits.services / 1_000, each: 1_000 },
+])('a table that is full of $limit makes room for a live member', ({ count, each }) => {
+  const table = new InventoryTable('self');
+  const services = Array.from({ length: each }, (_, index) => ({ ...notes, name: `s${index}` }));
+  for (let index = 0; index < count; index++)
+    table.merge({ entry: { ...entry, node: `node-${index}`, services } }, 0);
+  const statuses = new Map([
+    ['real', 'alive'],
+    [`node-${count - 1}`, 'failed'],
+  ]);
+  const merge = (node: string) =>
+    table.merge({ entry: { ...entry, node, services: [notes] } }, 0, statuses);
+
+  expect([merge('fake'), merge('real')]).toEqual(['ignored', 'applied']);
+  expect(table.nodes).toHaveLength(count);
+  expect(table.entryOf(`node-${count - 2}`)).toBeUndefined();
+});
+
+test('an absent node keeps a removed app in its entry for as long as a live node lists it', async () => {
+  await network.stop('web-2', 'failed');
+
+  await network.change('web-1', { services: [{ name: 'notes', condition: 'empty' }] });
+  expect(services()).toMatchObject([{ state: 'undeployed', total: 2 }]);
+
+  await network.change('web-1', { services: [] });
+  expect(services()).toEqual([]);
+});

@@ -1,10 +1,10 @@
-import { bool, defineAgentCommand, showValue } from '@tserf/command';
+import { bool, countNodes, defineAgentCommand, showValue } from '@tserf/command';
 
 export const command = defineAgentCommand({
-  usage: 'force-leave [options] name',
+  usage: 'force-leave [options] [name]',
   description: [
     'Marks a failed member as left, so that the cluster stops trying to reach it. A member that has failed or shut down is then no longer reported as missing. A live member would rejoin immediately; to remove one, run "tserf leave" on that member instead.',
-    'Prints nothing on success, even when there is no such member.',
+    'With a name, it prints nothing on success, even when there is no such member.',
   ],
   argument: 'node',
   flags: {
@@ -12,10 +12,25 @@ export const command = defineAgentCommand({
       'Remove the member from the list immediately, instead of listing it as left.',
       false,
     ),
+    missing: bool(
+      'Instead of one member, stop expecting every tserf agent that has failed or shut down and is not in maintenance. The member list stays as it is.',
+      false,
+    ),
   },
   examples: [['tserf force-leave -prune web-7', 'Remove a machine that will not come back.']],
   failure: 'Error force leaving',
+  check({ args, flags }) {
+    if (!flags.missing) return args.length === 0 ? 'missing argument: name' : undefined;
+    return args.length > 0 || flags.prune
+      ? '-missing cannot be combined with a name or -prune'
+      : undefined;
+  },
   async run({ args: [node = ''], flags, io }, client) {
+    if (flags.missing) {
+      const { statusProtocol } = await import('@tserf/agent/plugin');
+      const removed = await client.call(statusProtocol.requests.removeMissing, {});
+      return { text: `Removed ${countNodes(removed)}`, json: { removed } };
+    }
     const { prune } = flags;
     const member = (await client.members()).find(({ name }) => name === node);
     await client.forceLeave(node, { prune });

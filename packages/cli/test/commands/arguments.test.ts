@@ -13,6 +13,7 @@ test.each([
   ['keygen x', 'unexpected argument "x"'],
   ['version x', 'unexpected argument "x"'],
   ['event a b c', 'unexpected argument "c"'],
+  ['force-leave -missing a', '-missing cannot be combined with a name or -prune'],
   ['force-leave a b', 'unexpected argument "b"'],
   ['rtt a b c', 'unexpected argument "c"'],
   ['deploy rollback shop 1.0 1.1', 'unexpected argument "1.1"'],

@@ -178,6 +178,13 @@ export class VirtualCluster {
       }).supervise,
       log: { error: (text: string) => Promise.reject(new Error(text)) },
       members: () => this.#membersFor(node),
+      inventory: async () =>
+        this.#membersFor(node).map(({ name, status }) => ({
+          name,
+          isAlive: status === 'alive',
+          plugins: this.node(name).channel === undefined ? undefined : ['notify'],
+          services: [],
+        })),
       status: async () => this.#statusFor(node),
       onRequest(_: string, responder: Responder) {
         respond = responder;

@@ -145,6 +145,17 @@ export class Inventory {
     await this.replicator.flush();
   }
 
+  /** Removes all absent nodes that are not in maintenance, and resolves to their number. */
+  async removeMissing(): Promise<number> {
+    this.#update();
+    const spared = new Set(this.#host.records().map(({ node }) => node));
+    const nodes = this.#table.missing().flatMap(({ node }) => (spared.has(node) ? [] : node));
+    for (const node of nodes) this.#table.remove(node);
+    this.replicator.announce(nodes);
+    await Promise.all([this.#file.save(), this.replicator.flush()]);
+    return nodes.length;
+  }
+
   /** Call this after aborting the host's `signal`. */
   async stop(): Promise<void> {
     this.#updateTimer?.cancel();
@@ -203,9 +214,11 @@ export class Inventory {
     this.replicator.announce([host.self]);
 
     const releases = new Set(releasesOf(content));
-    for (const service of before === undefined ? [] : releasesOf(before))
-      if (!releases.has(service) && this.#dropped.size < serviceLimit)
-        this.#dropped.set(service, nowMs);
+    const names = new Set(services.map(({ name }) => name));
+    for (const { name, condition } of before?.services ?? []) {
+      const isDropped = !(condition === 'empty' ? names : releases).has(name);
+      if (isDropped && this.#dropped.size < serviceLimit) this.#dropped.set(name, nowMs);
+    }
     for (const service of releases) this.#dropped.delete(service);
   }
 

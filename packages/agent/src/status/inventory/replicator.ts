@@ -19,7 +19,8 @@ export interface ReplicatorHost extends Asker {
 
 interface PullOptions {
   readonly isFollowUp: boolean;
-  readonly timeoutMs?: number;
+  /** Whether a caller is waiting for the result. */
+  readonly isUrgent?: boolean;
 }
 
 const { announce, sync } = inventoryProtocol.queries;
@@ -35,6 +36,15 @@ const greeterCount = 4;
  * makes up for them.
  */
 const syncLimit = 16;
+
+/**
+ * For this long after its first sync, or after a failed node returns, an agent accepts nodes that it
+ * has never seen. At other times, it would have seen any real node join.
+ */
+const catchUpMs = 120_000;
+
+/** Maximum number of announced entries that wait for their node to join. The oldest is dropped. */
+const earlyLimit = 64;
 
 /** Limits for the syncs that a caller waits for. */
 const urgent = { peers: 4, tries: 3, timeoutMs: 2_000 };
@@ -63,6 +73,9 @@ export class Replicator {
   readonly #unannounced = new Set<string>();
   /** The peers with which a sync is about to start. */
   readonly #waiting = new Set<string>();
+  /** Announced entries that may have overtaken the news that their node has joined. */
+  readonly #early = new Map<string, SharedEntry>();
+  #catchUpUntilMs = Number.NEGATIVE_INFINITY;
   #syncCount = 0;
   #hasSynced = false;
   #isAnnounceScheduled = false;
@@ -105,6 +118,10 @@ export class Replicator {
   /** Syncs with some of the members that have joined. */
   greet(joined: readonly string[]): void {
     this.announce([]);
+    if (joined.some((node) => this.#table.hasFailed(node))) this.#startCatchingUp();
+    const early = joined.flatMap((node) => this.#early.get(node) ?? []);
+    for (const node of joined) this.#early.delete(node);
+    if (early.length > 0) this.#merge(early, { acceptsUnseen: false });
     const chance = greeterCount / this.#peers().length;
     for (const peer of joined)
       if (peer !== this.#host.self && this.#host.clock.random() < chance)
@@ -128,7 +145,7 @@ export class Replicator {
   /** Fetches the entries of a few peers without delay. Never rejects. */
   async syncNow(peers: readonly string[]): Promise<void> {
     const others = peers.filter((peer) => peer !== this.#host.self).slice(0, urgent.peers);
-    const options = { isFollowUp: false, timeoutMs: urgent.timeoutMs };
+    const options = { isFollowUp: false, isUrgent: true };
     const syncs = others.map(async (peer) => {
       for (let count = 0; count < urgent.tries; count += 1)
         if (await this.#pull(peer, options)) return;
@@ -139,7 +156,8 @@ export class Replicator {
   onAnnounce({ changed }: { readonly changed?: SharedEntry | undefined }, from: string): void {
     if (from === this.#host.self) return;
     if (changed === undefined) void this.#syncWith(from, true);
-    else this.#merge([changed]);
+    else if (this.#merge([changed], { acceptsUnseen: false }).includes('unseen'))
+      this.#keepEarly(changed);
   }
 
   onSync(input: InputOf<typeof sync>, from: string): OutputOf<typeof sync> {
@@ -178,18 +196,22 @@ export class Replicator {
     for (let page = 0; page < pageLimit && !this.#host.signal.aborted; page += 1) {
       const reply = await this.#askForPage(peer, options);
       if (reply === undefined) return false;
+      if (!this.#hasSynced) this.#startCatchingUp();
       this.#hasSynced = true;
-      if (!this.#merge(reply.entries) || !reply.isTruncated) break;
+      const acceptsUnseen = options.isUrgent || this.#host.clock.nowMs() < this.#catchUpUntilMs;
+      const outcomes = this.#merge(reply.entries, { acceptsUnseen });
+      if (!outcomes.includes('applied') || !reply.isTruncated) break;
     }
     return true;
   }
 
   async #askForPage(
     peer: string,
-    { isFollowUp, ...options }: PullOptions,
+    { isFollowUp, isUrgent }: PullOptions,
   ): Promise<OutputOf<typeof sync> | undefined> {
     const { ask, signal } = this.#host;
     const input = { digest: this.#table.digest, wantsMissing: !this.#hasSynced, isFollowUp };
+    const options = isUrgent ? { timeoutMs: urgent.timeoutMs } : {};
     try {
       for await (const reply of ask(sync, input, { ...options, nodes: [peer], signal }))
         if (reply.status === 'ok') return reply.output;
@@ -199,13 +221,28 @@ export class Replicator {
     return undefined;
   }
 
-  /** Returns whether any entry was new. */
-  #merge(entries: readonly SharedEntry[]): boolean {
+  #startCatchingUp(): void {
+    this.#catchUpUntilMs = this.#host.clock.nowMs() + catchUpMs;
+  }
+
+  #keepEarly(shared: SharedEntry): void {
+    this.#early.set(shared.entry.node, shared);
+    for (const node of [...this.#early.keys()].slice(0, -earlyLimit)) this.#early.delete(node);
+  }
+
+  /** Returns the outcome for each entry. */
+  #merge(entries: readonly SharedEntry[], { acceptsUnseen }: { readonly acceptsUnseen: boolean }) {
+    const table = this.#table;
     const nowMs = this.#host.clock.clockMs();
-    const outcomes = entries.map((entry) => this.#table.merge(entry, nowMs));
+    const statuses = new Map(this.#host.members().map(({ name, status }) => [name, status]));
+    const outcomes = entries.map((shared) => {
+      const { node, isRemoved } = shared.entry;
+      const isSeen = statuses.has(node) || table.entryOf(node)?.isRemoved === false;
+      return isSeen || isRemoved || acceptsUnseen ? table.merge(shared, nowMs, statuses) : 'unseen';
+    });
     if (outcomes.includes('refuted')) this.announce([this.#host.self]);
     this.#host.merged();
-    return outcomes.includes('applied');
+    return outcomes;
   }
 
   #peers(): string[] {

@@ -13,6 +13,9 @@ export const tombstoneMs = 7 * 24 * 3_600_000;
  */
 const tombstoneRevisionGap = 1_000;
 
+/** The status of each member, by name. */
+type Statuses = ReadonlyMap<string, string>;
+
 interface Row {
   readonly entry: Entry;
   readonly bucket: number;
@@ -49,6 +52,10 @@ export class InventoryTable {
     return this.#rows.get(node)?.entry;
   }
 
+  hasFailed(node: string): boolean {
+    return this.#rows.get(node)?.absence?.cause === 'failed';
+  }
+
   /** Replaces this node's entry. */
   setOwn(content: Omit<Entry, 'node' | 'revision'>): void {
     const revision = (this.entryOf(this.#self)?.revision ?? 0) + 1;
@@ -58,8 +65,14 @@ export class InventoryTable {
   /**
    * Applies an entry received from a peer. Returns `refuted` if the entry was about this node,
    * which has then bumped its own revision and must announce its entry.
+   *
+   * @param statuses The member list, which decides who stays in a full table.
    */
-  merge({ entry, absence }: SharedEntry, nowMs: number): 'applied' | 'refuted' | 'ignored' {
+  merge(
+    { entry, absence }: SharedEntry,
+    nowMs: number,
+    statuses: Statuses = new Map(),
+  ): 'applied' | 'refuted' | 'ignored' {
     // Reject implausibly high revisions, because a node must always be able to refute an entry with
     // a higher revision.
     if (entry.revision > Math.max(nowMs, 2 ** 32)) return 'ignored';
@@ -72,7 +85,8 @@ export class InventoryTable {
       return 'refuted';
     }
     const reported = absence && { cause: absence.cause, sinceMs: nowMs - absence.forMs };
-    if (order > 0) return this.#hasRoomFor(entry) ? this.#put(entry, reported) : 'ignored';
+    if (order > 0)
+      return this.#makeRoomFor(entry, statuses) ? this.#put(entry, reported) : 'ignored';
     // Prefer the earliest absence time, which comes from an agent that saw the node disappear.
     if (row?.absence && reported && reported.sinceMs < row.absence.sinceMs)
       this.#setAbsence(row, reported);
@@ -132,19 +146,26 @@ export class InventoryTable {
   /**
    * Removes a service from the entries of absent nodes, once no live node has a release of it.
    * Nodes that were already absent at `removedMs` couldn't drop the service themselves, so it would
-   * otherwise be reported as an outage. Returns the nodes whose entries changed.
+   * otherwise be reported as an outage. While other nodes have the service configured, it only
+   * becomes `empty`. Returns the nodes whose entries changed.
    */
   removeService(service: string, removedMs: number): string[] {
     const rows = [...this.#rows.values()].filter(({ entry }) =>
-      releasesOf(entry).includes(service),
+      entry.services.some(({ name }) => name === service),
     );
-    if (!rows.every(({ absence }) => absence !== undefined && absence.sinceMs <= removedMs))
-      return [];
-    for (const { entry, absence } of rows) {
-      const services = entry.services.filter(({ name }) => name !== service);
+    const wasAbsent = ({ absence }: Row) => absence !== undefined && absence.sinceMs <= removedMs;
+    const released = rows.filter(({ entry }) => releasesOf(entry).includes(service));
+    if (!released.every(wasAbsent)) return [];
+    const isConfigured = !rows.every(wasAbsent);
+    const replacement = isConfigured ? [{ name: service, condition: 'empty' } as const] : [];
+    const changed = isConfigured ? released : rows;
+    for (const { entry, absence } of changed) {
+      const services = entry.services.flatMap((each) =>
+        each.name === service ? replacement : [each],
+      );
       this.#put({ ...entry, revision: entry.revision + 1, services }, absence);
     }
-    return rows.map(({ entry }) => entry.node);
+    return changed.map(({ entry }) => entry.node);
   }
 
   /**
@@ -167,20 +188,24 @@ export class InventoryTable {
   }
 
   /**
-   * Whether the table has room for an entry. A full table evicts a tombstone to make room for a new
-   * node, and rejects the entry if it has no tombstones.
+   * Evicts rows until an entry fits, and returns whether it does. Tombstones give way to any node,
+   * nodes outside the member list to members, and absent members to live ones. The latest arrivals
+   * go first, because a table fills up only when it is flooded.
    */
-  #hasRoomFor({ node, services }: Entry): boolean {
-    const known = this.entryOf(node);
-    const added = services.length - (known?.services.length ?? 0);
-    if (added > 0 && this.#serviceCount + added > inventoryLimits.services) return false;
-    if (known !== undefined || this.#rows.size < inventoryLimits.nodes) return true;
-    for (const [other, { entry }] of this.#rows)
-      if (entry.isRemoved) {
-        this.#delete(other);
-        return true;
+  #makeRoomFor(entry: Entry, statuses: Statuses): boolean {
+    const known = this.entryOf(entry.node);
+    const added = entry.services.length - (known?.services.length ?? 0);
+    const lacksRow = () => known === undefined && this.#rows.size >= inventoryLimits.nodes;
+    const lacksServices = () => added > 0 && this.#serviceCount + added > inventoryLimits.services;
+    const fits = () => !lacksRow() && !lacksServices();
+    for (let rank = 0; rank < rankOf(entry, statuses) && !fits(); rank += 1)
+      for (const { entry: other } of [...this.#rows.values()].reverse()) {
+        if (rankOf(other, statuses) !== rank || other === known || other.node === this.#self)
+          continue;
+        if (lacksRow() || other.services.length > 0) this.#delete(other.node);
+        if (fits()) break;
       }
-    return false;
+    return fits();
   }
 
   #put(entry: Entry, absence: Absence | undefined): 'applied' {
@@ -214,6 +239,13 @@ export class InventoryTable {
 /** Returns the services for which a node has a release. */
 export function releasesOf({ services }: Pick<Entry, 'services'>): string[] {
   return services.filter(({ condition }) => condition !== 'empty').map(({ name }) => name);
+}
+
+/** In a full table, an entry displaces those of a lower rank. */
+function rankOf({ node, isRemoved }: Entry, statuses: Statuses): number {
+  if (isRemoved) return 0;
+  if (!statuses.has(node)) return 1;
+  return statuses.get(node) === 'alive' ? 3 : 2;
 }
 
 /** Positive if `entry` wins. The hash breaks ties deterministically across agents. */

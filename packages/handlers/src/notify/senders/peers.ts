@@ -12,6 +12,7 @@ import {
   byCodePoint,
   type HandlerContext,
   type IncomingRequest,
+  type InventoryNode,
   RequestError,
   readJson,
   z,
@@ -47,7 +48,7 @@ type Contact =
   | { readonly type: 'peer'; readonly peer: Peer }
   /** The member did not respond to the first request. */
   | { readonly type: 'uncertain'; readonly askAgainMs: number }
-  /** The member doesn't have this channel. */
+  /** The member doesn't have this channel, or has repeatedly failed to say so. */
   | { readonly type: 'stranger'; readonly askAgainMs: number };
 
 /** The number of peers that a node stays in contact with. It picks the highest-ranked ones. */
@@ -63,11 +64,12 @@ const requestLimitMs = 3_000;
  * node that adds the channel announces itself.
  */
 const strangerMs = 600_000;
-/**
- * An unresponsive member is retried after this delay, but only once, because Serf agents never
- * respond.
- */
+
+/** An unresponsive member is retried after this delay. */
 const secondChanceMs = 10_000;
+
+/** How long after this node's start a member's inventory entry may still be on its way. */
+const startupMs = 30_000;
 
 /** The other nodes that send to one channel. */
 export class Peers {
@@ -76,6 +78,9 @@ export class Peers {
   readonly #contacts = new Map<string, Contact>();
   /** The members that are being contacted in the background. */
   readonly #inBackground = new Set<string>();
+  readonly #startedMs = performance.now();
+  /** The members that may run this plugin, as of the last search. */
+  #possible: ReadonlySet<string> = new Set();
 
   constructor(host: PeersHost) {
     this.#host = host;
@@ -106,10 +111,13 @@ export class Peers {
   }
 
   /**
-   * Asks the next few members whether they have the channel. Runs in the background, because some
-   * members never respond.
+   * Asks the next few members that run this plugin whether they have the channel. It doesn't wait
+   * for their responses.
    */
-  search(): void {
+  search(inventory: readonly InventoryNode[]): void {
+    const isStarting = performance.now() - this.#startedMs < startupMs;
+    const possible = inventory.filter(({ plugins }) => plugins?.includes('notify') ?? isStarting);
+    this.#possible = new Set(possible.map(({ name }) => name));
     const members = new Set(this.#host.members().map(({ name }) => name));
     for (const name of this.#contacts.keys()) if (!members.has(name)) this.#contacts.delete(name);
     const nowMs = performance.now();
@@ -151,7 +159,7 @@ export class Peers {
   #candidates(): string[] {
     const last = this.first()[peerLimit - 1];
     return this.#liveMembers()
-      .filter((name) => this.#contacts.get(name)?.type !== 'peer')
+      .filter((name) => this.#possible.has(name) && this.#contacts.get(name)?.type !== 'peer')
       .filter((name) => last === undefined || byTurn({ name, fitness: 'ready' }, last) < 0);
   }
 
@@ -199,6 +207,6 @@ function contactAfterError(before: Contact | undefined, error: unknown): Contact
     return { type: 'stranger', askAgainMs: nowMs + waitMs };
   }
   if (before === undefined) return { type: 'uncertain', askAgainMs: nowMs + secondChanceMs };
-  if (before.type !== 'peer') return { type: 'stranger', askAgainMs: nowMs + strangerMs };
+  if (before.type !== 'peer') return { type: 'stranger', askAgainMs: nowMs + secondChanceMs };
   return { ...before, peer: { ...before.peer, isSending: false, isSilent: true } };
 }

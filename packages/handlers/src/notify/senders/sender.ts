@@ -24,7 +24,7 @@ import { type Candidate, type Peer, takeoverMs, waitMsOf } from './turns.js';
 export interface SenderHost {
   readonly context: Pick<
     HandlerContext,
-    'ask' | 'log' | 'members' | 'onRequest' | 'request' | 'status' | 'supervise'
+    'ask' | 'inventory' | 'log' | 'members' | 'onRequest' | 'request' | 'status' | 'supervise'
   >;
   readonly node: string;
   /** The name of the request that this channel's senders exchange. */
@@ -147,7 +147,7 @@ export class Sender {
   }
 
   async #step(): Promise<void> {
-    this.#peers.search();
+    this.#peers.search(await this.#host.context.inventory());
     const sinceSyncMs = performance.now() - this.#syncedAtMs;
     const { dueForMs } = await this.#evaluate();
     if (dueForMs === undefined) return sinceSyncMs >= idleSyncMs ? this.#sync() : undefined;
