@@ -1,12 +1,12 @@
 import { formatGoDuration, printable, within, withSignal } from '@tserf/core/internal';
 import { serviceNamePattern } from '../node/tags/down-tag.js';
 import { reasonOf } from '../system/reason-of.js';
-import { Availability, type AvailabilityHost } from './availability.js';
 import type { CheckResult } from './check.js';
 import { newService } from './check-state.js';
 import type { NodeServices } from './node-services.js';
 import { reasonLimit, type ServiceStatus, serviceLimit, type Warning } from './protocol.js';
 import { type ServiceDeclaration, versionLimit } from './service-report.js';
+import { UptimeHistory, type UptimeHistoryHost } from './uptime-history.js';
 import { serviceConditions } from './vocabulary.js';
 import { Warnings } from './warnings.js';
 import { type Service, Watcher, type WatcherHost } from './watcher.js';
@@ -126,7 +126,7 @@ const defaults = { everyMs: 5_000, timeoutMs: 10_000, failures: 3, recoveries: 2
 export class ServiceTracker implements Services {
   readonly #host: WatcherHost;
   readonly #node: NodeServices;
-  readonly #availability: Availability;
+  readonly #history: UptimeHistory;
   readonly #watcher: Watcher;
   readonly #warnings: Warnings;
   readonly #services = new Map<string, Service>();
@@ -134,15 +134,15 @@ export class ServiceTracker implements Services {
   #isRestored = false;
   #isStopped = false;
 
-  constructor(host: WatcherHost & AvailabilityHost, node: NodeServices) {
+  constructor(host: WatcherHost & UptimeHistoryHost, node: NodeServices) {
     this.#host = host;
     this.#node = node;
-    this.#availability = new Availability(host);
+    this.#history = new UptimeHistory(host);
     this.#warnings = new Warnings(host);
     this.#watcher = new Watcher(host, (name, { problem }, forMs) => {
       const isHealthy = problem === undefined;
       const state = this.#watcher.states.get(name) ?? newService;
-      this.#availability.add(name, state, isHealthy, node.isInMaintenance ? 0 : forMs);
+      this.#history.add(name, state, isHealthy, node.isInMaintenance ? 0 : forMs);
       this.#warnings.set('check', name, state.warning);
       const lastMs = this.#measuredMs.get(name) ?? Number.NEGATIVE_INFINITY;
       if (!isHealthy || performance.now() - lastMs > measureMs) this.#measure(name);
@@ -181,7 +181,7 @@ export class ServiceTracker implements Services {
   readonly remove: Services['remove'] = (name) => {
     if (!this.#services.delete(name)) return;
     this.#watcher.watch(this.#services);
-    this.#availability.services.delete(name);
+    this.#history.services.delete(name);
     this.#warnings.set('check', name, undefined);
     this.#measure(name);
     this.#measuredMs.delete(name);
@@ -191,10 +191,10 @@ export class ServiceTracker implements Services {
     [...this.#services.keys()].map((name) => {
       const { isDown, isFlapping, reason, responseMs } =
         this.#watcher.states.get(name) ?? newService;
-      const summary = this.#availability.summary(name);
+      const summary = this.#history.summary(name);
       const checked = summary === undefined ? 'unknown' : isDown ? 'down' : 'up';
       const state = this.#watcher.isStarting(name) ? 'starting' : checked;
-      const lastHour = this.#availability.lastHour(name);
+      const lastHour = this.#history.lastHour(name);
       return { name, state, isFlapping, reason, responseMs, ...summary, lastHour };
     });
 
@@ -210,7 +210,7 @@ export class ServiceTracker implements Services {
   }
 
   /**
-   * Stops all checks after a plugin crash, but keeps the availability history for when the plugin
+   * Stops all checks after a plugin crash, but keeps the uptime history for when the plugin
    * restarts. Unlike after `stop`, services can be added again.
    */
   async clear(): Promise<void> {
@@ -227,7 +227,7 @@ export class ServiceTracker implements Services {
     this.#services.clear();
     this.#watcher.stop();
     this.#warnings.clear();
-    return this.#availability.save();
+    return this.#history.save();
   }
 
   /** @param assumed The state of a new service before its first result. */
@@ -236,9 +236,9 @@ export class ServiceTracker implements Services {
     if (!this.#services.has(name)) {
       if (this.#services.size >= serviceLimit)
         throw new RangeError(`a plugin can have at most ${serviceLimit} services`);
-      if (!this.#isRestored) this.#availability.restore();
+      if (!this.#isRestored) this.#history.restore();
       this.#isRestored = true;
-      const saved = this.#availability.services.get(name);
+      const saved = this.#history.services.get(name);
       const { states } = this.#watcher;
       const graceEndMs = this.#node.startupGraceEndMs;
       // A service that was down before the agent restarted gets no grace period.
@@ -260,7 +260,7 @@ export class ServiceTracker implements Services {
   /** Updates a service's availability gauges, or removes them if it is no longer tracked. */
   #measure(service: string): void {
     this.#measuredMs.set(service, performance.now());
-    const summary = this.#availability.summary(service);
+    const summary = this.#history.summary(service);
     for (const period of ['day', 'week', 'month'] as const)
       this.#host.gauge('service_availability', summary?.[period], { service, period });
   }

@@ -164,6 +164,7 @@ export class PluginRunner {
       {
         log,
         supervise,
+        stateFiles,
         gauge: this.#serviceGauges.set,
         setTag: (tag, value) => host.setTag(this.services, tag, value),
         changed: () => host.services.checksChanged(),

@@ -8,6 +8,7 @@ import type { ServiceDeclaration } from '../../src/health/service-report.js';
 import { ServiceTracker } from '../../src/health/services.js';
 import { LocalTags } from '../../src/node/tags/local-tags.js';
 import { supervise } from '../system/strict-supervise.js';
+import { StateFiles } from '../../src/state/state-files.js';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -44,6 +45,7 @@ async function openNode(operatorTags: Tags = {}) {
           log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
           gauge: ignore,
           problem: ignore,
+          stateFiles: new StateFiles({ warn: ignore, logError: ignore }),
           setTag: (name, value) => tags.setForPlugin(owner, name, value, send),
           isPaused: (name) => node.isChanging(name),
         },

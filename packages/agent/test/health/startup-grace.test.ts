@@ -5,6 +5,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { NodeServices } from '../../src/health/node-services.js';
 import { type ServiceCheck, ServiceTracker } from '../../src/health/services.js';
 import { supervise } from '../system/strict-supervise.js';
+import { StateFiles } from '../../src/state/state-files.js';
 
 const graceMs = 60_000;
 let dir: string;
@@ -46,6 +47,7 @@ async function startAgent(check: ServiceCheck, everyMs = 5_000) {
       log,
       gauge: ignore,
       problem: ignore,
+      stateFiles: new StateFiles({ warn: ignore, logError: ignore }),
       setTag,
       changed,
     },

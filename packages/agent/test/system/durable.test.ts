@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } 
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { syncDir, syncDirSync } from '@tserf/core/internal';
+import { replaceFile, syncDir, syncDirSync } from '@tserf/core/internal';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { createPublicDir, syncTree } from '../../src/system/durable.js';
 
@@ -37,6 +37,14 @@ test('only new directories get mode 755, whatever the umask, and their names are
   expect(modes).toEqual([0o700, 0o755, 0o755]);
   expect(new Set(synced())).toEqual(new Set([dir, ...created]));
   expect(await createPublicDir(inner)).toEqual([]);
+});
+
+test('replacing a file fails if the disk cannot flush its directory', async () => {
+  const fs = await vi.importActual<typeof import('node:fs/promises')>('node:fs/promises');
+  const failure = Object.assign(new Error('i/o error'), { code: 'EIO' });
+  vi.mocked(open).mockImplementationOnce(fs.open).mockRejectedValueOnce(failure);
+
+  await expect(replaceFile(join(dir, 'file'), '', 0o600)).rejects.toBe(failure);
 });
 
 test('a directory that cannot be synced is not an error, but a missing one is', async () => {

@@ -1,14 +1,28 @@
-import { type ClusterStatus, leasesQuery, readStatus } from '@tserf/agent/plugin';
+import {
+  askMembers,
+  type ClusterStatus,
+  leasesQuery,
+  outputsOf,
+  readStatus,
+  stateWarning,
+  warningsQuery,
+} from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
 import { bool, defineAgentCommand, onStopSignal, printResult, toJson } from '@tserf/command';
 import { choosePaint, watch } from '@tserf/command/terminal';
 import { abortable } from '@tserf/core/internal';
-import { type RunningRollout, type StatusReport, statusLines } from '../format/status-text.js';
+import {
+  nodeLimit,
+  type RunningRollout,
+  type StatusReport,
+  statusLines,
+  type UnreadableState,
+} from '../format/status-text.js';
 
 const exitCodes = { ok: 0, notice: 0, warning: 1, critical: 2 } as const;
 
 /** How long an unresponsive node may delay the output. */
-const leasesTimeoutMs = 1_500;
+const queryTimeoutMs = 1_500;
 
 /** Up to this many nodes are queried directly, which is faster than gossip. */
 const directLimit = 50;
@@ -67,7 +81,35 @@ export const command = defineAgentCommand({
 
 async function readReport(client: RpcClient): Promise<StatusReport> {
   const { status, isSerfAgent } = await readStatus(client);
-  return { status, isSerfAgent, rollouts: isSerfAgent ? [] : await readRollouts(client, status) };
+  if (isSerfAgent) return { status, isSerfAgent, rollouts: [], unreadableState: [] };
+  const [rollouts, unreadableState] = await Promise.all([
+    readRollouts(client, status),
+    readUnreadableState(client, status),
+  ]);
+  return { status, isSerfAgent, rollouts, unreadableState };
+}
+
+/** Asks for the details of warnings about state files. The status itself has only their name. */
+async function readUnreadableState(
+  client: RpcClient,
+  status: ClusterStatus,
+): Promise<UnreadableState[]> {
+  const names = status.nodes
+    .filter(({ isAlive, warnings }) => isAlive && warnings.includes(stateWarning))
+    .slice(0, nodeLimit)
+    .map(({ name }) => name);
+  const { outputs } = outputsOf(
+    await askMembers(
+      names,
+      (nodes) => client.ask(warningsQuery, {}, { nodes, timeoutMs: queryTimeoutMs }),
+      { tries: 1 },
+    ),
+  );
+  return names.flatMap((node) =>
+    (outputs.get(node) ?? []).flatMap(({ name, message }) =>
+      name === stateWarning ? { node, message } : [],
+    ),
+  );
 }
 
 /**
@@ -78,7 +120,7 @@ async function readRollouts(client: RpcClient, status: ClusterStatus): Promise<R
   const live = status.nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name);
   const nodes = live.length <= directLimit ? live : undefined;
   const byId = new Map<string, RunningRollout>();
-  for await (const reply of client.ask(leasesQuery, {}, { nodes, timeoutMs: leasesTimeoutMs }))
+  for await (const reply of client.ask(leasesQuery, {}, { nodes, timeoutMs: queryTimeoutMs }))
     for (const { holder, services } of reply.status === 'ok' ? reply.output : []) {
       // A preemptible lease belongs to a single reconciling node, not to a rollout.
       if (holder.isPreemptible) continue;
@@ -89,7 +131,7 @@ async function readRollouts(client: RpcClient, status: ClusterStatus): Promise<R
   return [...byId.values()].sort((a, b) => a.sinceMs - b.sinceMs);
 }
 
-function jsonOf({ status, rollouts }: StatusReport) {
+function jsonOf({ status, rollouts, unreadableState }: StatusReport) {
   const { atMs, headline, services, nodes } = status;
-  return toJson({ atMs, headline, services, nodes, rollouts });
+  return toJson({ atMs, headline, services, nodes, rollouts, unreadableState });
 }

@@ -7,6 +7,13 @@ export interface StatusReport {
   readonly status: ClusterStatus;
   readonly isSerfAgent: boolean;
   readonly rollouts: readonly RunningRollout[];
+  readonly unreadableState: readonly UnreadableState[];
+}
+
+export interface UnreadableState {
+  readonly node: string;
+  /** The file, what is wrong with it, and the remedy. */
+  readonly message: string;
 }
 
 export interface RunningRollout {
@@ -18,7 +25,7 @@ export interface RunningRollout {
 }
 
 /** Maximum number of nodes listed as needing attention, so that the status fits on one screen. */
-const nodeLimit = 10;
+export const nodeLimit = 10;
 
 /**
  * Beyond this limit, nodes in the same state are counted instead of named, and versions are elided.
@@ -77,6 +84,9 @@ export function statusLines(
       ...table(attention.slice(0, nodeLimit)),
       ...(unlisted > 0 ? paragraph(`and ${unlisted} more: tserf uptime`, 'dim') : []),
     ],
+    report.unreadableState.flatMap(({ node, message }) =>
+      paragraph(`${node}: ${message}`, 'yellow'),
+    ),
     rollouts.flatMap((rollout) => paragraph(rolloutText(rollout, status.atMs), 'cyan')),
     isSerfAgent ? paragraph(serfNote, 'dim') : [],
     !isSerfAgent && status.services.length === 0 ? paragraph(noServicesNote, 'dim') : [],

@@ -83,6 +83,8 @@ class FileResource implements Resource {
   }
 
   async refuses({ content }: Spec): Promise<string | undefined> {
+    const problem = this.#host.states.problem(this.#name);
+    if (problem !== undefined) return problem;
     const { data, error } = fileContentSchema.safeParse(content);
     if (error !== undefined) return `this node cannot read the spec: ${problemsOf(error)}`;
     if (data.isTemplate && this.#isTrustFile)
@@ -185,6 +187,7 @@ class FileResource implements Resource {
   get #paths(): readonly string[] {
     const { destination } = this.#accepted;
     if (destination.type === 'files') return destination.paths;
+    if (this.#host.states.problem(this.#name) !== undefined) return [];
     return Object.keys(this.#files.state.applied?.files ?? {});
   }
 

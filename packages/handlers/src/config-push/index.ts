@@ -40,13 +40,14 @@ export default defineRolloutPlugin({
     const { key, claim } = await openRecipient(context);
     await recordInitialFiles(context).catch((error) => context.log.warn(reasonOf(error)));
     const members = new TemplateMembers(context, rollouts.refresh);
-    const states = await PushStates.open(context.dir);
+    const states = await PushStates.open(context);
     const host = { context, states, members, key, files: rollouts.files, specs: rollouts.specs };
 
     return {
       resource: (path) => fileResource(path, host),
       action: (path) => (trustFileAt(path, context) ? adminAction : undefined),
       async admit(update) {
+        await rollouts.requireSpecs();
         const { isTemplate } = checkedSettings(update, rollouts);
         for (const { type, path, bytes } of (isTemplate && (await update.files?.read())) || [])
           if (type === 'file') await renderTemplate(path, bytes, context);

@@ -1,8 +1,13 @@
-import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readJson, replaceFile, syncDir, withDiskFullContext, z } from '@tserf/agent/plugin';
-import { sha256Of } from '@tserf/rollout';
-import { unlessMissing } from '../shared/unless-missing.js';
+import {
+  type HandlerContext,
+  type StateDirectory,
+  type StateFormat,
+  syncDir,
+  z,
+} from '@tserf/agent/plugin';
+import { StepError, sha256Of } from '@tserf/rollout';
 
 const appliedSchema = z.object({
   /** Identifies the content of the spec. */
@@ -55,32 +60,43 @@ export type Applied = Readonly<z.output<typeof appliedSchema>>;
 export type Journal = Readonly<z.output<typeof journalSchema>>;
 export type PushState = Readonly<z.output<typeof stateSchema>>;
 
+const format: StateFormat<PushState | undefined> = {
+  version: 1,
+  kind: 'record',
+  schema: stateSchema,
+  empty: undefined,
+  remedy: 'move it away and restart the agent; the next push then replaces any edits made by hand',
+};
+
 /** The persistent state of each resource's files. Paths do not include the `root` option. */
 export class PushStates {
   readonly #dir: string;
-  readonly #states = new Map<string, PushState>();
+  readonly #states: StateDirectory<PushState | undefined>;
 
-  static async open(pluginDir: string): Promise<PushStates> {
-    const states = new PushStates(join(pluginDir, 'managed'));
-    const names = (await unlessMissing(readdir(states.#dir))) ?? [];
-    for (const name of names.filter((each) => each.endsWith('.json'))) {
-      const state = readJson(stateSchema, await readFile(join(states.#dir, name)));
-      if (state !== undefined) states.#states.set(state.resource, state);
-    }
-    return states;
+  static async open(context: Pick<HandlerContext, 'dir' | 'stateDirectory'>): Promise<PushStates> {
+    const dir = join(context.dir, 'managed');
+    return new PushStates(dir, await context.stateDirectory(dir, format));
   }
 
-  private constructor(dir: string) {
+  private constructor(dir: string, states: StateDirectory<PushState | undefined>) {
     this.#dir = dir;
+    this.#states = states;
   }
 
+  /** @throws {StateFileError} If the resource has a `problem`. */
   get(resource: string): PushState {
-    return this.#states.get(resource) ?? { resource };
+    return this.#states.find(resource)?.value ?? { resource };
+  }
+
+  /** Why a resource's state is unreadable. */
+  problem(resource: string): string | undefined {
+    return this.#states.find(resource)?.problem;
   }
 
   /** Returns the resource other than `except` that manages this file, if any. */
   ownerOf(path: string, except: string): string | undefined {
-    for (const { resource, applied, journal } of this.#states.values()) {
+    const states = this.#states.files.flatMap(({ salvaged }) => salvaged ?? []);
+    for (const { resource, applied, journal } of states) {
       const isChanging = journal?.isComplete === false && path in journal.backups;
       if (resource !== except && (isChanging || applied?.files[path])) return resource;
     }
@@ -93,15 +109,13 @@ export class PushStates {
    */
   async update(resource: string, changes: Partial<PushState>): Promise<void> {
     const state = { ...this.get(resource), ...changes };
-    this.#states.set(resource, state);
-    await mkdir(this.#dir, { recursive: true, mode: 0o700 });
-    const path = `${this.backupDir(resource)}.json`;
-    await withDiskFullContext(this.#dir, replaceFile(path, JSON.stringify(state), 0o600));
+    const failure = await this.#states.file(resource).save(state);
+    if (failure !== undefined) throw new StepError(failure);
   }
 
   async delete(resource: string): Promise<void> {
-    if (!this.#states.delete(resource)) return;
-    await rm(`${this.backupDir(resource)}.json`, { force: true });
+    if (this.#states.find(resource) === undefined) return;
+    await this.#states.delete(resource);
     await rm(this.backupDir(resource), { recursive: true, force: true });
     await syncDir(this.#dir);
   }

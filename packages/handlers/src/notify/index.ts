@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { basename, join } from 'node:path';
+import { basename } from 'node:path';
 import {
   defineHandler,
   type HandlerContext,
@@ -14,7 +14,7 @@ import { webhook } from './channels/post-channel.js';
 import { watchJoins } from './joins.js';
 import { type Options, optionsSchema, webhookNames } from './options.js';
 import { protocol } from './protocol.js';
-import { ledgerFile, SavedLedger } from './senders/saved-ledger.js';
+import { ledgerFormat, SavedLedger } from './senders/saved-ledger.js';
 import { Sender } from './senders/sender.js';
 
 /**
@@ -77,9 +77,11 @@ async function startSender(
   setProblem: (problem: string | undefined) => void,
 ): Promise<Sender> {
   const { options, log } = context;
-  const dir = dirOf(context);
-  const store = dir === undefined ? undefined : ledgerFile(join(dir, `${channel.type}.json`), log);
-  const ledger = await SavedLedger.load(store);
+  const file = await context.stateFile(`${channel.type}.json`, ledgerFormat).catch((error) => {
+    log.warn(`${reasonOf(error)}; alerts may be repeated after a restart`);
+    return undefined;
+  });
+  const ledger = new SavedLedger(file);
   const isShared = (channel.publicId ?? options.shared_as) !== undefined;
   if (!isShared)
     log.info(`every node with ${channel.name} sends its own copy: set 'shared_as' to take turns`);
@@ -89,7 +91,7 @@ async function startSender(
     context,
     node: context.self.name,
     // Include the directory name, which identifies the handler, because a node may run several.
-    requestName: `notify/${basename(dir ?? 'notify')}/${id}`,
+    requestName: `notify/${file === undefined ? 'notify' : basename(context.dir)}/${id}`,
     isShared,
     periods: {
       groupWaitMs: options.group_wait,
@@ -108,15 +110,6 @@ async function startSender(
  * Returns the handler's directory, or undefined if it is unavailable, because alerts must also work
  * on a read-only file system.
  */
-function dirOf(context: HandlerContext): string | undefined {
-  try {
-    return context.dir;
-  } catch (error) {
-    context.log.warn(`${reasonOf(error)}; alerts may be repeated after a restart`);
-    return undefined;
-  }
-}
-
 /** Sends a test message. For PagerDuty, it opens an incident and resolves it. */
 async function test(sender: Sender, node: string) {
   const summary = `test: this is a test message from ${printable(node)}`;

@@ -14,11 +14,11 @@ import type { FileContent } from '../../src/config-push/file-content.js';
 import { fileResource } from '../../src/config-push/file-resource.js';
 import { options as optionsSchema } from '../../src/config-push/options.js';
 import { kind } from '../../src/config-push/protocol.js';
-import { PushStates } from '../../src/config-push/push-states.js';
 import { TemplateMembers } from '../../src/config-push/template-members.js';
 import { nodeKeyIn } from '../../src/shared/secrets/node-key.js';
 import { testStore } from '../shared/files.js';
 import { testSpec } from '../shared/rollouts.js';
+import { openStates } from './test-node.js';
 
 vi.mock('node:fs/promises', async (original) => {
   const actual = await original<typeof fs>();
@@ -57,7 +57,7 @@ async function find(rule: Rule, more = {}) {
     context,
     members: new TemplateMembers(context, () => undefined),
     files: store.files,
-    states: await PushStates.open(context.dir),
+    states: await openStates(context.dir),
     key: nodeKeyIn(context.dir),
     specs: () => [],
   });

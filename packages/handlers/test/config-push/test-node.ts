@@ -1,5 +1,6 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { StateFiles } from '@tserf/agent/plugin';
 import { testMember } from '@tserf/agent/testing';
 import type { Spec } from '@tserf/rollout';
 import type { EngineStep } from '../../../rollout/src/host/managed-resource.js';
@@ -46,7 +47,7 @@ export async function testNode(
   const context = { options, operators, signal, dir, self, services };
   const members = { current: () => [self], ready: async () => {} };
   const key = nodeKeyIn(dir);
-  let states = await PushStates.open(dir);
+  let states = await openStates(dir);
 
   /** @throws {Error} If the node refuses the resource. */
   function open({ resource: name }: Pick<Spec, 'resource'>) {
@@ -70,7 +71,7 @@ export async function testNode(
     files: () => readTree(etc),
     log: () => readFileSync(join(root, 'log'), 'utf8').split('\n').slice(0, -1),
     async restart() {
-      states = await PushStates.open(dir);
+      states = await openStates(dir);
     },
     async push(spec: Spec) {
       const resource = await accepting(spec);
@@ -85,4 +86,12 @@ export async function testNode(
     },
     dryRun: async (spec: Spec) => (await accepting(spec)).preview?.(spec, step),
   };
+}
+
+export function openStates(dir: string): Promise<PushStates> {
+  const files = new StateFiles({ warn() {}, logError() {} });
+  return PushStates.open({
+    dir,
+    stateDirectory: (path, format) => files.openDirectory(path, format),
+  });
 }

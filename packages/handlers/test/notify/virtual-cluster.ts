@@ -12,7 +12,7 @@ import type { SerfMember } from '@tserf/core';
 import { expect, onTestFinished, vi } from 'vitest';
 import type { Notice } from '../../src/notify/alerts/notices.js';
 import type { Channel, Report } from '../../src/notify/channels/channel.js';
-import { SavedLedger } from '../../src/notify/senders/saved-ledger.js';
+import { ledgerFormat, SavedLedger } from '../../src/notify/senders/saved-ledger.js';
 import { Sender } from '../../src/notify/senders/sender.js';
 
 type Responder = (request: { from: string; text: string }) => unknown;
@@ -163,10 +163,11 @@ export class VirtualCluster {
     const works = { status: 'alive', absence: undefined, isUnreachable: false, lost: [] };
     Object.assign(node, works, { routeError: undefined });
     if (node.agent !== undefined || node.channel === undefined) return;
-    const ledger = await SavedLedger.load({
-      load: async () => node.disk && JSON.parse(node.disk),
-      async save(json) {
-        node.disk = json;
+    const ledger = new SavedLedger({
+      value: node.disk ? JSON.parse(node.disk) : ledgerFormat.empty,
+      async save(data) {
+        node.disk = JSON.stringify(data);
+        return undefined;
       },
     });
     let respond: Responder = () => undefined;

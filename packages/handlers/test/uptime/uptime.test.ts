@@ -107,10 +107,10 @@ test('keeps availability across a restart, even with a wrong clock', async () =>
     await work(handler);
   };
   await run((handler) => vi.waitFor(async () => expect(handler.services[0]?.state).toBe('up')));
-  const file = join(dir, 'availability.json');
-  const saved = JSON.parse(readFileSync(file, 'utf8'));
+  const file = join(dir, 'uptime-history.json');
+  const saved = JSON.parse(readFileSync(file, 'utf8')).data;
   const hour = 3_600_000;
-  saved.services.web = {
+  saved.services[0][1] = {
     isDown: true,
     reason: 'status 503',
     sinceMs: 0,
@@ -119,7 +119,7 @@ test('keeps availability across a restart, even with a wrong clock', async () =>
   };
 
   for (const savedMs of [Date.now() - 2 * hour, Date.now() + 24 * hour]) {
-    writeFileSync(file, JSON.stringify({ ...saved, clockMs: hour, savedMs }));
+    writeFileSync(file, JSON.stringify({ version: 1, data: { ...saved, clockMs: hour, savedMs } }));
     await run(async (handler) => {
       const [web] = handler.services;
       expect(web).toMatchObject({ state: 'down', reason: 'status 503', day: 0 });
@@ -133,14 +133,12 @@ test('keeps availability across a restart, even with a wrong clock', async () =>
 test.each(['', '{"services":', '{"clockMs":-1}', '\0'.repeat(100)])(
   'starts fresh if the file is damaged: %j',
   async (content) => {
-    writeFileSync(join(dir, 'availability.json'), content);
+    writeFileSync(join(dir, 'uptime-history.json'), content);
     const options = { checks: { web: { http: address, ...quick } } };
     await using handler = await TestHandler.start(uptime, { options, dir });
 
     await vi.waitFor(async () => expect(handler.services[0]?.state).toBe('up'));
-    expect(handler.log.join()).toContain(
-      'resetting the availability history of services: the file is corrupt',
-    );
+    expect(handler.warnings).toContainEqual(expect.objectContaining({ name: 'state-file' }));
   },
 );
 
@@ -153,7 +151,7 @@ test('reports an unwritable directory, and keeps monitoring', async () => {
 
   status = 503;
   await vi.waitFor(() => expect(handler.member('self').tags).toEqual({ down: 'web' }));
-  await vi.waitFor(() => expect(handler.problem).toContain('cannot save the availability'));
+  await vi.waitFor(() => expect(handler.problem).toContain('cannot save the uptime history'));
 });
 
 test('forgets a service that is no longer configured', async () => {

@@ -176,6 +176,7 @@ async function start(
   });
   const rollouts: Rollouts = {
     files: (manifest) => content.files(manifest),
+    requireSpecs: () => engine.parts.coordinator.requireSpecs(),
     specs: () => engine.specs,
     desired: () =>
       engine.parts.store.resources.flatMap(

@@ -34,6 +34,11 @@ export interface ProposedUpdate {
  */
 export interface Rollouts {
   /**
+   * Rejects with a `StateFileError` while this node's specs are unreadable. `specs` and `desired`
+   * are incomplete in that case, so call this before telling an operator that there is no spec.
+   */
+  requireSpecs(): Promise<void>;
+  /**
    * Returns a manifest's files, for use outside a step. The files are deleted once no spec
    * references them; see `keptManifests`.
    */

@@ -24,6 +24,7 @@ import type { Recorder } from '../timeline/recorder.js';
 import { summarizeChecks } from './check-summary.js';
 import { KindView } from './kind-view.js';
 import { PluginEntries } from './plugin-entries.js';
+import { onlyRepeats } from './repeated-problems.js';
 import { rolloutPlugins } from './rollout-plugins.js';
 import { Survey } from './survey.js';
 
@@ -383,13 +384,12 @@ function handlerProblems(
   report: NodeReport | undefined,
   resourceProblems: readonly ResourceProblem[],
 ): Problem[] {
+  const problemsOf = (plugin: string | undefined) =>
+    resourceProblems
+      .filter(({ resource }) => resource.kind.plugin === plugin)
+      .map(({ resource, reason }) => ({ name: resource.name, reason }));
   return (report?.problems ?? [])
-    .filter(
-      ({ plugin, reason }) =>
-        !resourceProblems.some(
-          ({ resource }) => resource.kind.plugin === plugin && reason.includes(resource.name),
-        ),
-    )
+    .filter(({ plugin, reason }) => !onlyRepeats(reason, problemsOf(plugin)))
     .map(({ handler, reason, sinceMs }) => ({
       kind: 'handler',
       name: handler,

@@ -1,61 +1,31 @@
 import { createHash } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
-import {
-  createMutex,
-  errorCode,
-  type HandlerLog,
-  readJson,
-  reasonOf,
-  replaceFile,
-} from '@tserf/agent/plugin';
+import { type StateFile, type StateFormat, validEntries } from '@tserf/agent/plugin';
 import { Ledger, type LedgerData, ledgerSchema } from '../alerts/ledger.js';
 
-/**
- * Persists a ledger across restarts. Neither method rejects, because a full disk must not prevent
- * the disk-full alert from being sent.
- */
-export interface LedgerStore {
-  load(): Promise<LedgerData | undefined>;
-  save(json: string): Promise<void>;
-}
+/** At worst, losing the file repeats an alert. */
+export const ledgerFormat: StateFormat<LedgerData> = {
+  version: 1,
+  kind: 'cache',
+  schema: ledgerSchema,
+  empty: { entries: [], notices: [] },
+  salvage: (data) => ({
+    entries: validEntries(ledgerSchema.shape.entries.element, Object(data).entries),
+    notices: validEntries(ledgerSchema.shape.notices.element, Object(data).notices),
+  }),
+};
 
-export function ledgerFile(path: string, log: HandlerLog): LedgerStore {
-  const warn = (problem: string) => log.warn(`${problem}; alerts may be repeated after a restart`);
-  return {
-    async load() {
-      try {
-        const data = readJson(ledgerSchema, await readFile(path));
-        if (data === undefined) warn(`${path} is damaged`);
-        return data;
-      } catch (error) {
-        if (errorCode(error) !== 'ENOENT') warn(`cannot read ${path}: ${reasonOf(error)}`);
-        return undefined;
-      }
-    },
-    save: (json) =>
-      replaceFile(path, json, 0o600).catch((error) =>
-        warn(`cannot write ${path}: ${reasonOf(error)}`),
-      ),
-  };
-}
+type LedgerFile = Pick<StateFile<LedgerData>, 'value' | 'save'>;
 
 /** A ledger that persists every change. */
 export class SavedLedger extends Ledger {
-  readonly #store: LedgerStore | undefined;
-  readonly #serialize = createMutex();
+  readonly #file: LedgerFile | undefined;
   #digest = digestOf(this);
-  #savedDigest = this.#digest;
+  #saving: Promise<unknown> | undefined;
 
-  static async load(store: LedgerStore | undefined): Promise<SavedLedger> {
-    const ledger = new SavedLedger(store);
-    const data = await store?.load();
-    if (data !== undefined) ledger.merge(data, Date.now());
-    return ledger;
-  }
-
-  private constructor(store: LedgerStore | undefined) {
+  constructor(file: LedgerFile | undefined) {
     super();
-    this.#store = store;
+    this.#file = file;
+    if (file !== undefined) this.merge(file.value, Date.now());
   }
 
   /** A hash of the ledger's content. */
@@ -65,17 +35,17 @@ export class SavedLedger extends Ledger {
 
   override merge(data: LedgerData, wallMs: number): void {
     super.merge(data, wallMs);
-    this.#digest = digestOf(this);
-    void this.save();
+    const digest = digestOf(this);
+    if (digest !== this.#digest) this.#saving = this.#file?.save(this.toJSON());
+    this.#digest = digest;
   }
 
-  /** Resolves once the current content is stored. */
-  save(): Promise<void> {
-    return this.#serialize(async () => {
-      if (this.#savedDigest === this.#digest) return;
-      this.#savedDigest = this.#digest;
-      await this.#store?.save(JSON.stringify(this));
-    });
+  /**
+   * Resolves once the current content is stored. Never rejects, because a full disk must not
+   * prevent the alert about it.
+   */
+  async saved(): Promise<void> {
+    await this.#saving;
   }
 }
 

@@ -137,7 +137,7 @@ export class Sender {
     // wait for a hung request to a peer.
     if (this.#isSending) await within(shutdownLimits.sendMs, this.#running, undefined);
     if (!this.#isSending) await this.#sendLastNotices();
-    await this.#ledger.save();
+    await this.#ledger.saved();
   }
 
   get #self(): Candidate {
@@ -216,7 +216,7 @@ export class Sender {
     if (await this.#deliver({ lines, incidents }, sendLimitMs)) {
       this.#ledger.merge({ entries, notices: notices.records }, Date.now());
       this.#notices.remove(notices);
-      await this.#ledger.save();
+      await this.#ledger.saved();
     } else {
       this.#alerter.deliveryFailed(changes, this.#ledger);
       this.#retryAtMs = performance.now() + retryMs;

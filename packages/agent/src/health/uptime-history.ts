@@ -1,7 +1,8 @@
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorCode, readJson, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
+import { type StateFormat, validEntries } from '../state/format.js';
+import type { StateFile } from '../state/state-file.js';
+import type { StateFiles } from '../state/state-files.js';
 import { reasonOf } from '../system/reason-of.js';
 
 const time = z.number().nonnegative();
@@ -26,20 +27,36 @@ const recordSchema = z.object({
 /** The persisted state of a service. */
 type ServiceRecord = z.output<typeof recordSchema>;
 
+const entrySchema = z.tuple([z.string(), recordSchema]);
+
 const fileSchema = z.object({
   /**
-   * The value of the history clock (see `Availability`) when the file was written. `savedMs` is the
+   * The value of the history clock (see `UptimeHistory`) when the file was written. `savedMs` is the
    * wall-clock time at the same moment.
    */
   clockMs: time,
   savedMs: z.number(),
-  services: z.record(z.string(), recordSchema),
+  services: z.array(entrySchema),
 });
 
-export interface AvailabilityHost {
+type SavedHistory = z.output<typeof fileSchema> | undefined;
+
+const format: StateFormat<SavedHistory> = {
+  version: 1,
+  kind: 'cache',
+  schema: fileSchema,
+  empty: undefined,
+  salvage: (data) =>
+    fileSchema.parse({
+      ...Object(data),
+      services: validEntries(entrySchema, Object(data).services),
+    }),
+};
+
+export interface UptimeHistoryHost {
   /** The data directory. It is created on first access, which may throw. */
   readonly dir: string;
-  readonly log: { warn(text: string): void };
+  readonly stateFiles: StateFiles;
   problem(text: string | undefined): void;
 }
 
@@ -50,19 +67,17 @@ const retention = { minutes: 60, hours: 24, days: 30 };
 const saveMs = 60_000;
 
 /**
- * Persists the availability of this node's services across restarts. It keeps its own monotonic
+ * Persists the uptime of this node's services across restarts. It keeps its own monotonic
  * clock (the history clock), and uses the wall clock only to measure the time between agent runs.
  */
-export class Availability {
+export class UptimeHistory {
   readonly services = new Map<string, ServiceRecord>();
-  readonly #host: AvailabilityHost;
+  readonly #host: UptimeHistoryHost;
   /** The history clock's value when `performance.now()` was 0. */
   #originMs = -performance.now();
   #savedMs = Number.NEGATIVE_INFINITY;
-  #saving: Promise<void> | undefined;
-  #knownPath: string | undefined;
 
-  constructor(host: AvailabilityHost) {
+  constructor(host: UptimeHistoryHost) {
     this.#host = host;
   }
 
@@ -71,23 +86,18 @@ export class Availability {
    * synchronous, but happen only once.
    */
   restore(): void {
-    try {
-      const saved = readJson(fileSchema, readFileSync(this.#path));
-      if (saved === undefined) throw new Error('the file is corrupt');
-      const { clockMs, savedMs, services } = saved;
-      // Clamp the gap, because the wall clock may have been wrong when the file was saved, or may
-      // be wrong now.
-      const awayMs = Math.min(Math.max(0, Date.now() - savedMs), retention.days * dayMs);
-      this.#originMs += clockMs + awayMs;
-      // Drop services whose last result is older than the retention period, such as services that
-      // the plugin no longer watches.
-      const firstDay = Math.floor(this.#nowMs() / dayMs) - retention.days;
-      for (const [name, record] of Object.entries(services))
-        if (shareOf(record.days, firstDay) !== undefined) this.services.set(name, record);
-    } catch (error) {
-      if (errorCode(error) !== 'ENOENT')
-        this.#host.log.warn(`resetting the availability history of services: ${reasonOf(error)}`);
-    }
+    const saved = this.#open()?.value;
+    if (saved === undefined) return;
+    const { clockMs, savedMs, services } = saved;
+    // Clamp the gap, because the wall clock may have been wrong when the file was saved, or may
+    // be wrong now.
+    const awayMs = Math.min(Math.max(0, Date.now() - savedMs), retention.days * dayMs);
+    this.#originMs += clockMs + awayMs;
+    // Drop services whose last result is older than the retention period, such as services that
+    // the plugin no longer watches.
+    const firstDay = Math.floor(this.#nowMs() / dayMs) - retention.days;
+    for (const [name, record] of services)
+      if (shareOf(record.days, firstDay) !== undefined) this.services.set(name, record);
   }
 
   /**
@@ -143,34 +153,23 @@ export class Availability {
     }).join('');
   }
 
-  /**
-   * Writes the file. Failures are reported, and the next save retries. Only one write is in flight
-   * at a time, in case the disk hangs.
-   */
-  save(): Promise<void> {
-    this.#saving ??= this.#write().finally(() => {
-      this.#saving = undefined;
-    });
-    return this.#saving;
-  }
-
-  async #write(): Promise<void> {
+  /** Writes the file. Failures are reported, and the next save retries. */
+  async save(): Promise<void> {
     if (this.services.size === 0) return;
     this.#savedMs = this.#nowMs();
-    const services = Object.fromEntries(this.services);
-    const content = { clockMs: this.#savedMs, savedMs: Date.now(), services };
-    try {
-      await replaceFile(this.#path, JSON.stringify(content), 0o600);
-      this.#host.problem(undefined);
-    } catch (error) {
-      this.#host.problem(`cannot save the availability history of services: ${reasonOf(error)}`);
-    }
+    const saved = { clockMs: this.#savedMs, savedMs: Date.now(), services: [...this.services] };
+    const file = this.#open();
+    if (file !== undefined) this.#host.problem(await file.save(saved));
   }
 
-  /** Throws if the directory cannot be created. */
-  get #path(): string {
-    this.#knownPath ??= join(this.#host.dir, 'availability.json');
-    return this.#knownPath;
+  /** Returns undefined if the directory cannot be created. */
+  #open(): StateFile<SavedHistory> | undefined {
+    try {
+      return this.#host.stateFiles.openSync(join(this.#host.dir, 'uptime-history.json'), format);
+    } catch (error) {
+      this.#host.problem(`cannot save the uptime history of services: ${reasonOf(error)}`);
+      return undefined;
+    }
   }
 
   #nowMs(): number {

@@ -1,0 +1,162 @@
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { z } from 'zod';
+import { UptimeHistory } from '../../src/health/uptime-history.js';
+import { listFormat } from '../../src/state/format.js';
+import { StateFiles } from '../../src/state/state-files.js';
+import { diskStorage } from '../../src/state/storage.js';
+
+const record = listFormat({ version: 2, kind: 'record', entry: z.int() });
+const cache = listFormat({ version: 2, kind: 'cache', entry: z.int() });
+const unreadable = { code: 'STATE_UNREADABLE' };
+
+function setUp(text?: string) {
+  const dir = mkdtempSync(join(tmpdir(), 'tserf-state-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const path = join(dir, 'state.json');
+  if (text !== undefined) writeFileSync(path, text);
+  const reporter = { warn: vi.fn(), logError: vi.fn() };
+  const write = vi.fn(diskStorage.write);
+  const start = () => new StateFiles(reporter, { ...diskStorage, write });
+  const texts = () =>
+    readdirSync(dir)
+      .sort()
+      .map((name) => readFileSync(join(dir, name), 'utf8'));
+  return { dir, path, ...reporter, write, start, texts };
+}
+
+const stored = (data: readonly number[]) => `${JSON.stringify({ version: 2, data })}\n`;
+
+test('concurrent updates build on each other, and survive a restart', async () => {
+  const { path, start, warn } = setUp();
+  const file = await start().open(path, record);
+
+  await Promise.all([1, 2, 3].map((each) => file.update((list) => [...list, each])));
+
+  expect((await start().open(path, record)).value).toEqual([1, 2, 3]);
+  expect(warn).not.toHaveBeenCalled();
+});
+
+test('saves that arrive during a write are merged, and the last one wins', async () => {
+  const { path, start, write, texts } = setUp();
+  const file = await start().open(path, record);
+
+  await Promise.all([file.save([0]), file.write([1]), file.save([2]), file.save([3])]);
+
+  expect([file.value, texts()]).toEqual([[3], [stored([3])]]);
+  expect(write).toHaveBeenCalledTimes(3);
+});
+
+test('on a full disk, a write has no effect, and a save takes effect in memory', async () => {
+  const { path, start, write, logError } = setUp(stored([1]));
+  const files = start();
+  const file = await files.open(path, record);
+  write.mockRejectedValue(new Error('no space left'));
+
+  await expect(file.write([2])).rejects.toThrow('no space left');
+  expect(file.value).toEqual([1]);
+
+  await file.save([3]);
+  expect(await file.save([4])).toContain('no space left');
+  expect((await files.open(path, record)).value).toEqual([4]);
+  expect(logError).toHaveBeenCalledOnce();
+});
+
+test('changes are rejected once too many wait for a disk that hangs', async () => {
+  const { path, start, write } = setUp();
+  const file = await start().open(path, record);
+  write.mockReturnValue(new Promise(() => {}));
+
+  for (let count = 0; count < 1_000; count += 1) void file.write([count]);
+
+  await expect(file.write([])).rejects.toMatchObject({ code: 'STATE_BUSY' });
+});
+
+describe.for([
+  ['empty', '', []],
+  ['truncated', '{"version":2,"data":[1,"swordfish', []],
+  ['unversioned', '[1]', []],
+  ['newer', '{"version":3,"data":[1]}', []],
+  ['partly invalid', '{"version":2,"data":[1,"swordfish",3]}', [1, 3]],
+] as const)('a file that is %s', ([, text, usable]) => {
+  test('blocks a record until it is restored', async () => {
+    const { path, start, warn, logError, texts } = setUp(text);
+    const file = await start().open(path, record);
+
+    expect(() => file.value).toThrow(expect.objectContaining(unreadable));
+    expect(file.salvaged).toEqual(usable);
+    await expect(file.write([9])).rejects.toMatchObject(unreadable);
+    await expect(file.delete()).rejects.toMatchObject(unreadable);
+    expect(await file.save([9])).toContain(path);
+    expect(texts()).toEqual([text]);
+    for (const report of [warn, logError]) expect(report.mock.calls).toEqual([[file.problem]]);
+    expect(file.problem).not.toContain('swordfish');
+
+    await file.restore([7]);
+    expect([file.value, texts()]).toEqual([[7], [stored([7]), text]]);
+    expect(warn).toHaveBeenLastCalledWith(undefined);
+  });
+
+  test('is reported and kept by a cache, which goes on with the usable part', async () => {
+    const { path, start, warn, texts } = setUp(text);
+
+    const file = await start().open(path, cache);
+
+    expect([file.value, texts()]).toEqual([usable, [stored(usable), text]]);
+    expect(warn.mock.calls).toEqual([[expect.stringContaining(path)]]);
+  });
+});
+
+test('a record is still unreadable after a restore has failed', async () => {
+  const { path, start, write } = setUp('');
+  write.mockRejectedValue(new Error('no space left'));
+
+  await expect((await start().open(path, record)).restore([1])).rejects.toThrow();
+
+  expect((await start().open(path, record)).problem).toBeDefined();
+});
+
+test('a read error blocks a record until it is opened again successfully', async () => {
+  const { path, start, warn } = setUp();
+  const files = start();
+  mkdirSync(path);
+  const file = await files.open(path, record);
+  expect(file.problem).toBeDefined();
+
+  rmSync(path, { recursive: true });
+  await files.open(path, record);
+
+  expect(file.value).toEqual([]);
+  expect(warn).toHaveBeenLastCalledWith(undefined);
+});
+
+test('a directory gives any key a file of its own', async () => {
+  const { dir, start, texts } = setUp();
+  const keys = ['shop', 'Shop', '../shop', '/', 'x'.repeat(1_024)];
+  const before = await start().openDirectory(dir, record);
+  for (const [index, key] of keys.entries()) await before.file(key).write([index]);
+  await before.delete('shop');
+
+  const after = await start().openDirectory(dir, record);
+
+  expect(keys.map((key) => after.find(key)?.value[0])).toEqual([undefined, 1, 2, 3, 4]);
+  expect(texts()).toHaveLength(4);
+});
+
+test('the uptime history saves an outage that begins during a write', async () => {
+  const { dir, start, write } = setUp();
+  const open = () => new UptimeHistory({ dir, stateFiles: start(), problem() {} });
+  const before = open();
+  before.add('web', { isDown: false }, true, 1_000);
+  await Promise.resolve();
+  expect(write).toHaveBeenCalledOnce();
+
+  before.add('web', { isDown: true }, false, 1_000);
+  await before.save();
+
+  const after = open();
+  after.restore();
+  expect(after.services.get('web')?.isDown).toBe(true);
+});
