@@ -10,6 +10,7 @@ import { EventLoop } from '../node/events/event-loop.js';
 import { LocalTags } from '../node/tags/local-tags.js';
 import { TagsFileError } from '../node/tags/tags-file.js';
 import { RpcListener } from '../rpc/rpc-listener.js';
+import { AgentStateFiles } from '../state/agent-state-files.js';
 import { dataDirOf } from '../system/data-dir.js';
 import { type Log, type LogRecord, logRecord } from '../system/log/log-record.js';
 import { LogRing } from '../system/log/log-ring.js';
@@ -75,7 +76,8 @@ export async function startAgent(
     const tags = await openTags(config, log);
     const downFile = join(dataDirOf(config), '.down');
     await tags.restoreDown(downFile, (changes) => cluster.updateTags(changes));
-    const records = await openRecords(config.node, dataDirOf(config), tags, log);
+    const stateFiles = new AgentStateFiles(log);
+    const records = await openRecords(config.node, dataDirOf(config), tags, stateFiles);
     await logKeyring(config, log);
     log('INFO', 'agent: Serf agent starting');
     // Start offline if there are plugins, because they may set tags such as `drain` in `setup`, and
@@ -102,6 +104,7 @@ export async function startAgent(
       log,
       events,
       tags,
+      stateFiles,
       cluster,
       rpcListener,
     });

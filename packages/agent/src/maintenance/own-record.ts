@@ -5,10 +5,11 @@ import { printable } from '@tserf/core/internal';
 import type { NodeRecord } from '../node/node-record.js';
 import { drainAll, drainTag } from '../node/tags/drain-tag.js';
 import { type LocalTags, TagsSizeError } from '../node/tags/local-tags.js';
-import type { Log } from '../system/log/log-record.js';
+import type { AgentStateFiles } from '../state/agent-state-files.js';
 import { AgentStartError } from '../system/start-error.js';
 import { maintenanceTag, shortTime } from './command.js';
-import { RecordStore, recordFile } from './record-store.js';
+import { RecordStore } from './record-store.js';
+import { recordsFormat } from './saved-records.js';
 
 /**
  * Reads the records before the node starts, so that during maintenance no member ever sees the node
@@ -20,9 +21,10 @@ export async function openRecords(
   node: string,
   dir: string,
   tags: LocalTags,
-  log: Log,
+  stateFiles: AgentStateFiles,
 ): Promise<RecordStore> {
-  const store = await RecordStore.open(node, recordFile(join(dir, '.node-records')), log);
+  const file = await stateFiles.open(join(dir, '.node-records'), recordsFormat);
+  const store = new RecordStore(node, file);
   const { own } = store;
   if (own?.type === 'retired') {
     const message = `This node was retired by ${printable(own.by)} at ${shortTime(own.atMs)}`;

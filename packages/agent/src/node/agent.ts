@@ -14,6 +14,7 @@ import { errorText, statsOf } from '@tserf/core/internal';
 import { Access } from '../auth/access.js';
 import type { Action } from '../auth/permissions.js';
 import type { AccessConfig } from '../auth/settings.js';
+import type { AgentStateFiles } from '../state/agent-state-files.js';
 import type { Log } from '../system/log/log-record.js';
 import type { LogRing } from '../system/log/log-ring.js';
 import type { SystemConfig } from '../system/settings.js';
@@ -50,6 +51,7 @@ export interface AgentParts<Config> {
   readonly log: Log;
   readonly events: EventLoop;
   readonly tags: LocalTags;
+  readonly stateFiles: AgentStateFiles;
   readonly cluster: Cluster;
   readonly rpcListener: RpcPort;
 }
@@ -64,6 +66,7 @@ export interface AgentParts<Config> {
 export class Agent<Config = unknown> extends ClusterOperations {
   /** The latest log records, for monitors. */
   readonly logs: LogRing;
+  readonly stateFiles: AgentStateFiles;
   readonly telemetry: Telemetry;
   /**
    * Client permissions. The agent's methods don't check them; the service that receives a request
@@ -96,6 +99,7 @@ export class Agent<Config = unknown> extends ClusterOperations {
     this.#reloadableOf = parts.reloadableOf;
     this.access = new Access(config);
     this.logs = logs;
+    this.stateFiles = parts.stateFiles;
     this.#rpcListener = rpcListener;
     this.#events = events;
     this.#tags = tags;

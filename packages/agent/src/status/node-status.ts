@@ -5,6 +5,7 @@ import type { Warning } from '../health/protocol.js';
 import type { Warnings } from '../health/warnings.js';
 import type { Agent } from '../node/agent.js';
 import { askerOf } from '../node/declared-queries.js';
+import { stateWarning } from '../state/state-files.js';
 import { realClock } from '../system/clock.js';
 import { dataDirOf } from '../system/data-dir.js';
 import { clusterStatus, inventoryNodes } from './cluster-status.js';
@@ -40,6 +41,7 @@ export class NodeStatus {
     this.#sources = sources;
     this.#path = join(dataDirOf(agent.config), '.inventory');
     agent.onLoopProblems = ([first]) => void this.warn('agent', first);
+    agent.stateFiles.publishWarnings((message) => void this.warn(stateWarning, message));
     agent.subscribe((event) => {
       if ('members' in event) this.#membersChanged(event);
     });
@@ -122,7 +124,8 @@ export class NodeStatus {
     const agent = this.#agent;
     // Loaded on demand, because its schemas need zod.
     const { Inventory } = await import('./inventory/inventory.js');
-    const { InventoryFile } = await import('./inventory/inventory-file.js');
+    const { InventoryFile, inventoryFormat } = await import('./inventory/inventory-file.js');
+    const file = await agent.stateFiles.open(this.#path, inventoryFormat);
     const host: InventoryHost = {
       ...this.#sources,
       warn: (message) => void this.warn('checks', message),
@@ -136,10 +139,7 @@ export class NodeStatus {
       config: () => agent.config,
       members: () => agent.members(),
     };
-    this.#inventory = await Inventory.open(
-      host,
-      (table) => new InventoryFile(this.#path, table, agent.log),
-    );
+    this.#inventory = await Inventory.open(host, (table) => new InventoryFile(file, table));
     return this.#inventory;
   }
 

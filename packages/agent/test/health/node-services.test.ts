@@ -7,8 +7,8 @@ import { NodeServices } from '../../src/health/node-services.js';
 import type { ServiceDeclaration } from '../../src/health/service-report.js';
 import { ServiceTracker } from '../../src/health/services.js';
 import { LocalTags } from '../../src/node/tags/local-tags.js';
-import { supervise } from '../system/strict-supervise.js';
 import { StateFiles } from '../../src/state/state-files.js';
+import { supervise } from '../system/strict-supervise.js';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { NodeServices } from '../../src/health/node-services.js';
 import { type ServiceCheck, ServiceTracker } from '../../src/health/services.js';
-import { supervise } from '../system/strict-supervise.js';
 import { StateFiles } from '../../src/state/state-files.js';
+import { supervise } from '../system/strict-supervise.js';
 
 const graceMs = 60_000;
 let dir: string;

@@ -7,8 +7,8 @@ import type { Agent } from '../../src/node/agent.js';
 import { command, hour } from './virtual-cluster.js';
 
 test('maintenance that expires while the agent starts does not leave it drained', async () => {
-  const file = { path: 'records', read: async () => undefined, write: async () => {} };
-  const store = await RecordStore.open('web-1', file, () => {});
+  const file = { path: 'records', value: undefined, write: async () => {} };
+  const store = new RecordStore('web-1', file);
   const expired = parseNodeCommand(command('start', 'web-1', { atMs: Date.now() - hour }));
   if (expired !== undefined) store.put({ command: expired, by: 'ada' });
   const tags: Record<string, string | undefined> = { drain: 'true' };

@@ -10,7 +10,9 @@ import { leaseProtocol } from '../../src/leases/protocol.js';
 import { Maintenance } from '../../src/maintenance/maintenance.js';
 import { maintenanceProtocol } from '../../src/maintenance/protocol.js';
 import { RecordStore } from '../../src/maintenance/record-store.js';
+import { recordsFormat, type SavedRecords } from '../../src/maintenance/saved-records.js';
 import { dispatcher, type Implementation } from '../../src/plugins/calls.js';
+import { decode, encode } from '../../src/state/format.js';
 import { realClock } from '../../src/system/clock.js';
 import { TestOperator, trustDomain } from '../../src/testing/test-operator.js';
 import { supervise } from '../system/strict-supervise.js';
@@ -68,13 +70,13 @@ export class VirtualNode {
     const cluster = this.#cluster;
     const file = {
       path: 'records',
-      read: async () => this.disk,
-      write: async (text: string) => {
+      value: decode(recordsFormat, this.disk).value,
+      write: async (saved: SavedRecords | undefined) => {
         if (this.isDiskFull) throw new Error('no space left');
-        this.disk = text;
+        this.disk = encode(recordsFormat, saved);
       },
     };
-    const store = await RecordStore.open(this.name, file, () => {});
+    const store = new RecordStore(this.name, file);
     await store.save();
     const stopping = new AbortController();
     const operators = this.#operators();

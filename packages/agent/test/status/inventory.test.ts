@@ -4,9 +4,10 @@ import { join } from 'node:path';
 import type { Asker } from '@tserf/client';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { LocalService } from '../../src/health/service-report.js';
+import { AgentStateFiles } from '../../src/state/agent-state-files.js';
 import { clusterStatus } from '../../src/status/cluster-status.js';
 import { Inventory } from '../../src/status/inventory/inventory.js';
-import { InventoryFile } from '../../src/status/inventory/inventory-file.js';
+import { InventoryFile, inventoryFormat } from '../../src/status/inventory/inventory-file.js';
 import { inventoryLimits, inventoryProtocol } from '../../src/status/inventory/protocol.js';
 import { InventoryTable } from '../../src/status/inventory/table.js';
 import { realClock } from '../../src/system/clock.js';
@@ -38,6 +39,7 @@ class Network {
     const stopping = new AbortController();
     const own = { services, arePluginsRunning: true };
     const log = (level: string, text: string) => level === 'WARN' && this.warnings.push(text);
+    const file = await new AgentStateFiles(log).open(join(this.dir, self), inventoryFormat);
     let hasJoined = false;
     const inventory = await Inventory.open(
       {
@@ -56,7 +58,7 @@ class Network {
         services: () => own.services,
         arePluginsRunning: () => own.arePluginsRunning,
       },
-      (table) => new InventoryFile(join(this.dir, self), table, log),
+      (table) => new InventoryFile(file, table),
     );
     hasJoined = true;
     this.statuses.set(self, 'alive');
@@ -232,7 +234,7 @@ test('a node with a corrupt file logs that, and replaces the entry from its prev
 
   await network.start('web-2', [notes]);
 
-  expect(network.warnings).toEqual([expect.stringContaining('the file is corrupt')]);
+  expect(network.warnings).toEqual([expect.stringContaining('it is not valid JSON')]);
   expect(services()).toMatchObject([{ serving: 2, versions: ['1.7'] }]);
 });
 

@@ -1,13 +1,26 @@
-import { mkdir, readFile, rm } from 'node:fs/promises';
-import { dirname } from 'node:path';
-import { createMutex, errorCode, readJson, replaceFile } from '@tserf/core/internal';
 import { z } from 'zod';
-import type { Log } from '../../system/log/log-record.js';
-import { reasonOf } from '../../system/reason-of.js';
+import { type StateFormat, validEntries } from '../../state/format.js';
+import type { StateFile } from '../../state/state-file.js';
 import { sharedEntrySchema } from './protocol.js';
 import { type InventoryTable, tombstoneMs } from './table.js';
 
 const fileSchema = z.object({ savedMs: z.number(), entries: z.array(sharedEntrySchema) });
+
+type SavedInventory = z.output<typeof fileSchema> | undefined;
+
+export const inventoryFormat: StateFormat<SavedInventory> = {
+  version: 1,
+  kind: 'cache',
+  schema: fileSchema,
+  empty: undefined,
+  salvage(data) {
+    const { savedMs, entries } = Object(data);
+    return fileSchema.parse({
+      savedMs,
+      entries: validEntries(fileSchema.shape.entries.element, entries),
+    });
+  },
+};
 
 /**
  * The table is saved again after this long even if it hasn't changed, so that after a restart the
@@ -20,67 +33,43 @@ const refreshMs = 3_600_000;
  * the agent can relearn the inventory from its peers.
  */
 export class InventoryFile {
-  readonly #path: string;
+  readonly #file: StateFile<SavedInventory>;
   readonly #table: InventoryTable;
-  readonly #log: Log;
-  readonly #withLock = createMutex();
-  #saved = { changes: 0, atMs: Number.NEGATIVE_INFINITY };
-  #problem: string | undefined;
-  #queuedSave: Promise<void> | undefined;
+  /** The latest save, unless it has failed. */
+  #saved: { changes: number; atMs: number; done: Promise<string | undefined> } | undefined;
   #isDeleted = false;
 
-  constructor(path: string, table: InventoryTable, log: Log) {
-    this.#path = path;
+  constructor(file: StateFile<SavedInventory>, table: InventoryTable) {
+    this.#file = file;
     this.#table = table;
-    this.#log = log;
   }
 
   async restore(): Promise<void> {
-    try {
-      const saved = readJson(fileSchema, await readFile(this.#path));
-      if (saved === undefined) throw new Error('the file is corrupt');
-      const nowMs = Date.now();
-      // Ignore an old file. Peers may already have expired the tombstones of nodes that were
-      // removed after it was saved, so restoring it would resurrect those nodes.
-      if (nowMs - saved.savedMs > tombstoneMs) return;
-      for (const entry of saved.entries) this.#table.merge(entry, Math.min(saved.savedMs, nowMs));
-    } catch (error) {
-      if (errorCode(error) !== 'ENOENT') this.#warn('read', error);
-    }
+    const saved = this.#file.value;
+    if (saved === undefined) return;
+    const nowMs = Date.now();
+    // Ignore an old file. Peers may already have expired the tombstones of nodes that were
+    // removed after it was saved, so restoring it would resurrect those nodes.
+    if (nowMs - saved.savedMs > tombstoneMs) return;
+    for (const entry of saved.entries) this.#table.merge(entry, Math.min(saved.savedMs, nowMs));
   }
 
-  /** Writes the table if it has changed. At most one write is queued, in case the disk hangs. */
-  save(): Promise<void> {
-    this.#queuedSave ??= this.#withLock(async () => {
-      this.#queuedSave = undefined;
-      await this.#write().catch((error) => this.#warn('save', error));
-    });
-    return this.#queuedSave;
+  /** Writes the table if it has changed. */
+  async save(): Promise<void> {
+    if (this.#isDeleted) return this.delete();
+    const savedMs = Date.now();
+    const { changes } = this.#table;
+    if (this.#saved?.changes !== changes || savedMs - this.#saved.atMs >= refreshMs) {
+      const done = this.#file.save({ savedMs, entries: this.#table.share(savedMs) });
+      this.#saved = { changes, atMs: savedMs, done };
+    }
+    const failure = await this.#saved.done;
+    if (failure !== undefined) this.#saved = undefined;
   }
 
   /** Deletes the file when this node has permanently left its cluster and may join another. */
   async delete(): Promise<void> {
     this.#isDeleted = true;
-    await this.#withLock(() => rm(this.#path, { force: true })).catch((error) =>
-      this.#warn('delete', error),
-    );
-  }
-
-  async #write(): Promise<void> {
-    const savedMs = Date.now();
-    const { changes } = this.#table;
-    const isCurrent = changes === this.#saved.changes && savedMs - this.#saved.atMs < refreshMs;
-    if (isCurrent || this.#isDeleted) return;
-    const text = JSON.stringify({ savedMs, entries: this.#table.share(savedMs) });
-    await mkdir(dirname(this.#path), { recursive: true, mode: 0o700 });
-    await replaceFile(this.#path, text, 0o600);
-    this.#saved = { changes, atMs: savedMs };
-    this.#problem = undefined;
-  }
-
-  #warn(verb: string, error: unknown): void {
-    const problem = `agent: Cannot ${verb} the inventory in ${this.#path}: ${reasonOf(error)}`;
-    if (problem !== this.#problem) this.#log('WARN', problem);
-    this.#problem = problem;
+    await this.#file.save(undefined);
   }
 }

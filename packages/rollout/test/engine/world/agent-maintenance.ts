@@ -3,6 +3,11 @@ import type { Operators } from '@tserf/signing';
 import { Maintenance } from '../../../../agent/src/maintenance/maintenance.js';
 import { maintenanceProtocol } from '../../../../agent/src/maintenance/protocol.js';
 import { RecordStore } from '../../../../agent/src/maintenance/record-store.js';
+import {
+  recordsFormat,
+  type SavedRecords,
+} from '../../../../agent/src/maintenance/saved-records.js';
+import { decode, encode } from '../../../../agent/src/state/format.js';
 import type { Agent } from './agent.js';
 import type { Query } from './network.js';
 
@@ -19,13 +24,13 @@ export class AgentMaintenance {
     const { name, disk } = agent.machine;
     const file = {
       path: 'records',
-      read: async () => disk.records,
-      async write(text: string) {
+      value: decode(recordsFormat, disk.records).value,
+      async write(saved: SavedRecords | undefined) {
         if (disk.isFull) throw new Error('no space left');
-        disk.records = text;
+        disk.records = encode(recordsFormat, saved);
       },
     };
-    const store = await RecordStore.open(name, file, () => {}, agent.localClock);
+    const store = new RecordStore(name, file, agent.localClock);
     await store.save();
     return new AgentMaintenance(agent, store, signal, operators);
   }
