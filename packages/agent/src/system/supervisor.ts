@@ -20,7 +20,8 @@ export interface LoopOptions {
  * on after a backoff that grows from one second to a minute.
  *
  * @param name What the loop does, for a message such as `reconciliation failed: …`.
- * @param iteration Its signal is aborted when the loop ends.
+ * @param iteration Its signal is aborted when the loop ends. After a failure that it has reported
+ *   itself, it can return `'retry'` to get only the backoff.
  * @returns Resolves once the loop has ended and its last iteration has finished. Never rejects.
  * @example
  * ```ts
@@ -87,13 +88,11 @@ export class Supervisor {
         const next = retryMs ?? wait;
         if (waits) await (typeof next === 'number' ? sleep(next, signal) : next(signal));
         if (signal.aborted) return;
-        await iteration(signal);
-        retryMs = undefined;
+        retryMs = (await iteration(signal)) === 'retry' ? backoffAfter(retryMs) : undefined;
         this.#setProblem(loop, undefined);
       } catch (error) {
         if (signal.aborted) return;
-        retryMs =
-          retryMs === undefined ? backoffMs.first : Math.min(2 * retryMs, backoffMs.longest);
+        retryMs = backoffAfter(retryMs);
         this.#failed(loop, name, error);
       }
     }
@@ -113,4 +112,8 @@ export class Supervisor {
     if (this.#host.signal.aborted) return;
     this.#host.report([...new Set(this.#loops.values())].filter((each) => each !== undefined));
   }
+}
+
+function backoffAfter(lastMs: number | undefined): number {
+  return lastMs === undefined ? backoffMs.first : Math.min(2 * lastMs, backoffMs.longest);
 }

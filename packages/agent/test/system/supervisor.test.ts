@@ -68,3 +68,12 @@ test('stopping aborts the iteration, which is not a failure, and leaves no timer
   expect(log).toEqual([]);
   expect(vi.getTimerCount()).toBe(0);
 });
+
+test('an iteration can ask for the backoff without a problem', async () => {
+  const { log, reports, supervise } = start();
+  const iteration = vi.fn(() => 'retry');
+  void supervise('a', iteration, { wait: 60_000 });
+  await vi.advanceTimersByTimeAsync(8_000);
+  expect(iteration).toHaveBeenCalledTimes(4);
+  expect([...log, ...reports]).toEqual([]);
+});

@@ -18,9 +18,6 @@ const batchMs = 500;
  * skips this delay.
  */
 const pauseMs = 5_000;
-/** The initial retry delay, with exponential backoff. */
-const firstRetryMs = 1_000;
-const maxRetryMs = 60_000;
 /** How often all records are reconciled with the server. */
 const refreshMs = 600_000;
 
@@ -41,7 +38,9 @@ export function startUpdates(
     change.abort();
     drainChange.abort();
   });
-  void run();
+  // Delay the first cleanup, because this agent may not know all members yet.
+  let refreshAtMs = performance.now() + update.cleanup_after * 1_000;
+  void context.supervise('updating the zones', round, { wait });
   return {
     onMembers() {
       change.abort();
@@ -49,27 +48,20 @@ export function startUpdates(
     },
   };
 
-  async function run(): Promise<void> {
-    let retryMs = firstRetryMs;
-    // Delay the first cleanup, because this agent may not know all members yet.
-    let refreshAtMs = performance.now() + update.cleanup_after * 1_000;
-    while (!signal.aborted) {
-      change = new AbortController();
-      drainChange = new AbortController();
-      if (performance.now() >= refreshAtMs) {
-        for (const updater of updaters) updater.refresh();
-        refreshAtMs = performance.now() + refreshMs;
-      }
-      if (await updateAll()) {
-        retryMs = firstRetryMs;
-        await pause(pauseMs, drainChange.signal);
-        await pause(refreshAtMs - performance.now(), change.signal);
-        await pause(batchMs, signal);
-      } else {
-        await pause(retryMs, signal);
-        retryMs = Math.min(retryMs * 2, maxRetryMs);
-      }
+  async function round(): Promise<'retry' | undefined> {
+    change = new AbortController();
+    drainChange = new AbortController();
+    if (performance.now() >= refreshAtMs) {
+      for (const updater of updaters) updater.refresh();
+      refreshAtMs = performance.now() + refreshMs;
     }
+    return (await updateAll()) ? undefined : 'retry';
+  }
+
+  async function wait(): Promise<void> {
+    await pause(pauseMs, drainChange.signal);
+    await pause(refreshAtMs - performance.now(), change.signal);
+    await pause(batchMs, signal);
   }
 
   /** Returns false if any zone could not be updated. The other zones are still updated. */
