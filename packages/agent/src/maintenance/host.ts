@@ -1,4 +1,11 @@
-import type { Asker, InputOf, OutputOf, Reply, TwoWayQuery } from '@tserf/client';
+import {
+  type Asker,
+  askMembers,
+  type InputOf,
+  type OutputOf,
+  type Reply,
+  type TwoWayQuery,
+} from '@tserf/client';
 import type { SerfMember } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
 import type { TimelineNote } from '../node/timeline.js';
@@ -49,12 +56,6 @@ export interface MaintenanceHost {
 /** How long to wait for a member's reply. Members that run Serf never reply. */
 const replyLimitMs = 3_000;
 
-/**
- * Members are queried in batches, because their names count toward the query size limit, and
- * because some of a thousand simultaneous replies would be dropped.
- */
-const batch = { members: 64, parallel: 4 };
-
 export function liveNames(host: MaintenanceHost): string[] {
   return host.members().flatMap(({ name, status }) => (status === 'alive' ? name : []));
 }
@@ -66,18 +67,9 @@ export async function askEach<Query extends TwoWayQuery>(
   query: Query,
   input: InputOf<Query>,
   timeoutMs = replyLimitMs,
-): Promise<Map<string, Reply<OutputOf<Query>>>> {
-  const replies = new Map<string, Reply<OutputOf<Query>>>();
-  const remaining = [...members];
-  async function askRemaining(): Promise<void> {
-    while (remaining.length > 0) {
-      const nodes = remaining.splice(0, batch.members);
-      for await (const reply of ask(query, input, { nodes, timeoutMs, signal }))
-        replies.set(reply.from, reply);
-    }
-  }
-  await Promise.all(Array.from({ length: batch.parallel }, askRemaining));
-  return replies;
+): Promise<ReadonlyMap<string, Reply<OutputOf<Query>>>> {
+  const send = (nodes: readonly string[]) => ask(query, input, { nodes, timeoutMs, signal });
+  return (await askMembers(members, send, { tries: 1 })).replies;
 }
 
 /**

@@ -30,7 +30,7 @@ export const command = defineAgentCommand({
   failure: 'Error rotating the key',
   async run(context, client) {
     const members = await client.members();
-    const risks = findRisks(members, await askKeyStorage(client));
+    const risks = findRisks(members, await askKeyStorage(client, members));
     refuseRisks(risks, context.flags.force);
     // Warn before the first step, so the warnings appear even if the rotation is interrupted.
     for (const risk of risks) printLine(context.io.stderr, `Warning: ${riskText(risk)}`);

@@ -130,7 +130,8 @@ async function runOperation(
 }
 
 async function warnOfRisks(client: RpcClient, { io }: KeysContext): Promise<void> {
-  for (const risk of findRisks(await client.members(), await askKeyStorage(client)))
+  const members = await client.members();
+  for (const risk of findRisks(members, await askKeyStorage(client, members)))
     printLine(io.stderr, `Warning: ${riskText(risk)}`);
 }
 

@@ -81,12 +81,12 @@ export const command = defineAgentCommand({
 
 async function readReport(client: RpcClient): Promise<StatusReport> {
   const { status, isSerfAgent } = await readStatus(client);
-  if (isSerfAgent) return { status, isSerfAgent, rollouts: [], unreadableState: [] };
-  const [rollouts, unreadableState] = await Promise.all([
+  if (isSerfAgent) return { status, isSerfAgent, rollouts: [], silent: [], unreadableState: [] };
+  const [{ rollouts, silent }, unreadableState] = await Promise.all([
     readRollouts(client, status),
     readUnreadableState(client, status),
   ]);
-  return { status, isSerfAgent, rollouts, unreadableState };
+  return { status, isSerfAgent, rollouts, silent, unreadableState };
 }
 
 /** Asks for the details of warnings about state files. The status itself has only their name. */
@@ -116,22 +116,31 @@ async function readUnreadableState(
  * Finds the running rollouts by listing leases. Every kind of rollout holds leases on its targets,
  * so there is no need to query each plugin.
  */
-async function readRollouts(client: RpcClient, status: ClusterStatus): Promise<RunningRollout[]> {
+async function readRollouts(client: RpcClient, status: ClusterStatus) {
   const live = status.nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name);
   const nodes = live.length <= directLimit ? live : undefined;
+  const ask = () => client.ask(leasesQuery, {}, { nodes, timeoutMs: queryTimeoutMs });
+  const inOneQuery = { tries: 1, batchSize: live.length, concurrency: live.length };
+  const { outputs, unknown } = outputsOf(await askMembers(live, ask, inOneQuery));
   const byId = new Map<string, RunningRollout>();
-  for await (const reply of client.ask(leasesQuery, {}, { nodes, timeoutMs: queryTimeoutMs }))
-    for (const { holder, services } of reply.status === 'ok' ? reply.output : []) {
-      // A preemptible lease belongs to a single reconciling node, not to a rollout.
-      if (holder.isPreemptible) continue;
-      const { id, description, coordinator, sinceMs } = holder;
-      const all = new Set([...(byId.get(id)?.services ?? []), ...services]);
-      byId.set(id, { description, coordinator, sinceMs, services: [...all].sort() });
-    }
-  return [...byId.values()].sort((a, b) => a.sinceMs - b.sinceMs);
+  for (const { holder, services } of [...outputs.values()].flat()) {
+    // A preemptible lease belongs to a single reconciling node, not to a rollout.
+    if (holder.isPreemptible) continue;
+    const { id, description, coordinator, sinceMs } = holder;
+    const all = new Set([...(byId.get(id)?.services ?? []), ...services]);
+    byId.set(id, { description, coordinator, sinceMs, services: [...all].sort() });
+  }
+  // A member without services may run Serf, which never replies.
+  const servers = new Set(
+    status.services.flatMap((service) => service.nodes.map(({ node }) => node)),
+  );
+  return {
+    rollouts: [...byId.values()].sort((a, b) => a.sinceMs - b.sinceMs),
+    silent: [...unknown.keys()].filter((name) => servers.has(name)).sort(),
+  };
 }
 
-function jsonOf({ status, rollouts, unreadableState }: StatusReport) {
+function jsonOf({ status, rollouts, silent, unreadableState }: StatusReport) {
   const { atMs, headline, services, nodes } = status;
-  return toJson({ atMs, headline, services, nodes, rollouts, unreadableState });
+  return toJson({ atMs, headline, services, nodes, rollouts, silent, unreadableState });
 }

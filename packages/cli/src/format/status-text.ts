@@ -7,6 +7,8 @@ export interface StatusReport {
   readonly status: ClusterStatus;
   readonly isSerfAgent: boolean;
   readonly rollouts: readonly RunningRollout[];
+  /** The live nodes with services that did not list their rollouts. */
+  readonly silent: readonly string[];
   readonly unreadableState: readonly UnreadableState[];
 }
 
@@ -62,7 +64,7 @@ export function statusLines(
   columns: number | undefined,
   paint: Paint,
 ): string[] {
-  const { status, isSerfAgent, rollouts } = report;
+  const { status, isSerfAgent, rollouts, silent } = report;
   const paragraph = (text: string, color: Color) =>
     wrapWords(showValue(text), columns || Number.POSITIVE_INFINITY).map(paint[color]);
   const table = (rows: readonly Row[]) =>
@@ -88,6 +90,7 @@ export function statusLines(
       paragraph(`${node}: ${message}`, 'yellow'),
     ),
     rollouts.flatMap((rollout) => paragraph(rolloutText(rollout, status.atMs), 'cyan')),
+    silent.length > 0 ? paragraph(silenceText(silent), 'dim') : [],
     isSerfAgent ? paragraph(serfNote, 'dim') : [],
     !isSerfAgent && status.services.length === 0 ? paragraph(noServicesNote, 'dim') : [],
   ];
@@ -176,4 +179,9 @@ function rolloutText({ description, coordinator, sinceMs }: RunningRollout, nowM
  */
 function command(words: string, node: string): string {
   return `tserf ${words} ${node.startsWith('-') ? '-- ' : ''}${shellWord(node)}`;
+}
+
+function silenceText([first, ...others]: readonly string[]): string {
+  const more = others.length > 0 ? ` and ${others.length} more` : '';
+  return `No response from ${first}${more}, so a running rollout may be missing.`;
 }

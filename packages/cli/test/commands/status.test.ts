@@ -13,13 +13,14 @@ const web = (node: string, version = '1.7'): KnownNode => ({
 });
 const db: KnownNode = { node: 'db-1', services: [{ name: 'postgres', condition: 'ready' }] };
 
-function agentWith(facts: Partial<StatusFacts>, leases: Record<string, object[]> = {}) {
+function agentWith(facts: Partial<StatusFacts>, leases?: Record<string, object[]>) {
   const { inventory = [] } = facts;
   const members = inventory.map(({ node, absence }) =>
     fakeMember({ name: node, status: absence ? 'left' : 'alive' }),
   );
   const all = { nowMs, graceMs: 5 * minuteMs, members, inventory, records: [], ...facts };
-  return fakeAgent({ call: () => clusterStatus(all), ask: () => leases });
+  const idle = Object.fromEntries(members.map(({ name }) => [name, []]));
+  return fakeAgent({ call: () => clusterStatus(all), ask: () => leases ?? idle });
 }
 
 const absence = { cause: 'stopped', sinceMs: nowMs - 6 * minuteMs } as const;
@@ -135,4 +136,9 @@ test('-watch shows the status full-screen until q is pressed', async () => {
   press('q');
 
   expect(await running).toBe(1);
+});
+
+test('a silent node is not taken to have no rollout', async () => {
+  const agent = agentWith({ inventory: [web('web-1'), db] }, { 'web-1': [] });
+  expect((await run(['status'], agent)).stdout).toContain('No response from db-1, so a running');
 });

@@ -1,11 +1,12 @@
-import type {
-  CallSpec,
-  DeclaredRequest,
-  InputOf,
-  OutputOf,
-  Reply,
-  RequestOptions,
-  TwoWayQuery,
+import {
+  askMembers,
+  type CallSpec,
+  type DeclaredRequest,
+  type InputOf,
+  type OutputOf,
+  type Reply,
+  type RequestOptions,
+  type TwoWayQuery,
 } from '@tserf/client';
 import {
   bodyDigest,
@@ -49,9 +50,6 @@ export interface AskTargetsOptions {
   readonly bytes?: Uint8Array | undefined;
 }
 
-/** Target names count toward a query's size limit. */
-const targetsPerQuery = 100;
-
 /**
  * Sends a declared query to the members that `-to` selects, signing it first if it is declared as
  * `signed`. The command's flags must include `toFlag` and `signerFlags`.
@@ -87,29 +85,22 @@ export async function askTargets<Query extends TwoWayQuery>(
         code: 'NODE_DOWN',
         message: 'the node is down',
       });
-  for (const from of names)
+
+  const signedCommand = await signCall(context, client, query, { input, bytes, to });
+  const { replies, silent } = await askMembers(
+    names,
+    (nodes) => client.ask(query, input, { nodes, timeoutMs, bytes, signedCommand }),
+    // The query may have an effect, and its signature could expire while targets wait their turn.
+    { tries: 1, concurrency: Number.POSITIVE_INFINITY },
+  );
+  for (const [from, reply] of replies) results.set(from, reply);
+  for (const from of silent)
     results.set(from, {
       from,
       status: 'error',
       code: 'NO_REPLY',
       message: 'no reply in time (the node may still be working on the request)',
     });
-
-  const signedCommand = await signCall(context, client, query, { input, bytes, to });
-  const batches = Array.from({ length: Math.ceil(names.length / targetsPerQuery) }, (_, index) =>
-    names.slice(index * targetsPerQuery, (index + 1) * targetsPerQuery),
-  );
-  await Promise.all(
-    batches.map(async (nodes) => {
-      for await (const reply of client.ask(query, input, {
-        nodes,
-        timeoutMs,
-        bytes,
-        signedCommand,
-      }))
-        results.set(reply.from, reply);
-    }),
-  );
   return [...results.values()].sort((one, other) => byCodePoint(one.from, other.from));
 }
 

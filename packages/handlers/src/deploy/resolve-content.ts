@@ -1,4 +1,11 @@
-import { type HandlerContext, memberSelector, z } from '@tserf/agent/plugin';
+import {
+  askMembers,
+  type HandlerContext,
+  memberSelector,
+  nodesWithService,
+  outputsOf,
+  z,
+} from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Content, ProposedUpdate, Rollouts } from '@tserf/rollout';
 import { inspectionProtocol } from './app/inspection.js';
@@ -21,11 +28,20 @@ export async function resolveContent(
 ): Promise<Content> {
   if (Object.keys(content).length > 0) return content;
   const kept = await rollouts.find(app, version);
-  if (kept !== undefined) return kept;
+  if (kept.content !== undefined) return kept.content;
+  // A silent node of the app may have kept the version, and its tag may have moved since.
+  const listed = new Set(nodesWithService(await context.inventory(), app).map(({ name }) => name));
+  const requireReplies = (unknown: Iterable<string>) => {
+    const silent = [...unknown].filter((name) => listed.has(name));
+    if (silent.length > 0)
+      throw new Error(`cannot look up ${app} ${version}: no response from ${silent.join(', ')}`);
+  };
+  requireReplies(kept.silent);
 
   const { to } = paramsSchema.parse(params);
   const selected = context.members().filter(await memberSelector(to));
-  const nodes = await nodesWith(context, app, selected);
+  const { nodes, unknown } = await nodesWith(context, app, selected);
+  if (nodes.length === 0) requireReplies(unknown);
   const image = await lookUpTag(context, nodes, { app, version });
   if (image !== undefined) return image;
   if (nodes.length > 0)
@@ -43,11 +59,14 @@ export async function resolveContent(
  * apps that were forgotten or removed.
  */
 async function nodesWith(context: HandlerContext, app: string, members: readonly SerfMember[]) {
-  const nodes = members.flatMap(({ name, status }) => (status === 'alive' ? name : []));
-  if (nodes.length === 0) throw new Error('-to does not match any live member');
-  const options = { nodes, timeoutMs: 3_000, signal: context.signal };
-  const found: string[] = [];
-  for await (const reply of context.ask(inspectionProtocol.queries.inspectApp, { app }, options))
-    if (reply.status === 'ok' && reply.output === 'configured') found.push(reply.from);
-  return found;
+  const live = members.flatMap(({ name, status }) => (status === 'alive' ? name : []));
+  if (live.length === 0) throw new Error('-to does not match any live member');
+  const options = { timeoutMs: 3_000, signal: context.signal };
+  const ask = (nodes: readonly string[]) =>
+    context.ask(inspectionProtocol.queries.inspectApp, { app }, { ...options, nodes });
+  const { outputs, unknown } = outputsOf(await askMembers(live, ask, { tries: 1 }));
+  return {
+    nodes: live.filter((name) => outputs.get(name) === 'configured'),
+    unknown: [...unknown.keys()],
+  };
 }

@@ -127,6 +127,7 @@ test('the history is sorted by time, in columns', async () => {
       {
         kind: { command: 'deploy', noun: 'app' },
         omitted: 0,
+        silent: { count: 0, names: [] },
         entries: [
           entry(24, { action: 'rollback', version: '1.6' }),
           entry(26, {
@@ -140,6 +141,7 @@ test('the history is sorted by time, in columns', async () => {
       {
         kind: { command: 'push', noun: 'file' },
         omitted: 0,
+        silent: { count: 0, names: [] },
         entries: [
           entry(23, {
             resource: '/a',
@@ -184,8 +186,8 @@ test("the history's JSON has the documented fields, and omitted entries make it 
     follows: 'x',
   };
   const history = [
-    { kind, entries: [entry], omitted: 4 },
-    { kind, entries: [], omitted: 0 },
+    { kind, entries: [entry], omitted: 4, silent: { count: 0, names: [] } },
+    { kind, entries: [], omitted: 0, silent: { count: 0, names: [] } },
   ];
 
   const { code, stdout } = await run(['history', '-format=json'], agentWith({ history }));
@@ -201,5 +203,14 @@ test("the history's JSON has the documented fields, and omitted entries make it 
       nodes: ['web-1'],
     },
   ]);
+  expect(code).toBe(1);
+});
+
+test('a history that lacks the entries of a silent node says so, and exits with 1', async () => {
+  const kind = { command: 'deploy', noun: 'app' };
+  const reply = { kind, entries: [], omitted: 0, silent: { count: 1, names: ['web-2'] } };
+  const history = [reply, reply];
+  const { code, stdout, stderr } = await run(['history'], agentWith({ history }));
+  expect(stdout + stderr).toContain('Entries may be missing: no response from web-2');
   expect(code).toBe(1);
 });

@@ -12,6 +12,7 @@ import {
 } from '@tserf/command';
 import { briefReason, commandOf, type HistoryEntry } from '../protocol/history.js';
 import { rolloutProtocol, rolloutTrait } from '../protocol/kind.js';
+import { noResponseFrom } from '../protocol/limits.js';
 import { verifyFlags } from './audit/verify-flags.js';
 import { historyJson } from './json.js';
 
@@ -23,7 +24,7 @@ export const command = defineCommand({
   usage: 'history [options] [file ...]',
   argument: 'file',
   description: [
-    'Shows the rollout history: who changed what, when, and with what result. Queries all members for each kind of rollout that the agent has a plugin for.',
+    'Shows the rollout history: who changed what, when, and with what result. Queries all members for each kind of rollout that the agent has a plugin for. Exits with 1 if entries may be missing, for example because a live node did not respond.',
     'With -verify, checks the operator signatures in the given audit logs instead (use - for standard input). This does not need an agent. Exits with 1 if a record is invalid or a log cannot be read.',
   ],
   flags: {
@@ -79,13 +80,10 @@ async function show(
   const text =
     fitTable(entries.map(lineOf), { columns }).flat().join('\n') || 'No changes in this period';
   const json = entries.map((entry) => historyJson(entry, entry.command));
-  if (omitted === 0) return { text, json };
-  return {
-    text,
-    json,
-    note: `${omitted} older entries were omitted: choose a shorter -since`,
-    exitCode: 1,
-  };
+  const silences = new Set(histories.flatMap(({ silent }) => noResponseFrom(silent) ?? []));
+  const notes = [...silences].map((silence) => `Entries may be missing: ${showValue(silence)}`);
+  if (omitted > 0) notes.push(`${omitted} older entries were omitted: choose a shorter -since`);
+  return notes.length === 0 ? { text, json } : { text, json, note: notes.join('. '), exitCode: 1 };
 }
 
 function lineOf(entry: Entry): readonly string[] {

@@ -140,7 +140,8 @@ export class Drafts {
   async #original(resource: string, version: Version): Promise<Signed | undefined> {
     const known = await this.#knownOriginal(resource, version);
     if (known !== undefined || this.#host.operators === undefined) return known;
-    const replies = await askAll(this.#host, 'find', { resource, version: version.version });
+    const input = { resource, version: version.version };
+    const { replies } = await askAll(this.#host, 'find', input, { tries: 2 });
     const candidates = [...replies.values()].flatMap(({ originals }) => originals);
     return this.#verifier.originalOf(resource, version, candidates);
   }

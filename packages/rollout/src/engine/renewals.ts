@@ -47,7 +47,7 @@ export async function renew({ host, store }: EngineParts, renewal: Signed) {
   const { envelope } = withRenewal(spec, renewal);
   const [own] = await store.learn([envelope]);
   if (own?.status === 'rejected') throw new Error(own.message);
-  const replies = await askAll(host, 'commit', { envelope });
+  const { replies } = await askAll(host, 'commit', { envelope }, { tries: 2 });
   const [refusal] = [...replies].flatMap(([name, reply]) =>
     reply.status === 'rejected' ? clipReason(`${name} says: ${reply.message}`) : [],
   );

@@ -1,7 +1,7 @@
 import { readJson } from '@tserf/agent/plugin';
 import { askAll, type NoReply } from '../host/host.js';
 import { controlSchema } from '../protocol/control.js';
-import { clipReason, sampleOf } from '../protocol/limits.js';
+import { clipReason, noResponseFrom, sampleOf } from '../protocol/limits.js';
 import type { Progress } from '../protocol/progress.js';
 import type { EngineRequests } from '../protocol/requests.js';
 import { isProven } from '../protocol/rollout-key.js';
@@ -74,13 +74,16 @@ async function control({ host }: EngineParts, command: Signed, coordinator: stri
     if (reply.status === 'rejected') throw new Error(`${coordinator} says: ${reply.message}`);
     return { nodes: sampleOf([coordinator]) };
   }
-  const replies = [...(await askAll(host, verb, { command }))];
+  // A node accepts a signed command only once.
+  const asked = await askAll(host, verb, { command }, { tries: 1 });
+  const replies = [...asked.replies];
   const applied = replies.flatMap(([name, { status }]) => (status === 'ok' ? name : []));
-  const [refusal] = replies.flatMap(([name, reply]) =>
+  const [rejection] = replies.flatMap(([name, reply]) =>
     reply.status === 'rejected' && reply.code !== 'unknown-rollout'
       ? `${name} says: ${reply.message}`.slice(0, 500)
       : [],
   );
+  const refusal = rejection ?? noResponseFrom(sampleOf(asked.unknown));
   if (applied.length === 0) throw new Error(refusal ?? 'the rollout no longer holds any leases');
   return { nodes: sampleOf(applied.sort()), refusal };
 }
@@ -99,7 +102,8 @@ async function forget(parts: EngineParts, envelopes: readonly Envelope[]): Promi
         `a newer spec for ${spec.resource} has arrived in the meantime: repeat the command`,
       );
     await verifier.record(spec, 'succeeded', 'forget');
-    await askAll(host, 'commit', { envelope: spec.envelope });
+    // Silent members get the spec through anti-entropy, like those that are down.
+    await askAll(host, 'commit', { envelope: spec.envelope }, { tries: 2 });
   }
   return null;
 }

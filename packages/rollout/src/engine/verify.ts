@@ -1,7 +1,4 @@
-// See docs/internals/protocol/content.md, "Verification".
-
-import { nodesWithPlugin } from '@tserf/agent/plugin';
-import { liveNames, orTimeout } from '../host/host.js';
+import { askAll, orTimeout } from '../host/host.js';
 import { type NodeSample, sampleOf } from '../protocol/limits.js';
 import type { MessageInput, MessageReply } from '../protocol/messages.js';
 import type { EngineParts } from './parts.js';
@@ -27,15 +24,8 @@ export async function verifyEverywhere(
   { host }: EngineParts,
   input: MessageInput<'verify'>,
 ): Promise<{ running: NodeSample; silent: NodeSample }> {
-  const peers = nodesWithPlugin(await host.inventory(), host.kind.plugin);
-  const running: string[] = [];
-  const silent: string[] = [];
-  await Promise.all(
-    liveNames(host).map(async (name) => {
-      const { reply, failure } = await host.ask(name, 'verify', input);
-      if (reply?.status === 'running') running.push(name);
-      else if (failure === 'silent' && peers.some((peer) => peer.name === name)) silent.push(name);
-    }),
-  );
-  return { running: sampleOf(running.sort()), silent: sampleOf(silent.sort()) };
+  // The client repeats the request until all have finished.
+  const { replies, unknown } = await askAll(host, 'verify', input, { tries: 1 });
+  const running = [...replies].flatMap(([name, { status }]) => (status === 'running' ? name : []));
+  return { running: sampleOf(running.sort()), silent: sampleOf(unknown) };
 }

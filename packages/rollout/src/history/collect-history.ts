@@ -1,5 +1,6 @@
 import { askAll, type RolloutHost } from '../host/host.js';
 import type { HistoryEntry } from '../protocol/history.js';
+import { type NodeSample, sampleOf } from '../protocol/limits.js';
 import { type AskForHistory, distinctLogs, fetchEntries } from './fetch-entries.js';
 
 /** Maximum number of entries returned to a client. */
@@ -12,10 +13,19 @@ const resultLimit = 3_000;
 export async function collectHistory(
   host: RolloutHost,
   sinceMs: number,
-): Promise<{ readonly entries: HistoryEntry[]; readonly omitted: number }> {
-  const logs = distinctLogs([...(await askAll(host, 'historyDigests', { sinceMs }))]);
+): Promise<{
+  readonly entries: HistoryEntry[];
+  readonly omitted: number;
+  readonly silent: NodeSample;
+}> {
+  const { replies, unknown } = await askAll(host, 'historyDigests', { sinceMs }, { tries: 2 });
   const ask: AskForHistory = async (...request) => (await host.ask(...request)).reply;
-  const { entries } = await fetchEntries(ask, logs, { sinceMs });
+  const { entries, failed } = await fetchEntries(ask, distinctLogs([...replies]), { sinceMs });
+  const silent = new Set([...unknown, ...failed.flatMap(({ members }) => members)]);
   const sorted = entries.sort((one, other) => one.endedMs - other.endedMs);
-  return { entries: sorted.slice(-resultLimit), omitted: Math.max(0, sorted.length - resultLimit) };
+  return {
+    entries: sorted.slice(-resultLimit),
+    omitted: Math.max(0, sorted.length - resultLimit),
+    silent: sampleOf([...silent].sort()),
+  };
 }

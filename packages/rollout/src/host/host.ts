@@ -9,6 +9,7 @@ import {
   type LocalLeases,
   type leaseProtocol,
   type MemberReplies,
+  nodesWithPlugin,
   type OutputOf,
   reasonOf,
   type ServiceDeclaration,
@@ -168,20 +169,34 @@ export function askEach<Reply>(
   return askMembers(names, askBatch, { tries, batchSize: 1 });
 }
 
-/** Sends a message to all live members. Resolves to the replies that arrived in time, by member. */
+/**
+ * Sends a message to all live members.
+ *
+ * @param tries Applies to the members that the inventory lists with the plugin. Any other member is
+ *   asked once, and no reply is expected from it, because it may run Serf.
+ * @returns The replies, and the sorted names of the members whose reply is missing or unreadable.
+ */
 export async function askAll<Name extends MessageName>(
   host: RolloutHost,
   name: Name,
   input: MessageInput<Name>,
-): Promise<ReadonlyMap<string, MessageReply<Name>>> {
+  { tries }: { readonly tries: number },
+): Promise<{
+  readonly replies: ReadonlyMap<string, MessageReply<Name>>;
+  readonly unknown: readonly string[];
+}> {
+  const peers = nodesWithPlugin(await host.inventory(), host.kind.plugin);
+  const expected = new Set([host.self.name, ...peers.map((node) => node.name)]);
+  const asked = await askEach(liveNames(host), (member) => host.ask(member, name, input), {
+    tries: (member) => (expected.has(member) ? tries : 1),
+  });
   const replies = new Map<string, MessageReply<Name>>();
-  await Promise.all(
-    liveNames(host).map(async (member) => {
-      const { reply } = await host.ask(member, name, input);
-      if (reply !== undefined) replies.set(member, reply);
-    }),
-  );
-  return replies;
+  const unknown = asked.silent.filter((member) => expected.has(member));
+  for (const [member, { reply, failure }] of asked.replies) {
+    if (reply !== undefined) replies.set(member, reply);
+    else if (failure === 'incompatible') unknown.push(member);
+  }
+  return { replies, unknown: unknown.sort() };
 }
 
 export function shuffled<Value>(host: RolloutHost, values: readonly Value[]): Value[] {

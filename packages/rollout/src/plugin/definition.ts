@@ -55,9 +55,12 @@ export interface Rollouts {
   desired(): readonly Spec[];
   /**
    * Queries all members for the content of a version, in case any of them has retained it. See
-   * {@link Resource.find}.
+   * {@link Resource.find}. If there is no `content`, one of the `silent` members may still have it.
    */
-  find(resource: string, version: string): Promise<Content | undefined>;
+  find(
+    resource: string,
+    version: string,
+  ): Promise<{ readonly content: Content | undefined; readonly silent: readonly string[] }>;
   /** Queries all members for the state of their resources. */
   status(): Promise<Status>;
   /** Reapplies the current spec of each resource whose `isStale` returns true. */

@@ -40,6 +40,12 @@ export function sampleOf(names: readonly string[]): NodeSample {
   return { count: names.length, names: names.slice(0, sampleLimit) };
 }
 
+/** Says that these nodes did not reply. Returns undefined if there are none. */
+export function noResponseFrom({ count, names }: NodeSample): string | undefined {
+  const more = count > names.length ? ` and ${count - names.length} more` : '';
+  return count === 0 ? undefined : clipReason(`no response from ${names.join(', ')}${more}`);
+}
+
 /**
  * Truncates text to fit `reasonSchema` by cutting out the middle. Both ends are kept, because the
  * start says what failed and the end says what is running now.

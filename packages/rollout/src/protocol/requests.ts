@@ -283,6 +283,8 @@ export const rolloutRequests = {
       entries: z.array(historyEntrySchema),
       /** The number of older entries that did not fit. */
       omitted: z.int().nonnegative(),
+      /** The live members whose entries could not be fetched. */
+      silent: nodeSampleSchema,
     }),
   },
 } as const;

@@ -1,4 +1,4 @@
-import { errorText } from '@tserf/agent/plugin';
+import { errorText, nodesWithPlugin, readInventory } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
 import { CommandError, printLine } from '@tserf/command';
 import {
@@ -14,7 +14,7 @@ import {
 } from '../../shared/recipients/recipients-file.js';
 import { encryptSecret } from '../../shared/secrets/encryption.js';
 import { parseDestination } from '../destination.js';
-import { protocol } from '../protocol.js';
+import { kind, protocol } from '../protocol.js';
 import type { LocalFile } from './read-files.js';
 
 type Context = Omit<RecipientsContext, 'keyCommand'>;
@@ -32,8 +32,10 @@ export async function encrypt(
   plain: readonly LocalFile[],
 ): Promise<{ readonly files: readonly LocalFile[]; readonly hints: string }> {
   const claimed = await client.call(protocol.requests.keys, { path, to });
+  const inventory = claimed.silent.length > 0 ? await readInventory(client) : [];
+  const expected = nodesWithPlugin(inventory, kind.plugin).map(({ name }) => name);
   const promptContext = { ...context, keyCommand: 'tserf push key' };
-  const { known, added } = await chooseRecipients(promptContext, { path, to }, claimed);
+  const { known, added } = await chooseRecipients(promptContext, { path, to }, claimed, expected);
   const recipients = [...known, ...added];
   printLine(context.io.stderr, `Encrypting for ${recipientNames(recipients)}`);
   const keys = recipients.map(({ key }) => key);

@@ -2,7 +2,13 @@
 // a digest.
 
 import { randomUUID } from 'node:crypto';
-import { type HandlerContext, type InputOf, pause, reasonOf } from '@tserf/agent/plugin';
+import {
+  askMembers,
+  type HandlerContext,
+  type InputOf,
+  pause,
+  reasonOf,
+} from '@tserf/agent/plugin';
 import type { Content } from '@tserf/rollout';
 import { downloadLimitMs } from './images.js';
 import { containerProtocol, type LookupReply } from './protocol.js';
@@ -60,11 +66,13 @@ export async function lookUpTag(
 
 async function awaitLookup(context: HandlerContext, node: string, request: LookupRequest) {
   const options = { nodes: [node], timeoutMs: queryTimeoutMs, signal: context.signal };
+  const ask = () => context.ask(containerProtocol.queries.lookUpTag, request, options);
   for (const untilMs = performance.now() + downloadLimitMs; performance.now() < untilMs; ) {
-    let answer: LookupReply = { status: 'failed', reason: 'no response' };
-    for await (const reply of context.ask(containerProtocol.queries.lookUpTag, request, options))
-      answer = reply.status === 'ok' ? reply.output : { status: 'failed', reason: reply.message };
-    if (answer.status !== 'running') return answer;
+    // Asking again is safe, because the ID identifies the lookup.
+    const reply = (await askMembers([node], ask, { tries: 2 })).replies.get(node);
+    if (reply?.status !== 'ok')
+      return { status: 'failed', reason: reply?.message ?? 'no response' } as const;
+    if (reply.output.status !== 'running') return reply.output;
     await pause(100, context.signal);
   }
   return { status: 'failed', reason: 'the download timed out' } as const;

@@ -49,6 +49,8 @@ export interface RecipientsContext {
  * Decides who can read a secret: the nodes in the recipients file, plus any that the user confirms
  * now. The agent and the members only propose keys.
  *
+ * @param expected The nodes that are known to run the plugin. If one of them is silent and not yet
+ *   confirmed, it would be left out, which takes `-new-recipients=skip`.
  * @throws {CommandError} If a key has changed or has an invalid signature, the user does not
  *   confirm, or there are no recipients.
  */
@@ -56,6 +58,7 @@ export async function chooseRecipients(
   context: RecipientsContext,
   { path, to }: Pick<Recipient, 'path' | 'to'>,
   claimed: ClaimedKeys,
+  expected: readonly string[] = [],
 ): Promise<{ readonly known: readonly Recipient[]; readonly added: readonly Recipient[] }> {
   const { flags, io, keyCommand } = context;
   const printNote = (line: string) => printLine(io.stderr, showValue(line));
@@ -77,6 +80,17 @@ export async function chooseRecipients(
     .filter(({ node, key }) => !known.some((each) => each.node === node && each.key === key))
     .sort((one, other) => byCodePoint(one.node, other.node));
   const skips = flags['new-recipients'] === 'skip';
+  for (const { node, reason } of claimed.silent) {
+    if (known.some((each) => each.node === node)) continue;
+    const problem = `${word(node)} did not report its key (${reason.slice(0, 200)})`;
+    if (expected.includes(node) && !skips)
+      throw new CommandError(
+        showValue(
+          `nothing was sent: ${problem}. Try again, or leave the node out with -new-recipients=skip`,
+        ),
+      );
+    printNote(`${word(node)} did not report a key, and will not be able to read the secret`);
+  }
   for (const { node, key } of unknown) {
     if (!known.some((each) => each.node === node)) continue;
     const warning = `THE KEY OF ${node} HAS CHANGED to ${word(key)}. Another member may be using its name.`;

@@ -53,8 +53,13 @@ export async function askForKeys(
     .members()
     .filter((member) => member.status === 'alive' && isSelected(member))
     .map(({ name }) => name);
+  // A member without an entry probably runs Serf, and would only time out again.
+  const listed = new Set(
+    (await context.inventory()).flatMap(({ name, plugins }) => (plugins ? name : [])),
+  );
+  const tries = (name: string) => (listed.has(name) ? 2 : 1);
   const { outputs, unknown } = outputsOf(
-    await askMembers(names, (nodes) => ask({ nodes, timeoutMs }), { tries: 2 }),
+    await askMembers(names, (nodes) => ask({ nodes, timeoutMs }), { tries }),
   );
   return {
     cluster: context.operators?.policy.trustDomain ?? '',

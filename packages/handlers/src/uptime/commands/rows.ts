@@ -1,7 +1,9 @@
 import {
+  askMembers,
   byCodePoint,
   type ClusterStatus,
   type NodeSummary,
+  outputsOf,
   readStatus,
   type ServiceInstance,
   type ServiceStatus,
@@ -46,7 +48,7 @@ export async function readUptime(client: RpcClient, names: readonly string[]): P
   const nodes = status.nodes.filter(({ name }) => shown.has(name));
   const live = nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name);
   const [replies, warnings] = await Promise.all([
-    askNodes(client, servicesQuery, names.length === 0 ? undefined : live),
+    askNodes(client, servicesQuery, live),
     readWarnings(client, nodes),
   ]);
   const rows = [...shown].flatMap((node) => {
@@ -165,14 +167,13 @@ async function readWarnings(client: RpcClient, nodes: readonly NodeSummary[]): P
 async function askNodes<Query extends typeof servicesQuery | typeof warningsQuery>(
   client: RpcClient,
   query: Query,
-  nodes: readonly string[] | undefined,
-) {
-  const outputs = new Map<string, OutputOf<Query>>();
+  names: readonly string[],
+): Promise<ReadonlyMap<string, OutputOf<Query>>> {
+  const ask = (nodes: readonly string[]) => client.ask(query, {} as InputOf<Query>, { nodes });
   try {
-    for await (const reply of client.ask(query, {} as InputOf<Query>, { nodes }))
-      if (reply.status === 'ok') outputs.set(reply.from, reply.output);
+    return outputsOf(await askMembers(names, ask, { tries: 1 })).outputs;
   } catch (error) {
     if (!isSerfAgentRefusal(error)) throw error;
+    return new Map();
   }
-  return outputs;
 }

@@ -42,6 +42,7 @@ function choose(
   return chooseRecipients({ flags, io, keyCommand: 'tserf push key' }, claim, {
     cluster: claim.cluster,
     claims,
+    silent: [],
   });
 }
 

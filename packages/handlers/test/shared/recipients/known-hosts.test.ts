@@ -140,7 +140,7 @@ test('a signed key still needs confirmation, and no flag accepts an invalid sign
       'known-hosts': undefined,
     };
     // The agent names the cluster that the signature is for.
-    const claimed = { cluster: claims[0]?.cluster ?? '', claims };
+    const claimed = { cluster: claims[0]?.cluster ?? '', claims, silent: [] };
     const context = { flags, io: { ...io, env }, keyCommand: 'tserf push key' };
     return chooseRecipients(context, { path: '/env', to: {} }, claimed);
   };

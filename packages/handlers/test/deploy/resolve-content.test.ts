@@ -1,0 +1,24 @@
+import type { HandlerContext } from '@tserf/agent/plugin';
+import { testMember } from '@tserf/agent/testing';
+import type { ProposedUpdate, Rollouts } from '@tserf/rollout';
+import { expect, test } from 'vitest';
+import { resolveContent } from '../../src/deploy/resolve-content.js';
+
+test.each([
+  ['for the version', ['db-1', 'web-1']],
+  ['for the app', []],
+])('silence when asked %s does not mean that no node has it', async (_, silent) => {
+  const context = {
+    members: () => [testMember({ name: 'web-1' }), testMember({ name: 'db-1' })],
+    inventory: async () => [{ name: 'web-1', services: [{ name: 'shop' }] }],
+    async *ask() {},
+  } as unknown as HandlerContext;
+  const rollouts = {
+    find: async () => ({ silent }),
+    status: async () => [],
+  } as unknown as Rollouts;
+  const update = { resource: 'shop', version: '1', content: {}, params: {} } as ProposedUpdate;
+  await expect(resolveContent(update, context, rollouts)).rejects.toThrow(
+    /no response from web-1$/,
+  );
+});
