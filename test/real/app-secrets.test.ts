@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { recentOutput } from '../harness/agents.ts';
 import { balancer, Fleet } from './fleet.ts';
@@ -22,7 +22,7 @@ const accept = '-new-recipients=accept';
 function startWeb(name: string): Promise<void> {
   const notes = {
     dir: fleet.path(name, 'notes'),
-    after: `echo "$TOKEN $OTHER" >> ${fleet.path(name, 'starts')}`,
+    after: `echo "$TOKEN $OTHER" >> ${fleet.path(name, 'starts')}; while test -e ${fleet.path(name, 'hold')}; do sleep 0.1; done`,
     health: `case "$TOKEN" in *${name}*) echo "bad token $TOKEN"; exit 1;; esac`,
     health_timeout: '1s',
     healthy_for: '1ms',
@@ -64,7 +64,7 @@ function filesWith(text: string, ...names: readonly string[]): string[] {
 test('secrets precede the first release, change with one restart, and appear in no output', async () => {
   const seen: unknown[] = [];
   const first = await succeeds(set('TOKEN=swordfish-1\nOTHER=marlin-1', accept));
-  expect(first.result).toMatchObject({ names: ['TOKEN', 'OTHER'], restart: null });
+  expect(first.result).toMatchObject({ names: ['TOKEN', 'OTHER'], committed: true });
   expect(first.stderr).toContain('Encrypting for web-1, web-2\n');
   await succeeds(deploy());
 
@@ -75,17 +75,20 @@ test('secrets precede the first release, change with one restart, and appear in 
   // The canary accepts this value but web-2 doesn't, so the canary must be restarted again with the
   // previous value.
   const broken = await set('TOKEN=swordfish-web-2');
-  expect(broken, fleet.report(broken)).toMatchObject({ code: 1, result: { restored: true } });
-  expect(JSON.stringify(broken.result.restart)).toContain('bad token ***');
+  expect(broken, fleet.report(broken)).toMatchObject({ code: 1, result: { committed: false } });
+  expect(JSON.stringify(broken.result.rollout)).toContain('bad token ***');
   starts.push('swordfish-web-2 marlin-2', 'swordfish-2 marlin-2');
   expect([startsOn('web-1'), startsOn('web-2')]).toEqual([starts, starts]);
   expect((await succeeds(status())).result).toMatchObject([{ resource: 'notes' }]);
 
-  await succeeds(fleet.run(balancer, 'secret', 'unset', 'notes', 'OTHER'));
+  await succeeds(withRecipients('unset', 'OTHER'));
   expect(startsOn('web-2').at(-1)).toBe('swordfish-2');
   await fleet.until(() => expect(filesWith('marlin', 'web-1', 'web-2')).toEqual([]));
   const list = await succeeds(fleet.run(balancer, 'secret', 'list', 'notes'));
-  expect(list.result).toMatchObject([{ name: 'TOKEN', by: 'ada@example.com', missing_on: [] }]);
+  expect(list.result).toMatchObject({
+    secrets: [{ name: 'TOKEN', by: 'ada@example.com' }],
+    missing_on: [],
+  });
 
   seen.push(broken, list, await fleet.run(balancer, 'history'));
   seen.push(recentOutput(fleet.agents, Number.POSITIVE_INFINITY));
@@ -93,6 +96,38 @@ test('secrets precede the first release, change with one restart, and appear in 
   expect(filesWith('swordfish', balancer)).toEqual([]);
   const modes = filesWith('swordfish', 'web-1').map((file) => statSync(file).mode);
   expect(new Set(modes)).toEqual(new Set([0o100600]));
+});
+
+test('a change survives the crash of a node, and cancel undoes one', {
+  tags: ['nightly'],
+}, async () => {
+  const hold = fleet.path('web-2', 'hold');
+  const running = () => ['web-1', 'web-2'].map((name) => startsOn(name).at(-1));
+  await succeeds(set('TOKEN=a\nOTHER=a', accept));
+  await succeeds(deploy());
+
+  writeFileSync(hold, '');
+  const canceled = set('TOKEN=b\nOTHER=b');
+  await fleet.until(() => expect(running()).toEqual(['b b', 'b b']));
+  const cancel = fleet.run(balancer, 'deploy', 'cancel', 'notes/secrets');
+  await fleet.until(() => expect(filesWith('cancel', balancer)).not.toEqual([]));
+  rmSync(hold);
+  await succeeds(cancel);
+  expect(await canceled).toMatchObject({ code: 1, result: { committed: false } });
+  expect(running()).toEqual(['a a', 'a a']);
+
+  writeFileSync(hold, '');
+  const crashed = set('TOKEN=c\nOTHER=c');
+  await fleet.until(() => expect(running()).toEqual(['c c', 'c c']));
+  await fleet.cutPower('web-2');
+  rmSync(hold);
+  await fleet.start(['web-2']);
+  // The result depends on whether the others have declared the node failed in the meantime.
+  const expected = (await crashed).result.committed ? 'c c' : 'a a';
+  await fleet.until(async () => {
+    expect(await status()).toMatchObject({ code: 0 });
+    expect(running()).toEqual([expected, expected]);
+  });
 });
 
 test('a new server waits, drained, for a grant', { tags: ['nightly'] }, async () => {
@@ -118,7 +153,7 @@ test('a node that was offline restarts once with all changes', { tags: ['nightly
   await succeeds(deploy());
   await fleet.retire('web-2');
   await succeeds(set('TOKEN=swordfish-2'));
-  await succeeds(fleet.run(balancer, 'secret', 'unset', 'notes', 'OTHER'));
+  await succeeds(withRecipients('unset', 'OTHER'));
 
   await fleet.start(['web-2']);
   await fleet.until(() => expect(startsOn('web-2').at(-1)).toBe('swordfish-2'));

@@ -4,7 +4,6 @@
  * @module
  */
 
-export { NoReleaseError } from './client/operator.js';
 export { defineRolloutCommand } from './commands/define-command.js';
 export type {
   RolloutCommandDefinition,

@@ -37,7 +37,16 @@ export {
 export { protocolVersion } from './protocol/messages.js';
 export { type NodeState, type Progress, progressSchema } from './protocol/progress.js';
 export { type Change, type EngineRequests, rollbackPlan } from './protocol/requests.js';
-export { type Plan, type Spec, signedText, specSchema, type Version } from './protocol/spec.js';
+export {
+  type Plan,
+  readSpec,
+  type Signed,
+  type Spec,
+  signedSchema,
+  signedText,
+  specSchema,
+  type Version,
+} from './protocol/spec.js';
 export { type RolloutRef, type Status, statusSchema } from './protocol/status.js';
 export {
   kindNamesSchema,

@@ -1,5 +1,5 @@
 import { defineRolloutKind } from '@tserf/rollout/protocol';
-import { secretAuxiliaries } from './secrets/names.js';
+import { secretAuxiliaries } from './secrets/protocol.js';
 
 export const kind = defineRolloutKind({
   plugin: 'deploy',

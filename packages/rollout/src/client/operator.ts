@@ -66,6 +66,11 @@ export interface SubmitOptions {
   readonly waits: boolean;
   /** Called about once a second while another rollout is ahead. */
   onWait?(behind: LeaseHolder): void;
+  /**
+   * Returns the change to sign, for a change that builds on the current version. It is called when
+   * the command's turn has come, and again if another rollout then commits first.
+   */
+  readonly rebase?: (() => Promise<Change>) | undefined;
   /** Called with the agent's draft of the spec each time the spec is about to be signed. */
   onDraft?(draft: Draft): void;
   /**
@@ -224,7 +229,8 @@ export class Operator {
     return this.#options.requests.renew({ renewal });
   }
 
-  async #seal(change: Change, draft: Draft, plan: Plan, options: SubmitOptions) {
+  async #seal(queued: Change, draft: Draft, plan: Plan, options: SubmitOptions) {
+    const change = (await options.rebase?.()) ?? queued;
     const subject = subjectOf(change, draft);
     options.onDraft?.(draft);
     const key = this.#newKey();
@@ -282,9 +288,9 @@ export class Operator {
 function subjectOf(change: Change, draft: Draft) {
   switch (change.type) {
     case 'update': {
-      const { version, content, to, isKept } = change;
+      const { version, content, to, isKept, restartsOwner } = change;
       const { before, migrated } = draft;
-      return { version, content, to, before, migrated, isKept: isKept || undefined };
+      return { version, content, to, before, migrated, restartsOwner, isKept: isKept || undefined };
     }
     case 'rollback': {
       // Only a rollback takes its version and targets from the agent. Targets accept these only if

@@ -30,10 +30,8 @@ export async function signAgain(options: SubmitterOptions): Promise<Result> {
 
 /** Resolves to the reason if the user lacks the role, or if a member rejects the renewal. */
 async function renew(options: SubmitterOptions, specId: string): Promise<string | undefined> {
-  const { auxiliaries } = options.kind;
-  const otherActions = [...options.otherActions, ...(auxiliaries ? [auxiliaries.command] : [])];
   try {
-    const submitter = await Submitter.open({ ...options, otherActions, checksRole: true });
+    const submitter = await Submitter.open({ ...options, checksRole: true });
     return (await submitter.renew(specId)).refusal;
   } catch (error) {
     if (error instanceof NoKeyError) return error.message.split('\n')[0];

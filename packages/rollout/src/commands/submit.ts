@@ -22,7 +22,7 @@ import { requestsOf } from '../client/requests.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import type { ControlVerb } from '../protocol/control.js';
 import type { DryRun } from '../protocol/dry-run.js';
-import type { RolloutKind } from '../protocol/kind.js';
+import { actionFor, type RolloutKind } from '../protocol/kind.js';
 import type { Change, Draft, EngineRequests } from '../protocol/requests.js';
 import type { Plan, Spec } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
@@ -81,7 +81,7 @@ export class Submitter {
     const { context, client, kind, otherActions, resource, checksRole = false } = options;
     const rule = await client.call(kind.protocol.requests.signing, { resource });
     if (rule === null) return new Submitter(options, undefined);
-    const action = otherActions.includes(rule.action) ? rule.action : kind.action;
+    const action = otherActions.includes(rule.action) ? rule.action : actionFor(kind, resource);
     try {
       const signer = await findSigner(context, client, { action, resource }, { checksRole });
       const sign = (fields: CommandFields) =>
@@ -124,9 +124,14 @@ export class Submitter {
     return { type: 'update', resource, version, to, content: signed ?? offered, isKept };
   }
 
-  /** Starts the rollout of a version. */
-  update(staged: Staged, pace: Pace): Promise<RolloutRef> {
-    return this.#submit(staged, pace);
+  /**
+   * Starts the rollout of a version.
+   *
+   * @param rebase For a version that builds on the current one, stages it once the command's turn
+   *   has come. `staged` then only holds the place in the queue.
+   */
+  update(staged: Staged, pace: Pace, rebase?: () => Promise<Staged>): Promise<RolloutRef> {
+    return this.#submit(staged, pace, rebase);
   }
 
   dryRun(staged: Staged, plan: Plan): Promise<DryRun> {
@@ -164,7 +169,11 @@ export class Submitter {
     return this.#operator.renew(this.#options.resource, specId).catch(asCommandError);
   }
 
-  async #submit(change: Change, { plan, waits }: Pace): Promise<RolloutRef> {
+  async #submit(
+    change: Change,
+    { plan, waits }: Pace,
+    rebase?: () => Promise<Change>,
+  ): Promise<RolloutRef> {
     let waitedFor: string | undefined;
     const onWait = ({ description, coordinator }: LeaseHolder) => {
       if (description !== waitedFor)
@@ -177,7 +186,7 @@ export class Submitter {
     };
     const onClockSkew = (problem: string) => this.#report(`Waiting, because ${problem}`);
     const { isAttached, ...rollout } = await this.#operator
-      .submit(change, plan, { waits, onWait, onDraft, onClockSkew })
+      .submit(change, plan, { waits, rebase, onWait, onDraft, onClockSkew })
       .catch(asCommandError);
     if (isAttached)
       this.#report(

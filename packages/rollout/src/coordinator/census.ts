@@ -74,7 +74,8 @@ export class CensusTaker {
     resource,
     to,
     isRestart,
-  }: Pick<Spec, 'resource' | 'to' | 'isRestart'>): Promise<Census> {
+    restartsOwner,
+  }: Pick<Spec, 'resource' | 'to' | 'isRestart' | 'restartsOwner'>): Promise<Census> {
     const host = this.#host;
     const { plugin } = host.kind;
     const isSelected = await memberSelector(to);
@@ -85,7 +86,7 @@ export class CensusTaker {
       return plugins === undefined && isExplicit ? tries.selected : tries.other;
     };
     const inspected = await askNodes(live.filter(isSelected), inspectTries, (name) =>
-      host.ask(name, 'inspect', { resource }),
+      host.ask(name, 'inspect', { resource, restartsOwner }),
     );
     const targets = new Map(
       [...inspected.replies].flatMap(([name, { reply }]) =>

@@ -1,5 +1,6 @@
 import { describeOtherNodes, type LeaseHolder } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
+import { auxiliaryTitle } from '../protocol/auxiliary.js';
 import { hashOfJson } from '../protocol/hash.js';
 import { actionOf, type Spec } from '../protocol/spec.js';
 import type { FailureCode } from './plan.js';
@@ -9,7 +10,7 @@ import type { Roster } from './roster.js';
 /** The change that a command requests, without its plan. */
 export type Intent = Pick<
   Spec,
-  'resource' | 'version' | 'content' | 'to' | 'isRollback' | 'isRestart'
+  'resource' | 'version' | 'content' | 'to' | 'isRollback' | 'isRestart' | 'restartsOwner'
 >;
 
 /** Describes a rollout or a queued command as a lease holder. */
@@ -21,10 +22,11 @@ export function holderOf(
   const { resource, version } = intent;
   const action = actionOf(intent);
   const words = action === 'update' ? `${resource} ${version}` : `${action} ${resource}`;
+  const command = auxiliaryTitle(host.kind, intent) ?? `${host.kind.command} ${words}`;
   return {
     id,
     coordinator: host.self.name,
-    description: `"${`${host.kind.command} ${words}`.slice(0, 200)}" by ${by.slice(0, 80)}`,
+    description: `"${command.slice(0, 200)}" by ${by.slice(0, 80)}`,
     fingerprint: fingerprintOf(host, intent),
     sinceMs,
     isPreemptible: false,

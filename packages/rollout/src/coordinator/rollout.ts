@@ -424,7 +424,7 @@ export class Rollout {
   #entryOf(outcome: Outcome): HistoryEntry {
     const { follows } = this.#state;
     const entry = entryOf(this.progress, outcome, { endedMs: this.#host.clockMs(), follows });
-    return { ...entry, title: auxiliaryTitle(this.#host.kind, entry) };
+    return { ...entry, title: auxiliaryTitle(this.#host.kind, this.spec) };
   }
 
   #enter(stage: SavedRollout['stage']): Promise<void> {

@@ -22,7 +22,6 @@ type NodeStatus = Status[number]['nodes'][number];
 
 interface Selection {
   readonly resource?: string | undefined;
-  readonly owner?: string | undefined;
   readonly after?: string | undefined;
 }
 
@@ -178,10 +177,10 @@ async function withRemovedSigners(
 function selected(
   { kind }: RolloutHost,
   names: readonly string[],
-  { resource, owner, after }: Selection,
+  { resource, after }: Selection,
 ): string[] {
   const isSelected = (name: string) =>
-    (resource === undefined ? ownerOf(kind, name) === owner : name === resource) &&
+    (resource === undefined ? ownerOf(kind, name) === undefined : name === resource) &&
     (after === undefined || byCodePoint(name, after) > 0);
   return names.filter(isSelected).sort(byCodePoint);
 }

@@ -3,7 +3,7 @@ import type { Migrations } from '../desired-state/migrations.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import { orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
-import { ownerOf } from '../protocol/auxiliary.js';
+import { ownerOf, restartedOwner } from '../protocol/auxiliary.js';
 import { clipReason } from '../protocol/limits.js';
 import type { MessageReply, StepName } from '../protocol/messages.js';
 import { isSame, type Spec } from '../protocol/spec.js';
@@ -15,6 +15,7 @@ import { Condition, type ConditionParts } from './condition.js';
 import type { ExecutorFiles } from './executor-files.js';
 import { Integrity } from './integrity.js';
 import { migrate, recoveredOutcome } from './migrate.js';
+import { type Owner, performWithOwner } from './owner-restart.js';
 import { type Attempt, type ChangeContext, ResourceChanger } from './resource-changer.js';
 
 /** How long to delay the reply to `poll` while a step is running. */
@@ -28,6 +29,7 @@ export interface ExecutorParts extends ConditionParts {
   specsProblem(): string | undefined;
   /** Returns the newest committed spec for this node. */
   desired(resource: string): Spec | undefined;
+  open(resource: string): Executor;
   /** Derives this plugin's services and the `drain` tag from the state of all executors. */
   publish(): Promise<void>;
 }
@@ -221,12 +223,19 @@ export class Executor {
   startStep(spec: Spec, step: StepName, sources: readonly string[]): 'started' | 'busy' {
     if (this.#admission?.outcomeOf(step) || this.#taskOf(spec.id, step)) return 'started';
     const isPreparing = step === 'prepare';
-    if (this.isRunning || (!isPreparing && this.condition.availability === 'changing'))
-      return 'busy';
+    const ownerName = isPreparing ? undefined : restartedOwner(this.#host.kind, spec);
+    const owner = ownerName === undefined ? undefined : this.#parts.open(ownerName);
+    const isChanging = (owner ?? this).condition.availability === 'changing';
+    if (this.isRunning || owner?.isRunning || (!isPreparing && isChanging)) return 'busy';
     const attempt = this.#attempt(spec, step);
-    void this.#run({ spec, attempt, isPreparing, sources }, (change) =>
-      this.#perform(step, spec, change),
-    );
+    void this.#run({ spec, attempt, isPreparing, sources }, (change) => {
+      if (owner === undefined) return this.#perform(step, spec, change);
+      // A change that resumes after a crash must not count as the whole step, because the owner
+      // has not been restarted by then.
+      const perform = (own: StepName) =>
+        this.#perform(own, spec, { ...change, attempt: undefined });
+      return performWithOwner(step, perform, owner.#asOwner(change), change.signal);
+    });
     return 'started';
   }
 
@@ -280,21 +289,48 @@ export class Executor {
    */
   async uninstall(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
     if (this.stateProblem !== undefined) throw new StepError(this.stateProblem);
-    let failure: unknown = new Error('the plugin was stopped');
-    const isDone = await this.#run({}, (change) => {
+    await this.#runOrThrow((change) => {
       this.#admission = undefined;
-      return this.#changer.uninstall(change, work).catch((error) => {
-        failure = error;
-        throw error;
-      });
+      return this.#changer.uninstall(change, work);
     });
-    if (!isDone) throw failure;
   }
 
   /** Call this after aborting the host's signal. Resolves once the executor is idle. */
   async stop(): Promise<void> {
     await this.#last;
     await this.integrity.close();
+  }
+
+  /** Lets a step of an auxiliary resource restart and check the installed version, if any. */
+  #asOwner({ enter }: Pick<ChangeContext, 'enter'>): Owner {
+    const run = async (work: (installed: Spec, change: ChangeContext) => Promise<void>) => {
+      while (this.isRunning && !this.#host.signal.aborted) await this.#last;
+      if (this.#changer.problem !== undefined) throw new StepError(this.#changer.problem);
+      const { installed } = this;
+      if (installed === undefined) return;
+      await this.#runOrThrow((change) =>
+        work(installed, { ...change, enter, isReconciling: false }),
+      );
+    };
+    return {
+      restart: () =>
+        run(async (installed, change) => {
+          await throwIfRefused(change.resource, installed);
+          await this.#changer.apply(installed, change);
+        }),
+      check: () => run((_, change) => this.#changer.checkHealth(change)),
+    };
+  }
+
+  async #runOrThrow(work: (change: ChangeContext) => Promise<void>): Promise<void> {
+    let failure: unknown = new StepError('the plugin was stopped');
+    const isDone = await this.#run({}, (change) =>
+      work(change).catch((error) => {
+        failure = error;
+        throw error;
+      }),
+    );
+    if (!isDone) throw failure;
   }
 
   async #perform(step: StepName, spec: Spec, change: ChangeContext): Promise<void> {

@@ -33,6 +33,7 @@ export class Executors {
       desired: (resource) => store.desiredFor(host.self, resource),
       expiredAuxiliary: (owner) =>
         this.waitForExpired((name) => ownerOf(host.kind, name) === owner),
+      open: (resource) => this.open(resource),
       publish: () => this.publish(),
     };
   }
@@ -165,7 +166,7 @@ export class Executors {
     const states = await Promise.all(names.sort().map((name) => this.stateOf(name)));
     const first = (field: 'problem' | 'warning') => {
       const state = states.find((each) => each?.[field] !== undefined);
-      return state && `${kind.auxiliaries?.command} ${state.resource}: ${state[field]}`;
+      return state && `${state.resource}: ${state[field]}`;
     };
     return { problem: first('problem'), warning: first('warning') };
   }

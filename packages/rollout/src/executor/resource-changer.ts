@@ -168,6 +168,11 @@ export class ResourceChanger {
     await this.#change(firstTry(this.#before, true), change);
   }
 
+  /** Rejects if the service is unhealthy. Changes nothing. */
+  checkHealth(change: ChangeContext): Promise<void> {
+    return this.#awaitHealth(change, {});
+  }
+
   /**
    * Rechecks the service. With `keepsVersion`, a failure restores the current version instead of
    * the previous one.
@@ -177,7 +182,7 @@ export class ResourceChanger {
     { keepsVersion }: { readonly keepsVersion: boolean },
   ): Promise<void> {
     try {
-      await this.#awaitHealth(change, {});
+      await this.checkHealth(change);
     } catch (error) {
       const back = firstTry(keepsVersion ? this.#actual : this.#before);
       throw await this.#rollBack({ ...back, keepsVersion }, error, change);

@@ -7,6 +7,7 @@ import { orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import { resourceKey } from '../leases/keys.js';
 import { authorize, rejected } from '../protocol/authorize.js';
+import { restartedOwner } from '../protocol/auxiliary.js';
 import type { Control } from '../protocol/control.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
@@ -54,12 +55,13 @@ export class Target {
     this.#parts = parts;
   }
 
-  inspect({ resource: name, versionKey: asked }: MessageInput<'inspect'>): MessageReply<'inspect'> {
+  inspect(message: MessageInput<'inspect'>): MessageReply<'inspect'> {
+    const { resource: name, versionKey: asked } = message;
     const { host, store, executors } = this.#parts;
     const resource = host.resource(name);
     if (typeof resource === 'string')
       return { status: 'not-a-target', reason: clipReason(resource) };
-    const { service } = resource;
+    const service = this.#interruptedService(message);
     const isExpected = store.desiredFor(host.self, name)?.content !== undefined;
     const isInstalled = executors.find(name)?.installed !== undefined;
     return {
@@ -116,7 +118,7 @@ export class Target {
     const executor = this.#executorOf(message);
     if (executor === undefined) return unknownRollout;
     const rejection =
-      this.#authorize(message.step, spec, message, verdict) ?? this.#unleasedService(message);
+      this.#authorize(message.step, spec, message, verdict) ?? this.#unleasedService(spec, message);
     return rejection ?? { status: executor.startStep(spec, message.step, message.sources) };
   }
 
@@ -166,6 +168,12 @@ export class Target {
     return wasLeased;
   }
 
+  #interruptedService(spec: Pick<Spec, 'resource' | 'restartsOwner'>): string | undefined {
+    const { host } = this.#parts;
+    const resource = host.resource(restartedOwner(host.kind, spec) ?? spec.resource);
+    return typeof resource === 'string' ? undefined : resource.service;
+  }
+
   #migrationsOf(name: string, resource: ManagedResource, asked: string | undefined) {
     const { store, executors } = this.#parts;
     const executor = executors.find(name);
@@ -187,12 +195,11 @@ export class Target {
    * Returns a rejection if a reload has moved the resource to a different service, because the
    * coordinator is not tracking that service's availability.
    */
-  #unleasedService(message: MessageInput<'step'>): Rejection | undefined {
+  #unleasedService(spec: Spec, message: MessageInput<'step'>): Rejection | undefined {
     const { resource: name, step, fencingToken } = message;
     const { host } = this.#parts;
-    const resource = host.resource(name);
-    if (step !== 'apply' || typeof resource === 'string') return undefined;
-    const { service } = resource;
+    if (step !== 'apply') return undefined;
+    const service = this.#interruptedService(spec);
     if (service === undefined || host.leases.holderOfToken(fencingToken, serviceKey(service)))
       return undefined;
     return rejected('refused', `${name} now belongs to the service ${service}: repeat the command`);

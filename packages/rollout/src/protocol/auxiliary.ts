@@ -1,7 +1,8 @@
-import { type HistoryEntry, titleLimit } from './history.js';
+import { titleLimit } from './history.js';
+import type { Spec } from './spec.js';
 
 /** The fields needed to describe a change to a resource. */
-export type ChangeSummary = Pick<HistoryEntry, 'resource' | 'version' | 'action'>;
+export type ChangeSummary = Pick<Spec, 'resource' | 'content'>;
 
 /**
  * Configures auxiliary resources, which are named `OWNER/NAME` and support the resource `OWNER`,
@@ -16,7 +17,7 @@ export interface Auxiliaries {
   readonly command: string;
   /**
    * Returns the text that follows the command in the history and in events, such as `set shop
-   * TOKEN`. The names have not been validated.
+   * TOKEN`. The name and the content have not been validated.
    */
   describe(change: ChangeSummary): string;
 }
@@ -28,6 +29,14 @@ interface Kind {
 /** Returns the owner of an auxiliary resource, or undefined for any other resource. */
 export function ownerOf({ auxiliaries }: Kind, resource: string): string | undefined {
   return auxiliaries && /^([^/]+)\//.exec(resource)?.[1];
+}
+
+/** Returns the owner that the rollout of a spec restarts, if any. */
+export function restartedOwner(
+  kind: Kind,
+  spec: Pick<Spec, 'resource' | 'restartsOwner'>,
+): string | undefined {
+  return spec.restartsOwner ? ownerOf(kind, spec.resource) : undefined;
 }
 
 /** Returns the history `title` for an auxiliary resource, or undefined for any other resource. */

@@ -145,6 +145,8 @@ export const engineMessages = {
        * already lists it.
        */
       versionKey: versionKeySchema.optional(),
+      /** If set, the reply names the service of the resource's owner. */
+      restartsOwner: z.boolean().optional(),
     },
     z.discriminatedUnion('status', [
       z.object({
@@ -291,7 +293,6 @@ export const engineMessages = {
   status: message(
     {
       resource: resourceSchema.optional(),
-      owner: resourceSchema.optional(),
       after: resourceSchema.optional(),
       limit: z.int().min(1).max(pageSizes.states),
     },

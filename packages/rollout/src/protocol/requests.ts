@@ -52,6 +52,7 @@ const changeSchema = z.discriminatedUnion('type', [
      * earlier signed spec for the same version.
      */
     isKept: z.boolean().optional(),
+    restartsOwner: specSchema.shape.restartsOwner,
   }),
   z.object({
     type: z.literal('rollback'),
@@ -115,10 +116,6 @@ const privateKeySchema = z.string().regex(/^[\w-]{43}$/);
 
 const statusRequestSchema = z.object({
   resource: resource.optional(),
-  /**
-   * If `resource` is not set, lists this owner's auxiliary resources, which are otherwise omitted.
-   */
-  owner: resource.optional(),
   after: resource.optional(),
 });
 

@@ -94,6 +94,11 @@ export const specSchema = versionSchema.extend({
    * state, and cannot serve as evidence.
    */
   isRestart: z.boolean().optional(),
+  /**
+   * For an auxiliary resource, makes each target restart the owner as part of its step. A node that
+   * reconciles ignores this.
+   */
+  restartsOwner: z.boolean().optional(),
   /** Set if the signer did not have the content and obtained its hash from the cluster instead. */
   isKept: z.boolean().optional(),
   /** Marks a preview. `readSpec` rejects such a spec, so it can never be rolled out. */

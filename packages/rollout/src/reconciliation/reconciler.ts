@@ -307,7 +307,7 @@ export class Reconciler {
       resource: spec.resource,
       action: 'reconcile',
       version: spec.version,
-      title: auxiliaryTitle(host.kind, { ...spec, action: 'reconcile' }),
+      title: auxiliaryTitle(host.kind, spec),
       by: await this.#parts.verifier.signerOf(spec),
       coordinator: host.self.name,
       beganMs: Math.round(endedMs - (host.nowMs() - beganMs)),

@@ -22,8 +22,7 @@ import { type AppNodes, findAppNodes } from '../app/find-nodes.js';
 import { agentApp } from '../app/options.js';
 import { findSessionSigner } from '../app/session-signer.js';
 import { kind } from '../protocol.js';
-import { grantName, resourceOf, secretAction } from '../secrets/names.js';
-import { secretsProtocol } from '../secrets/protocol.js';
+import { grantResourceOf, secretsResourceOf } from '../secrets/names.js';
 import {
   type RemovalRequest,
   type RemovalTerms,
@@ -73,7 +72,6 @@ export const removeCommand = defineAgentCommand({
       throw new CommandError(
         '-delete-data requires confirmation, but there is no terminal: add -yes',
       );
-    // This also brings the agent's list of secrets up to date.
     await refuseDuringRollout(client, app);
     // Detect a missing role before changing anything.
     const sign = await findSessionSigner(context, client, removalSubject(request));
@@ -96,7 +94,7 @@ export const removeCommand = defineAgentCommand({
         outcomes.set(node, outcome);
       }),
     );
-    const keepsSecrets = !request.deletesData && (await secretNames(client, app)).length > 0;
+    const keepsSecrets = !request.deletesData && (await hasSecrets(client, app));
     const note = keepsSecrets ? `The app's secrets were kept (see "tserf secret list ${app}")` : '';
     return { ...resultOf(request, outcomes), note };
   },
@@ -111,19 +109,28 @@ async function openSubmitters(
   client: RpcClient,
   { app, deletesData }: RemovalRequest,
 ): Promise<Submitter[]> {
-  const secrets = deletesData ? await secretNames(client, app) : [];
-  const names = secrets.length > 0 ? [...secrets, grantName] : [];
+  const deletesSecrets = deletesData && (await hasSecrets(client, app));
+  const others = deletesSecrets ? [secretsResourceOf(app), grantResourceOf(app)] : [];
   const submitters: Submitter[] = [];
-  for (const resource of [app, ...names.map((name) => resourceOf(app, name))]) {
-    const options = { resource, otherActions: [secretAction], checksRole: true };
+  for (const resource of [app, ...others]) {
+    const options = { resource, otherActions: [], checksRole: true };
     submitters.push(await Submitter.open({ context, client, kind, ...options }));
   }
   return submitters;
 }
 
-async function secretNames(client: RpcClient, app: string): Promise<string[]> {
-  const secrets = await client.call(secretsProtocol.requests.secrets, { app });
-  return secrets.map(({ name }) => name);
+/** Whether any node has, or should have, a version of the app's secrets. */
+async function hasSecrets(client: RpcClient, app: string): Promise<boolean> {
+  const nodes = await statusOf(client, secretsResourceOf(app));
+  return nodes.some(({ version, desired }) => (version ?? desired) !== undefined);
+}
+
+async function statusOf(client: RpcClient, resource: string) {
+  const status = await readStatus(
+    (input) => client.call(kind.protocol.requests.status, input),
+    resource,
+  );
+  return status.flatMap(({ nodes }) => nodes);
 }
 
 async function removeFrom(
@@ -147,15 +154,13 @@ async function removeFrom(
 }
 
 async function refuseDuringRollout(client: RpcClient, app: string): Promise<void> {
-  const status = await readStatus(
-    (input) => client.call(kind.protocol.requests.status, input),
-    app,
-  );
-  const rollout = status.flatMap(({ nodes }) => nodes).find(({ leasedTo }) => leasedTo)?.leasedTo;
-  if (rollout !== undefined)
-    throw new CommandError(
-      `a rollout of ${app} is running, coordinated by ${rollout.coordinator}: wait for it to finish, or run "tserf deploy cancel ${app}"`,
-    );
+  for (const resource of [app, secretsResourceOf(app)]) {
+    const rollout = (await statusOf(client, resource)).find(({ leasedTo }) => leasedTo)?.leasedTo;
+    if (rollout !== undefined)
+      throw new CommandError(
+        `a rollout of ${resource} is running, coordinated by ${rollout.coordinator}: wait for it to finish, or run "tserf deploy cancel ${resource}"`,
+      );
+  }
 }
 
 function skippedNodes(app: string, { orphaned, unreachable }: AppNodes): Map<string, NodeOutcome> {

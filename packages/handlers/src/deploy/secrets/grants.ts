@@ -1,11 +1,17 @@
 // A grant lets new nodes read existing secrets. See docs/guides/secrets.md, "How it works".
 //
 //   new node                                   a node that has the secret
-//     | -- fileKey(resource, manifest, key) -->  | checks that a grant covers the key
+//     | -- fileKey(app, digest, key) --------->  | checks that a grant covers the key
 //     | <-- the file key, encrypted for key ---- |
 //     | decrypts the file that the operator has signed
 
-import { type HandlerContext, type InputOf, pause } from '@tserf/agent/plugin';
+import {
+  askMembers,
+  type HandlerContext,
+  type InputOf,
+  nodesWithService,
+  pause,
+} from '@tserf/agent/plugin';
 import { ContentUnavailableError, type Spec, signedText } from '@tserf/rollout';
 import type { Verdict } from '@tserf/signing';
 import { decryptSecret, encryptSecret, isFileKeyOf } from '../../shared/secrets/encryption.js';
@@ -14,7 +20,7 @@ import { secretAction } from './names.js';
 import { grantContentSchema, secretsProtocol } from './protocol.js';
 
 /** How many members are asked for a file key at a time. */
-const searchWidth = 32;
+const searchWidth = 8;
 
 /**
  * Retry a few times, because the new node may learn that a grant was committed slightly before the
@@ -44,7 +50,7 @@ export async function verdictOn(
  */
 export async function isGranted(
   context: Pick<HandlerContext, 'operators'>,
-  { grant, secret, key }: { grant: Spec | undefined; secret: Spec; key: string },
+  { grant, secret, key }: { grant: Spec | undefined; secret: Pick<Spec, 'atMs'>; key: string },
 ): Promise<boolean> {
   if (grant === undefined || grant.atMs <= secret.atMs) return false;
   if (!grantContentSchema.safeParse(grant.content).data?.keys.includes(key)) return false;
@@ -59,30 +65,40 @@ export async function wrapFileKey(request: FileKeyRequest, fileKey: Uint8Array):
 }
 
 /**
- * Asks the other members for a secret's file key. A reply is accepted only if it decrypts this
+ * Asks the app's other nodes for a secret's file key. A reply is accepted only if it decrypts this
  * exact file, so no member can substitute a value.
  *
  * @throws {ContentUnavailableError} If no member sends it.
  */
 export async function fetchFileKey(
-  context: Pick<HandlerContext, 'ask' | 'members' | 'self'>,
+  context: Pick<HandlerContext, 'ask' | 'inventory' | 'self'>,
   secret: Omit<FileKeyRequest, 'key'> & { readonly bytes: Uint8Array },
   { publicKey, identity }: NodeKey,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  const request = { resource: secret.resource, manifest: secret.manifest, key: publicKey };
+  const request = { app: secret.app, digest: secret.digest, key: publicKey };
+  let found: Uint8Array | undefined;
+  async function* ask(nodes: readonly string[]) {
+    if (found !== undefined) return;
+    for await (const reply of context.ask(secretsProtocol.queries.fileKey, request, {
+      nodes,
+      signal,
+    })) {
+      yield reply;
+      if (reply.status !== 'ok' || reply.output === null) continue;
+      const wrapped = Buffer.from(reply.output, 'base64');
+      const fileKey = await decryptSecret(labelOf(request), wrapped, identity).catch(() => null);
+      if (fileKey !== null && (await isFileKeyOf(secret.bytes, fileKey))) found = fileKey;
+      if (found !== undefined) return;
+    }
+  }
   for (let round = 0; round < rounds.count; round += 1) {
     if (round > 0) await pause(rounds.pauseMs, signal);
-    const candidates = otherMembers(context);
-    while (candidates.length > 0) {
-      const options = { nodes: candidates.splice(0, searchWidth), signal };
-      for await (const reply of context.ask(secretsProtocol.queries.fileKey, request, options)) {
-        if (reply.status !== 'ok' || reply.output === null) continue;
-        const wrapped = Buffer.from(reply.output, 'base64');
-        const fileKey = await decryptSecret(labelOf(request), wrapped, identity).catch(() => null);
-        if (fileKey !== null && (await isFileKeyOf(secret.bytes, fileKey))) return fileKey;
-      }
-    }
+    const names = nodesWithService(await context.inventory(), secret.app).flatMap(
+      ({ name, isAlive }) => (isAlive && name !== context.self.name ? name : []),
+    );
+    await askMembers(names, ask, { tries: 1, concurrency: searchWidth });
+    if (found !== undefined) return found;
   }
   throw new ContentUnavailableError(
     'no live node can share this secret (start a node that has it, or set the secret again)',
@@ -92,15 +108,6 @@ export async function fetchFileKey(
 /**
  * Returns the encryption label for a file key. It cannot collide with the name of a secret or file.
  */
-function labelOf({ resource }: FileKeyRequest): string {
-  return `the file key of ${resource}`;
-}
-
-/** Returns the other members in random order, to spread the load. */
-function otherMembers({ members, self }: Pick<HandlerContext, 'members' | 'self'>): string[] {
-  return members()
-    .filter(({ name, status }) => status === 'alive' && name !== self.name)
-    .map(({ name }) => ({ name, rank: Math.random() }))
-    .sort((one, other) => one.rank - other.rank)
-    .map(({ name }) => name);
+function labelOf({ app }: FileKeyRequest): string {
+  return `a file key of ${app}`;
 }

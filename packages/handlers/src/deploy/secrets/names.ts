@@ -1,5 +1,4 @@
 import { isUtf8 } from 'node:buffer';
-import type { Auxiliaries } from '@tserf/rollout/protocol';
 
 /**
  * The signed action for secret and grant specs. The corresponding role for one app is
@@ -7,23 +6,11 @@ import type { Auxiliaries } from '@tserf/rollout/protocol';
  */
 export const secretAction = 'secret';
 
-/**
- * The name under which an app's grant is stored. It is not a valid secret name, so the grant can
- * share a namespace, and therefore a role, with the app's secrets.
- */
-export const grantName = '.grant';
-
-/** The version of a secret that has been unset. */
-export const unsetVersion = 'unset';
-
 /** Maximum number of secrets of one app. */
 export const secretsLimit = 100;
 
 /** Linux refuses to start a process with a variable of more than 128 KiB. */
 const valueLimitBytes = 64 * 1_024;
-
-/** Enough for the largest value plus a header with the maximum number of recipients. */
-export const encryptedLimitBytes = 256 * 1_024;
 
 /**
  * The limit for all of an app's secrets combined. By default, a process's arguments and environment
@@ -38,19 +25,23 @@ export const totalLimitBytes = 512 * 1_024;
 const reservedName =
   /^((DEPLOY|TSERF|SERF|LD|DYLD|BASH)_.*|DOCKER_(HOST|CONTEXT|CONFIG|CERT_PATH|TLS.*)|HOME|PATH|USER|LOGNAME|SHELL|SHELLOPTS|BASHOPTS|PWD|IFS|ENV|PS4)$/;
 
-export function resourceOf(app: string, name: string): string {
-  return `${app}/${name}`;
+/** The resource that holds all of an app's secrets. */
+export function secretsResourceOf(app: string): string {
+  return `${app}/secrets`;
 }
 
-/** Splits `APP/NAME` without validating either part. Returns undefined for a plain app name. */
-export function parseResource(resource: string): { app: string; name: string } | undefined {
-  const [, app, name] = /^([^/]+)\/(.*)$/s.exec(resource) ?? [];
-  return app === undefined || name === undefined ? undefined : { app, name };
+export function grantResourceOf(app: string): string {
+  return `${app}/grant`;
+}
+
+/** The label that a value is encrypted with, so that it is useless under another app or name. */
+export function valueLabel(app: string, name: string): string {
+  return `${app}/${name}`;
 }
 
 /** Returns the app that a deploy resource belongs to, which may be the resource itself. */
 export function appOf(resource: string): string {
-  return parseResource(resource)?.app ?? resource;
+  return resource.replace(/\/.*/s, '');
 }
 
 /**
@@ -74,13 +65,9 @@ export function valueProblem(name: string, value: Uint8Array): string | undefine
   return undefined;
 }
 
-/** Describes secret changes for the history and for events. */
-export const secretAuxiliaries: Auxiliaries = {
-  command: secretAction,
-  describe({ resource, version, action }) {
-    const { app, name } = parseResource(resource) ?? {};
-    if (name === grantName) return `grant ${app}`;
-    if (action === 'rollback') return `restore ${app} ${name}`;
-    return `${version === unsetVersion ? 'unset' : 'set'} ${app} ${name}`;
-  },
-};
+/** Lists the first few names, for a message. */
+export function listNames(names: readonly string[]): string {
+  const limit = 5;
+  const more = names.length > limit ? ` and ${names.length - limit} more` : '';
+  return `${names.toSorted().slice(0, limit).join(', ')}${more}`;
+}

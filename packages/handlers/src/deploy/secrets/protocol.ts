@@ -1,6 +1,14 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
-import { sha256Schema, specSchema } from '@tserf/rollout/protocol';
+import { type Auxiliaries, sha256Schema, signedSchema, specSchema } from '@tserf/rollout/protocol';
 import { claimedKeysSchema, claimSchema, publicKeySchema } from '../../shared/secrets/claims.js';
+import {
+  appOf,
+  grantResourceOf,
+  listNames,
+  nameProblem,
+  secretAction,
+  secretsLimit,
+} from './names.js';
 
 /**
  * Maximum number of nodes in one grant. The limit has to allow for the previous grant's keys, which
@@ -8,19 +16,35 @@ import { claimedKeysSchema, claimSchema, publicKeySchema } from '../../shared/se
  */
 export const grantLimit = 100;
 
-/** The content of a secret's spec. */
-export const secretContentSchema = z.union([
-  z.strictObject({
-    /**
-     * The manifest of a single file, which holds the value, encrypted for its recipients and bound
-     * to the resource.
-     */
-    manifest: sha256Schema,
-    /** Hints that identify the recipients' keys. */
-    secretFor: z.string(),
-  }),
-  z.strictObject({ isUnset: z.literal(true) }),
-]);
+const nameSchema = z.string().refine((name) => nameProblem(name) === undefined);
+
+/** What one command changes. */
+const editSchema = z.object({
+  /** For each secret that the command sets, the `digestOf` its encrypted file. */
+  set: z.record(nameSchema, z.string()),
+  unset: z.array(nameSchema),
+  /** Hints that identify the keys for which these files are encrypted. */
+  secretFor: z.string(),
+});
+
+/**
+ * The content of the spec for an app's secrets. See `manifest.ts` for its files. There is no
+ * manifest once the last secret has been unset.
+ */
+export const secretsContentSchema = editSchema
+  .extend({ manifest: sha256Schema.optional() })
+  .strict();
+
+/** Describes changes for the history and for events. */
+export const secretAuxiliaries: Auxiliaries = {
+  command: secretAction,
+  describe({ resource, content }) {
+    const app = appOf(resource);
+    if (resource === grantResourceOf(app)) return `grant ${app}`;
+    const { set = {}, unset = [] } = editSchema.safeParse(content).data ?? {};
+    return `${unset.length > 0 ? 'unset' : 'set'} ${app} ${listNames([...Object.keys(set), ...unset])}`;
+  },
+};
 
 /**
  * The content of a grant's spec. These keys may read the secrets that the app had when the grant
@@ -30,18 +54,30 @@ export const grantContentSchema = z.strictObject({
   keys: z.array(publicKeySchema).max(grantLimit),
 });
 
-const { resource, version } = specSchema.shape;
+const { resource, atMs } = specSchema.shape;
 
 const secretSummarySchema = z.object({
   name: z.string(),
-  /** Derived from the ciphertext, so it reveals nothing about the value. */
-  version,
   /** The verified signer, if there is one. */
   by: z.string(),
-  atMs: z.number(),
+  atMs,
+  /** Why a node that lacks this secret would reject it. */
+  refusal: z.string().optional(),
 });
 
 export type SecretSummary = Readonly<z.output<typeof secretSummarySchema>>;
+
+const baseSchema = z.object({
+  /** The newest committed spec, if there is one. */
+  spec: signedSchema.optional(),
+  /** The files of its manifest. */
+  files: z
+    .array(z.object({ path: z.string(), size: z.int(), sha256: z.array(sha256Schema).readonly() }))
+    .max(2 * secretsLimit),
+});
+
+/** The version that a command builds on, as an untrusted agent reports it. */
+export type Base = Readonly<z.output<typeof baseSchema>>;
 
 /** The calls that secrets add to the common rollout protocol. */
 export const secretsProtocol = defineProtocol({
@@ -55,11 +91,11 @@ export const secretsProtocol = defineProtocol({
       input: z.object({ app: resource }),
       output: claimedKeysSchema,
     },
-    /** The secrets of an app in this agent's desired state, by name. */
+    /** The secrets of an app in this agent's desired state, sorted by name. */
     secrets: {
       permission: 'read',
       input: z.object({ app: resource }),
-      output: z.array(secretSummarySchema),
+      output: baseSchema.extend({ secrets: z.array(secretSummarySchema) }),
     },
   },
   queries: {
@@ -69,13 +105,23 @@ export const secretsProtocol = defineProtocol({
       input: z.object({ app: resource }),
       output: claimSchema.nullable(),
     },
+    /** See `confirmation.ts`. Returns null if this node knows a newer spec. */
+    confirmSecrets: {
+      permission: 'plugin',
+      input: z.object({
+        app: resource,
+        base: z.object({ id: z.string().regex(/^[\da-f]{40}$/), atMs }).optional(),
+        challenge: z.base64().max(2_000),
+      }),
+      output: z.string().max(100).nullable(),
+    },
     /**
      * Returns a secret's file key, encrypted for `key`, in base64. Returns null if the node doesn't
      * have the file key, or if no grant covers `key`.
      */
     fileKey: {
       permission: 'member',
-      input: z.object({ resource, manifest: sha256Schema, key: publicKeySchema }),
+      input: z.object({ app: resource, digest: z.string().max(64), key: publicKeySchema }),
       output: z.base64().max(2_000).nullable(),
     },
   },

@@ -1,12 +1,14 @@
-import { byCodePoint, type CallFunctions, type HandlerContext } from '@tserf/agent/plugin';
-import type { Resource, Rollouts } from '@tserf/rollout';
+import { type CallFunctions, type HandlerContext, reasonOf } from '@tserf/agent/plugin';
+import { ContentUnavailableError, manifestOf, type Resource, type Rollouts } from '@tserf/rollout';
 import { askForKeys } from '../../shared/secrets/claims.js';
 import { type NodeRecipient, openRecipient } from '../../shared/secrets/recipient.js';
+import { answerChallenge } from './confirmation.js';
 import { verdictOn } from './grants.js';
-import { grantName, nameProblem, parseResource } from './names.js';
-import { desiredSecrets, NodeSecrets, type SecretsHost } from './node-secrets.js';
+import { fetchSecretFiles, fetchTimeoutMs, readSecrets } from './manifest.js';
+import { appOf, grantResourceOf, secretsResourceOf } from './names.js';
+import { desiredSpec, NodeSecrets, type SecretsHost } from './node-secrets.js';
 import { type SecretSummary, secretsProtocol } from './protocol.js';
-import { grantResource, SecretResource } from './secret-resource.js';
+import { grantResource, SecretsResource } from './secrets-resource.js';
 
 type Context = HandlerContext<{ readonly apps: object }>;
 
@@ -34,17 +36,12 @@ export class Secrets {
     return secrets;
   }
 
-  /**
-   * Returns the resource for `APP/NAME`, or the reason why this node has none. Returns undefined
-   * for any other name.
-   */
-  resource(resource: string): Resource | string | undefined {
-    const parts = parseResource(resource);
-    if (parts === undefined) return undefined;
-    const { app, name } = parts;
-    if (!this.#hasApp(app)) return `this node has no app ${app} in its 'apps' option`;
-    if (name === grantName) return grantResource;
-    return nameProblem(name) ?? new SecretResource(name, this.of(app));
+  /** Returns the resource for the secrets or the grant of an app that this node has. */
+  resource(resource: string): Resource | undefined {
+    const app = appOf(resource);
+    if (!this.#hasApp(app)) return undefined;
+    if (resource === grantResourceOf(app)) return grantResource;
+    return resource === secretsResourceOf(app) ? new SecretsResource(this.of(app)) : undefined;
   }
 
   readonly requests: CallFunctions<typeof secretsProtocol.requests> = {
@@ -53,29 +50,44 @@ export class Secrets {
       askForKeys(this.#context, {}, (options) =>
         this.#context.ask(secretsProtocol.queries.claimSecretKey, { app }, options),
       ),
-    secrets: ({ app }) => this.#summaries(app),
+    secrets: ({ app }) => this.#describe(app),
   };
 
   readonly queries: CallFunctions<typeof secretsProtocol.queries> = {
     claimSecretKey: ({ app }) => (this.#hasApp(app) ? this.#recipient.claim('/') : null),
-    fileKey: (request) => {
-      const parts = parseResource(request.resource);
-      if (parts === undefined || !this.#hasApp(parts.app)) return null;
-      return this.of(parts.app).shareFileKey(parts.name, request);
+    confirmSecrets: async (request) => {
+      const own = desiredSpec(this.#host, secretsResourceOf(request.app));
+      return answerChallenge(request, own, await this.#recipient.key());
     },
+    fileKey: (request) =>
+      this.#hasApp(request.app) ? this.of(request.app).shareFileKey(request) : null,
   };
 
   #hasApp(app: string): boolean {
     return Object.hasOwn(this.#context.options.apps, app);
   }
 
-  async #summaries(app: string): Promise<SecretSummary[]> {
-    const summaries: SecretSummary[] = [];
-    for (const [name, spec] of desiredSecrets(this.#host, app)) {
-      if (spec.content === undefined) continue;
-      const { signer = spec.by } = await verdictOn(this.#context, spec);
-      summaries.push({ name, version: spec.version, by: signer, atMs: spec.atMs });
+  async #describe(app: string) {
+    await this.#host.rollouts.requireSpecs();
+    const spec = desiredSpec(this.#host, secretsResourceOf(app));
+    const manifest = manifestOf(spec);
+    if (spec === undefined || manifest === undefined)
+      return { spec: spec?.envelope.spec, files: [], secrets: [] };
+    const options = { from: [], signal: AbortSignal.timeout(fetchTimeoutMs) };
+    const files = await fetchSecretFiles(this.#host.rollouts.files(manifest), options).catch(
+      (cause) => {
+        const remedy = `Start a node that has them. If none is left, run "tserf deploy forget ${spec.resource}" and set them all again`;
+        throw new ContentUnavailableError(
+          `cannot read the secrets of ${app}: ${reasonOf(cause)}. ${remedy}`,
+        );
+      },
+    );
+    const secrets: SecretSummary[] = [];
+    for (const { name, origin } of readSecrets(spec, files)) {
+      const { signer = origin.by, refusal } = await verdictOn(this.#context, origin);
+      secrets.push({ name, by: signer, atMs: origin.atMs, refusal });
     }
-    return summaries.sort((one, other) => byCodePoint(one.name, other.name));
+    const listed = files.map(({ path, size, sha256 }) => ({ path, size, sha256 }));
+    return { spec: spec.envelope.spec, files: listed, secrets };
   }
 }

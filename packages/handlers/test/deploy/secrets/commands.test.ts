@@ -2,9 +2,11 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { TestCluster, type TestNode, TestOperator, waitFor } from '@tserf/agent/testing';
+import { Client } from '@tserf/client';
+import { CommandError } from '@tserf/command';
 import { invokeCommand } from '@tserf/command/testing';
 import { protocolVersion } from '@tserf/rollout/protocol';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { command as history } from '../../../../rollout/src/commands/history.js';
 import { committed, seal } from '../../../../rollout/test/engine/world/rogue.js';
 import { command as deployCommand } from '../../../src/deploy/commands/index.js';
@@ -13,6 +15,20 @@ import plugin from '../../../src/deploy/index.js';
 import { kind } from '../../../src/deploy/protocol.js';
 import { secretsProtocol } from '../../../src/deploy/secrets/protocol.js';
 import { testDir } from '../../shared/files.js';
+
+/** The nodes that never answer when they are asked for their key. */
+const slowNodes = vi.hoisted(() => new Set<string>());
+vi.mock(import('../../../src/shared/secrets/recipient.js'), async (original) => {
+  const real = await original();
+  return {
+    async openRecipient(context) {
+      const recipient = await real.openRecipient(context);
+      const claim = (root: string) =>
+        slowNodes.has(context.self.name) ? new Promise<never>(() => {}) : recipient.claim(root);
+      return { ...recipient, claim };
+    },
+  };
+});
 
 const ada = new TestOperator('ada');
 const keeper = new TestOperator('keeper', { roles: ['secret.*@tserf'] });
@@ -23,13 +39,13 @@ const accept = '-new-recipients=accept';
 const timeoutMs = 180_000;
 
 /**
- * Each test has its own app, which records `TOKEN` at each start and is unhealthy if its value is
+ * Each test has its own app, which records its secrets at each start and is unhealthy if `TOKEN` is
  * `wrong`.
  */
 function appsIn(dir: string, ...names: readonly string[]) {
   const app = (name: string) => ({
     dir: join(dir, name),
-    after: `echo "$TOKEN" >> ${join(dir, `${name}.starts`)}`,
+    after: `echo "$TOKEN$A$B" >> ${join(dir, `${name}.starts`)}`,
     health: 'test "$TOKEN" != wrong',
     health_timeout: '1ms',
     healthy_for: '1ms',
@@ -43,7 +59,7 @@ beforeAll(async () => {
     nodes: [{ name: 'balancer', options: {} }, 'web-1'],
     optionsFor: ({ name, dir }) =>
       name === 'web-1'
-        ? appsIn(dir, 'roles', 'shop', 'known', 'unknown', 'gone')
+        ? appsIn(dir, 'roles', 'shop', 'known', 'gone', 'killed', 'racing', 'lied')
         : appsIn(dir, 'shop'),
     operators: [ada, keeper, ci, bob],
     // Use `lan`, because with the `local` profile, members on a busy machine declare each other
@@ -58,9 +74,31 @@ beforeAll(async () => {
 }, timeoutMs);
 afterAll(() => cluster.stop());
 
-function secret(line: string, { input = '', signer = ada } = {}) {
+type Relay = (name: string, send: () => Promise<unknown>) => Promise<unknown>;
+
+/** Runs a command. `relay` stands between it and the agent. */
+function secret(
+  line: string,
+  { input = '', signer = ada } = {},
+  relay: Relay = (_, send) => send(),
+) {
   const env = cluster.node('balancer').env(signer);
-  return invokeCommand(secretCommand, line.split(' '), { env, input: Buffer.from(input) });
+  return invokeCommand(secretCommand, line.split(' '), {
+    env,
+    input: Buffer.from(input),
+    async connect({ address, authKey }) {
+      const client = await Client.connect({ address, authKey });
+      const call = client.call.bind(client);
+      const relayed = (...args: Parameters<Client['call']>) =>
+        relay(args[0].name, () => call(...args));
+      return Object.assign(client, { call: relayed });
+    },
+  });
+}
+
+async function namesOf(app: string): Promise<string[]> {
+  const { stdout } = await secret(`list ${app}`);
+  return stdout.match(/^[A-Z]+(?= )/gm) ?? [];
 }
 
 function deploy(...args: string[]) {
@@ -93,19 +131,101 @@ test.each([
   expect(stdout + stderr).not.toContain('swordfish');
 });
 
-test('both roles are checked before anything changes', { timeout: timeoutMs }, async () => {
+test("the role for the app's secrets is enough, and -no-restart only stores them", {
+  timeout: timeoutMs,
+}, async () => {
   await release('roles');
   const set = (signer: TestOperator, flag = accept) =>
     secret(`set roles TOKEN ${accept} ${flag}`, { input: 'swordfish', signer });
 
-  expect(await set(ci)).toMatchObject(exitsWith(1, 'can sign for secret.roles/TOKEN@tserf'));
-  expect(await set(keeper)).toMatchObject(exitsWith(1, 'can sign for deploy.roles@tserf'));
+  expect(await set(ci)).toMatchObject(exitsWith(1, 'can sign for secret.roles/secrets@tserf'));
   expect(await secret('list roles')).toMatchObject(exitsWith(0, 'roles has no secrets'));
 
   expect(await set(keeper, '-no-restart')).toMatchObject(exitsWith(0, 'deploy restart roles'));
   expect(await deploy('status', 'roles')).toMatchObject(exitsWith(1, 'secret TOKEN changed'));
-  expect((await secret('list roles')).stdout).toMatch(/^TOKEN +keeper +.* ago +on 1 node\n$/);
+  expect((await secret('list roles')).stdout).toMatch(/^TOKEN +keeper +.* ago\n$/);
   expect(startsOn(cluster.node('web-1'), 'roles')).toEqual(['']);
+
+  expect(await secret('set roles A', { input: '-a', signer: keeper })).toMatchObject({ code: 0 });
+  expect(startsOn(cluster.node('web-1'), 'roles')).toEqual(['', 'swordfish-a']);
+});
+
+test('a command that dies after its first signature changes all values or none', {
+  timeout: timeoutMs,
+}, async () => {
+  const web = cluster.node('web-1');
+  const setAndDie = (input: string) =>
+    secret(`set killed -env-file=- ${accept}`, { input }, async (name, send) => {
+      const reply = await send();
+      if (name === 'start') throw new CommandError('killed');
+      return reply;
+    });
+  const results = async () => {
+    const { stdout } = await invokeCommand(history, [], { env: web.env() });
+    return stdout.match(/(?<=secret set killed .*)(succeeded|failed)/g)?.sort();
+  };
+  await release('killed');
+
+  await setAndDie('A=a\nB=b\nTOKEN=t');
+  await waitFor(async () => expect(await results()).toEqual(['succeeded']), timeoutMs);
+  expect(await namesOf('killed')).toEqual(['A', 'B', 'TOKEN']);
+
+  await setAndDie('A=x\nTOKEN=wrong');
+  await waitFor(async () => expect(await results()).toContain('failed'), timeoutMs);
+  expect(await deploy('restart', 'killed')).toMatchObject({ code: 0 });
+  expect(startsOn(web, 'killed')).toEqual(['', 'tab', 'wrongxb', 'tab', 'tab']);
+});
+
+test('a command that is overtaken after signing keeps the other change', {
+  timeout: timeoutMs,
+}, async () => {
+  await release('racing');
+  let other: Promise<unknown> | undefined;
+  const overtaken = await secret(`set racing A ${accept}`, { input: 'a' }, async (name, send) => {
+    if (name === 'start') other ??= secret('set racing B', { input: 'b' });
+    await other;
+    return send();
+  });
+  expect([overtaken, await other]).toMatchObject([{ code: 0 }, { code: 0 }]);
+  expect(startsOn(cluster.node('web-1'), 'racing')).toEqual(['', 'b', 'ab']);
+
+  const both = await Promise.all([
+    secret('unset racing A'),
+    secret('set racing TOKEN', { input: 't' }),
+  ]);
+  expect(both).toMatchObject([{ code: 0 }, { code: 0 }]);
+  expect(startsOn(cluster.node('web-1'), 'racing').at(-1)).toBe('tb');
+});
+
+test('an agent cannot make a command sign old, missing or other files', {
+  timeout: timeoutMs,
+}, async () => {
+  const read = () =>
+    cluster.node('balancer').call(secretsProtocol.requests.secrets, { app: 'lied' });
+  const none = await read();
+  await secret(`set lied A ${accept}`, { input: 'leaked' });
+  const old = await read();
+  await secret('set lied A', { input: 'rotated' });
+  const newest = await read();
+
+  for (const [lie, message] of [
+    [none, 'web-1 did not confirm'],
+    [old, 'web-1 did not confirm'],
+    [{ ...newest, files: old.files }, 'do not trust this agent'],
+    [{ ...newest, files: [] }, 'do not trust this agent'],
+  ] as const) {
+    const relay: Relay = async (name, send) => (name === 'secrets' ? lie : send());
+    expect(await secret('set lied B', { input: 'b' }, relay)).toMatchObject(exitsWith(1, message));
+  }
+  expect(await deploy('rollback', 'lied/secrets')).toMatchObject({ code: 1 });
+  expect(await read()).toEqual(newest);
+
+  const amnesic: Relay = async (name, send) => (name === 'secrets' ? none : send());
+  expect(await secret('list lied', {}, amnesic)).toMatchObject(exitsWith(1, 'cannot tell'));
+
+  expect(await deploy('forget', 'lied/secrets')).toMatchObject({ code: 0 });
+  expect(await secret('set lied B', { input: 'b' })).toMatchObject({ code: 0 });
+  expect(await namesOf('lied')).toEqual(['B']);
 });
 
 test('a bad secret is rolled back, and a grant restarts nothing', {
@@ -114,7 +234,7 @@ test('a bad secret is rolled back, and a grant restarts nothing', {
   const first = cluster.node('web-1');
   await release('shop');
   const failed = await secret(`set shop TOKEN ${accept}`, { input: 'wrong' });
-  expect(failed).toMatchObject(exitsWith(1, 'TOKEN is unset again'));
+  expect(failed).toMatchObject(exitsWith(1, 'failed on 1 node'));
   expect(await secret('list shop')).toMatchObject(exitsWith(0, 'shop has no secrets'));
   expect(await secret('set shop TOKEN', { input: 'swordfish' })).toMatchObject({ code: 0 });
 
@@ -132,11 +252,22 @@ test('a bad secret is rolled back, and a grant restarts nothing', {
 
   expect((await deploy('status')).stdout).not.toContain('shop/');
   const { stdout } = await invokeCommand(history, [], { env: first.env() });
-  for (const title of ['secret set shop TOKEN', 'secret unset shop TOKEN', 'secret grant shop'])
+  for (const title of ['secret set shop TOKEN', 'secret grant shop'])
     expect(stdout).toMatch(new RegExp(`ada +${title} +succeeded`));
   const views = await first.ask(kind.protocol.queries.view, { protocol: protocolVersion });
   expect(JSON.stringify(views)).toContain('"name":"shop"');
   expect(JSON.stringify(views)).not.toContain('"name":"shop/');
+});
+
+test('nothing changes while a live node of the app is silent', { timeout: timeoutMs }, async () => {
+  const slow = await cluster.add('slow');
+  slowNodes.add('slow');
+  onTestFinished(() => slow.leave());
+
+  const result = await secret(`set shop A -no-restart ${accept}`, { input: 'a' });
+
+  expect(await namesOf('shop')).not.toContain('A');
+  expect(result).toMatchObject(exitsWith(1, 'slow has shop but did not send its key'));
 });
 
 test('a removed app keeps its secrets until they are unset', { timeout: timeoutMs }, async () => {
@@ -168,7 +299,7 @@ test('an expired signer cannot add a secret to an app that the nodes know', {
     const options = { nodes: ['web-1'], timeoutMs };
     return cluster.node('balancer').ask(kind.protocol.queries.commit, message, options);
   };
-  expect(await forge('known/NODE_OPTIONS')).toMatchObject([
+  expect(await forge('known/secrets')).toMatchObject([
     { output: { status: 'rejected', message: expect.stringContaining('expired') } },
   ]);
 });

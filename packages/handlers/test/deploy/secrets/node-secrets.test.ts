@@ -1,12 +1,19 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { TestOperator } from '@tserf/agent/testing';
-import { type AcceptedSpec, type Spec, type StepContext, sha256Of } from '@tserf/rollout';
+import type { AcceptedSpec, Files, Spec, StepContext } from '@tserf/rollout';
+import { readSpec } from '@tserf/rollout/protocol';
 import { Operators, parseTrust } from '@tserf/signing';
-import { beforeEach, expect, test, vi } from 'vitest';
+import { assert, beforeEach, expect, test, vi } from 'vitest';
+import { StateFiles } from '../../../../agent/src/state/state-files.js';
+import { committed, seal } from '../../../../rollout/test/engine/world/rogue.js';
+import { nextManifest } from '../../../src/deploy/commands/secret/next-manifest.js';
+import { answerChallenge, createChallenge } from '../../../src/deploy/secrets/confirmation.js';
 import { type FileKeyRequest, wrapFileKey } from '../../../src/deploy/secrets/grants.js';
+import { digestOf, namesIn } from '../../../src/deploy/secrets/manifest.js';
 import { NodeSecrets, type SecretsHost } from '../../../src/deploy/secrets/node-secrets.js';
-import { SecretResource } from '../../../src/deploy/secrets/secret-resource.js';
+import { type Base, secretsContentSchema } from '../../../src/deploy/secrets/protocol.js';
+import { SecretsResource } from '../../../src/deploy/secrets/secrets-resource.js';
 import { encryptSecret } from '../../../src/shared/secrets/encryption.js';
 import { nodeKeyIn } from '../../../src/shared/secrets/node-key.js';
 import { testDir } from '../../shared/files.js';
@@ -30,94 +37,138 @@ const operators = new Operators({
 
 /** The committed specs of the cluster, by resource. */
 let desired: Map<string, Spec>;
-let files: Map<string, Uint8Array>;
+const manifests = new Map<unknown, Base['files']>();
+const chunks = new Map<unknown, Uint8Array>();
 /** How each other member responds to a file key request. */
 let peers: ((request: FileKeyRequest) => Promise<string | null>)[];
 let clockMs: number;
 beforeEach(() => {
   desired = new Map();
-  files = new Map();
   peers = [];
   clockMs = Date.UTC(2019, 0);
 });
 
-function sign(resource: string, content: object | undefined, signer = ada): AcceptedSpec {
+function sign(resource: string, content: Spec['content'], signer = ada): AcceptedSpec {
   clockMs += 1;
-  const fields = { action: 'secret', resource, content, atMs: clockMs };
-  const [command, signature] = signer.sign(fields).split('\n');
-  return { ...fields, envelope: { spec: { command, signature } } } as unknown as AcceptedSpec;
+  const fields = { resource, version: '1', content, atMs: clockMs };
+  const sealed = seal(fields, (all) => signer.sign({ ...all, action: 'secret' }));
+  return readSpec(committed(sealed)) as AcceptedSpec;
 }
 
-function commit(...args: Parameters<typeof sign>): AcceptedSpec {
-  const spec = sign(...args);
+function commit(spec: AcceptedSpec): AcceptedSpec {
   desired.set(spec.resource, spec);
   return spec;
 }
 
-async function encrypted(resource: string, value: string, ...nodes: readonly Node[]) {
-  const keys = await Promise.all(nodes.map((node) => node.publicKey()));
-  const { bytes, hints } = await encryptSecret(resource, Buffer.from(value), keys);
-  files.set(sha256Of(bytes), bytes);
-  return { manifest: sha256Of(bytes), secretFor: hints };
+async function grant(node: Node, { app = 'shop', signer = ada } = {}): Promise<void> {
+  commit(sign(`${app}/grant`, { keys: [await node.publicKey()] }, signer));
 }
 
-async function set(name: string, value: string, ...nodes: readonly Node[]) {
-  return commit(`shop/${name}`, await encrypted(`shop/${name}`, value, ...nodes));
+/** Signs a spec that sets these values, and carries over the other committed ones. */
+async function draft(
+  values: Record<string, string>,
+  nodes: readonly Node[],
+  { signer = ada, boundTo = 'shop' } = {},
+) {
+  const keys = await Promise.all(nodes.map((node) => node.publicKey()));
+  const encrypted = new Map<string, Uint8Array>();
+  const content = { set: {} as Record<string, string>, unset: [], secretFor: '' };
+  for (const [name, value] of Object.entries(values)) {
+    const { bytes, hints } = await encryptSecret(`${boundTo}/${name}`, Buffer.from(value), keys);
+    encrypted.set(name, bytes);
+    content.set[name] = digestOf(bytes);
+    content.secretFor = hints;
+  }
+  const spec = desired.get('shop/secrets');
+  const base = {
+    spec: spec?.envelope.spec,
+    files: manifests.get(spec?.content?.['manifest']) ?? [],
+  };
+  const files = nextManifest(
+    base,
+    namesIn(base.files).filter((name) => !encrypted.has(name)),
+    encrypted,
+  );
+  assert(files);
+  for (const { sha256 } of files.chunks)
+    chunks.set(sha256, chunks.get(sha256) ?? files.read(sha256));
+  manifests.set(
+    files.manifest,
+    files.contents.entries.filter((entry) => entry.type === 'file'),
+  );
+  return sign('shop/secrets', { ...content, manifest: files.manifest }, signer);
+}
+
+const set = async (...args: Parameters<typeof draft>) => commit(await draft(...args));
+
+function filesOf(manifest: string): Files {
+  const entries = manifests.get(manifest) ?? [];
+  return {
+    async fetch() {},
+    summary: async () => ({ fileCount: entries.length, sizeBytes: 0 }),
+    read: async () => entries.map((entry) => ({ ...entry, bytes: chunks.get(entry.sha256[0]) })),
+  } as unknown as Files;
 }
 
 /** A node with the app `shop`. */
 class Node {
   readonly dir = testDir();
   readonly refresh = vi.fn();
-  readonly #key = nodeKeyIn(this.dir);
+  readonly key = nodeKeyIn(this.dir);
   secrets = this.open();
 
   /** Opens the secrets as a restarted agent would. */
   open(): NodeSecrets {
+    const stateFiles = new StateFiles({ warn() {}, logError() {} });
     const context = {
-      dir: this.dir,
+      stateFile: (name: string, format: never) => stateFiles.open(join(this.dir, name), format),
       operators,
       self: { name: 'self' },
-      members: () => [{ name: 'peer', status: 'alive' }],
+      inventory: async () =>
+        peers.map((_, index) => ({
+          name: `${index}`,
+          isAlive: true,
+          services: [{ name: 'shop' }],
+        })),
       async *ask(_query: unknown, request: FileKeyRequest) {
-        for (const peer of peers) yield { status: 'ok', output: await peer(request) };
+        for (const [index, peer] of peers.entries())
+          yield { from: `${index}`, status: 'ok', output: await peer(request) };
       },
     } as unknown as SecretsHost['context'];
-    const rollouts = { desired: () => [...desired.values()], refresh: this.refresh };
-    return new NodeSecrets('shop', { context, rollouts, key: this.#key });
+    const rollouts = {
+      desired: () => [...desired.values()],
+      files: filesOf,
+      refresh: this.refresh,
+      async requireSpecs() {},
+    };
+    return new NodeSecrets('shop', { context, rollouts, key: this.key });
   }
 
   async publicKey(): Promise<string> {
-    return (await this.#key()).publicKey;
+    return (await this.key()).publicKey;
   }
 
-  resource(name: string): SecretResource {
-    return new SecretResource(name, this.secrets);
+  get resource(): SecretsResource {
+    return new SecretsResource(this.secrets);
   }
 
   async apply(spec: AcceptedSpec, isReconciling = false): Promise<void> {
-    const bytes = files.get(String(spec.content['manifest']));
-    const fetched = {
-      summary: async () => ({ fileCount: 1, sizeBytes: bytes?.length }),
-      read: async () => [{ type: 'file', bytes }],
-    };
-    const { signal } = new AbortController();
-    const step = { isReconciling, signal, fetchFiles: async () => fetched };
-    const resource = this.resource(spec.resource.replace('shop/', ''));
-    await resource.prepare(spec, step as unknown as StepContext);
-    await resource.activate(spec, step as unknown as StepContext);
+    const step = { isReconciling, signal: new AbortController().signal } as StepContext;
+    await this.resource.prepare(spec, step);
+    await this.resource.activate(spec, step);
   }
 
-  async shareFileKey({ resource, content }: AcceptedSpec, to: Node): Promise<string | null> {
-    const request = { resource, manifest: String(content['manifest']), key: await to.publicKey() };
-    return this.secrets.shareFileKey(resource.replace('shop/', ''), request);
+  /** Asks for the file key of the first value that a spec sets. */
+  async shareFileKey({ content }: AcceptedSpec, to: Node): Promise<string | null> {
+    const [digest = ''] = Object.values(secretsContentSchema.parse(content).set);
+    return this.secrets.shareFileKey({ app: 'shop', digest, key: await to.publicKey() });
   }
 }
 
-test('a node stores values privately, and fetches them again if its file is damaged', async () => {
+test('a node stores values privately, and decrypts them again if its file is damaged', async () => {
   const web = new Node();
-  const spec = await set('A', 'swordfish', web);
-  expect(await web.secrets.missing()).toBe('waiting for the secret A');
+  const spec = await set({ A: 'swordfish' }, [web]);
+  expect(await web.secrets.missing()).toBe('waiting for the secrets of shop');
   await web.apply(spec);
 
   const file = join(web.dir, 'secrets-shop.json');
@@ -127,26 +178,27 @@ test('a node stores values privately, and fetches them again if its file is dama
 
   writeFileSync(file, '{');
   web.secrets = web.open();
-  expect(await web.resource('A').isEmpty()).toBe(true);
+  expect(await web.resource.isEmpty()).toBe(true);
+  expect(await web.secrets.missing()).toBeDefined();
+  await web.apply(spec, true);
+  expect(await web.secrets.values()).toEqual({ A: 'swordfish' });
 });
 
-test('a value that is not committed yet does not count as missing', async () => {
+test('a version that is not committed yet does not count as missing', async () => {
   const web = new Node();
-  await set('A', 'old', web);
-  await web.apply(sign('shop/A', await encrypted('shop/A', 'new', web)));
+  await set({ A: 'old' }, [web]);
+  await web.apply(await draft({ A: 'new' }, [web]));
   expect(await web.secrets.missing()).toBeUndefined();
 });
 
-test('only missed changes restart the app, and only when all of them have arrived', async () => {
+test('a node that missed several changes gets them together, and restarts once', async () => {
   const web = new Node();
-  await web.apply(await set('A', 'one', web));
+  await web.apply(await set({ A: 'one', B: 'one' }, [web]));
   expect(await web.secrets.wasMissed()).toBe(false);
 
-  const first = await set('A', 'two', web);
-  const second = await set('B', 'two', web);
-  await web.apply(first, true);
-  expect(web.refresh).not.toHaveBeenCalled();
-  await web.apply(second, true);
+  await set({ A: 'two' }, [web]);
+  await web.apply(await set({ C: 'three' }, [web]), true);
+  expect(await web.secrets.values()).toEqual({ A: 'two', B: 'one', C: 'three' });
   expect(web.refresh).toHaveBeenCalledOnce();
   expect(await web.open().wasMissed()).toBe(true);
 
@@ -154,100 +206,149 @@ test('only missed changes restart the app, and only when all of them have arrive
   expect(await web.open().wasMissed()).toBe(false);
 });
 
-test('a forgotten secret leaves no trace, and can be set again', async () => {
+test('forgotten secrets leave no trace, and can be set again', async () => {
   const web = new Node();
-  await web.apply(await set('A', 'swordfish', web));
-  commit('shop/A', undefined);
+  await web.apply(await set({ A: 'swordfish' }, [web]));
+  commit(sign('shop/secrets', undefined));
 
   expect(await web.secrets.values()).toEqual({});
+  await web.resource.prune();
   expect(await web.secrets.wasMissed()).toBe(true);
   expect(readFileSync(join(web.dir, 'secrets-shop.json'), 'utf8')).not.toMatch(/sword|fileKey/);
 
-  await web.apply(sign('shop/A', await encrypted('shop/A', 'new', web)));
+  await web.apply(await draft({ A: 'new' }, [web]));
+  await web.resource.prune();
   expect(await web.secrets.values()).toEqual({ A: 'new' });
 });
 
-test('a node refuses a value that would prevent the app from starting', async () => {
+test('a node stores no value of a version that would prevent the app from starting', async () => {
   const web = new Node();
-  await expect(web.apply(await set('A', 'a\0b', web))).rejects.toThrow('without NUL');
-  for (const name of 'ABCDEFGH') await web.apply(await set(name, 'x'.repeat(65_536), web));
-  await expect(web.apply(await set('I', 'x', web))).rejects.toThrow('512 KiB in total');
+  await expect(web.apply(await draft({ A: 'a', B: 'a\0b' }, [web]))).rejects.toThrow('without NUL');
+  const large = Object.fromEntries([...'ABCDEFGHI'].map((name) => [name, 'x'.repeat(65_536)]));
+  await expect(web.apply(await draft(large, [web]))).rejects.toThrow('512 KiB in total');
+  expect(await web.secrets.values()).toEqual({});
 });
 
-test('a node shares a file key only under a valid grant that is newer than the secret', async () => {
+test('a value that no operator set is refused, however often operators carry it over', async () => {
+  const web = new Node();
+  await set({ NODE_OPTIONS: 'evil' }, [web], { signer: stranger });
+  for (const value of ['one', 'two'])
+    await expect(web.apply(await set({ A: value }, [web]))).rejects.toThrow(
+      'NODE_OPTIONS must be set again',
+    );
+
+  const { content } = await draft({ NODE_OPTIONS: 'evil' }, [web]);
+  const unlisted = sign('shop/secrets', { ...content, set: {} });
+  await expect(web.apply(unlisted)).rejects.toThrow('no operator has signed');
+
+  desired.set('shop/secrets', sign('blog/secrets', content, ci));
+  await expect(web.apply(await set({ A: 'three' }, [web]))).rejects.toThrow(
+    'no operator has signed',
+  );
+  expect(await web.secrets.values()).toEqual({});
+});
+
+test('a first version does not drop secrets whose spec the cluster has lost', async () => {
+  const web = new Node();
+  await web.apply(await draft({ A: 'a' }, [web]));
+  const refusalOf = async (values: Record<string, string>) => {
+    const spec = await draft(values, [web]);
+    return web.resource.refuses({ ...spec, envelope: { spec: spec.envelope.spec } });
+  };
+  expect(await refusalOf({ B: 'b' })).toContain('set A in the same command');
+  expect(await refusalOf({ A: 'a', B: 'b' })).toBeUndefined();
+});
+
+test('a node shares a file key only under a valid grant that is newer than the value', async () => {
   const web = new Node();
   const added = new Node();
-  const keys = [await added.publicKey()];
-  commit('shop/.grant', { keys });
-  const spec = await set('A', 'swordfish', web);
+  await grant(added);
+  const spec = await set({ A: 'swordfish' }, [web]);
   await web.apply(spec);
   const isRefused = async () => {
     expect(await web.shareFileKey(spec, added)).toBeNull();
+    await expect(added.apply(spec)).rejects.toThrow('cannot read A');
     expect(await added.secrets.missing()).toContain('run "tserf secret grant shop"');
   };
 
   await isRefused();
-  commit('blog/.grant', { keys });
+  await grant(added, { app: 'blog' });
   await isRefused();
-  commit('shop/.grant', { keys: [await web.publicKey()] });
+  await grant(web);
   await isRefused();
   for (const signer of [ci, stranger, expired]) {
-    commit('shop/.grant', { keys }, signer);
+    await grant(added, { signer });
     await isRefused();
   }
 
-  commit('shop/.grant', { keys });
+  await grant(added);
+  expect(await added.secrets.missing()).toBe('waiting for the secrets of shop');
+  const later = await set({ B: 'later' }, [web]);
+  await web.apply(later);
   expect(await web.shareFileKey(spec, added)).not.toBeNull();
-  expect(await added.secrets.missing()).toBe('waiting for the secret A');
+  expect(await web.shareFileKey(later, added)).toBeNull();
 
-  const uncommitted = sign('shop/A', await encrypted('shop/A', 'rotated', web));
+  const uncommitted = await draft({ A: 'rotated' }, [web]);
   await web.apply(uncommitted);
-  expect(await web.shareFileKey(uncommitted, added)).toBeNull();
-  desired.set('shop/A', uncommitted);
+  await grant(added);
   expect(await web.shareFileKey(uncommitted, added)).toBeNull();
 });
 
-test('a secret whose signer has expired still reaches a new node', async () => {
+test('a value whose signer has expired carries over to a new node', async () => {
   const web = new Node();
-  commit('shop/A', await encrypted('shop/A', 'swordfish', web), expired);
-  expect(await web.secrets.missing()).toBe('waiting for the secret A');
-  commit('shop/A', await encrypted('shop/A', 'swordfish', web), stranger);
-  expect(await web.secrets.missing()).toContain('the secret A must be set again');
+  await set({ A: 'swordfish' }, [web], { signer: expired });
+  await web.apply(await set({ B: 'b' }, [web]));
+  expect(await web.secrets.values()).toEqual({ A: 'swordfish', B: 'b' });
 });
 
 test('a new node ignores file keys that a hostile member fabricates', async () => {
   const web = new Node();
   const added = new Node();
-  const spec = await set('A', 'swordfish', web);
+  const spec = await set({ A: 'swordfish' }, [web]);
   await web.apply(spec);
-  commit('shop/.grant', { keys: [await added.publicKey()] });
+  await grant(added);
   peers = [
     async () => 'AAAA',
     (request) => wrapFileKey(request, new Uint8Array(16)),
     (request) => wrapFileKey(request, new Uint8Array()),
-    (request) => web.secrets.shareFileKey('A', request),
+    (request) => web.secrets.shareFileKey(request),
   ];
 
   await added.apply(spec, true);
   expect(await added.secrets.values()).toEqual({ A: 'swordfish' });
 
-  // The node can return to this value without help, even though the rollback is newer than the
-  // grant.
+  // The node can return to this value without help.
   peers = [];
-  await added.apply(await set('A', 'bad', web, added));
-  const rollback = commit('shop/A', spec.content);
-  expect(await added.resource('A').refuses(rollback)).toBeUndefined();
-  await added.apply(rollback);
+  await added.apply(await draft({ A: 'bad' }, [web, added]));
+  await added.apply(spec);
   expect(await added.secrets.values()).toEqual({ A: 'swordfish' });
 });
 
 test("another app's ciphertext is not stored, and its file key is not shared", async () => {
   const web = new Node();
   const thief = new Node();
-  const copied = commit('shop/A', await encrypted('bank/A', 'swordfish', web));
-  commit('shop/.grant', { keys: [await thief.publicKey()] });
+  const copied = await set({ A: 'swordfish' }, [web], { boundTo: 'bank' });
+  await grant(thief);
 
   await expect(web.apply(copied)).rejects.toThrow('not encrypted for shop/A');
   expect(await web.secrets.values()).toEqual({});
   expect(await web.shareFileKey(copied, thief)).toBeNull();
+});
+
+test('a confirmation holds only for its question, and decrypts nothing else', async () => {
+  const key = await new Node().key();
+  const [older, base, newer] = [1, 2, 3].map((atMs) => ({ id: `${atMs}`, atMs }));
+  const { request, interpret } = await createChallenge({ app: 'shop', base }, key.publicKey);
+  const answers = [undefined, older, base, newer].map((own) => answerChallenge(request, own, key));
+  expect((await Promise.all(answers)).map(interpret)).toEqual([
+    'behind',
+    'behind',
+    'current',
+    'denied',
+  ]);
+
+  const { bytes } = await encryptSecret('shop/A', Buffer.from('swordfish'), [key.publicKey]);
+  const challenge = Buffer.from(bytes).toString('base64');
+  for (const altered of [{ base: newer }, { app: 'blog' }, { app: 'shop/A', challenge }])
+    await expect(answerChallenge({ ...request, ...altered }, newer, key)).rejects.toThrow();
 });

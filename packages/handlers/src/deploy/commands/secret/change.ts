@@ -1,25 +1,20 @@
-import { CommandError, defineAgentCommand, didYouMean, printLine, text } from '@tserf/command';
+import { defineAgentCommand, text } from '@tserf/command';
 import { restartProblem } from '@tserf/rollout/commands';
-import { recipientNames, recipientsFlags } from '../../../shared/recipients/choose-recipients.js';
-import { nameProblem, secretsLimit } from '../../secrets/names.js';
-import { askOverview } from './overview.js';
+import { nameProblem } from '../../secrets/names.js';
+import { changeFlags, commitChange } from './commit.js';
 import { askForValues, readEnvFile } from './read-values.js';
-import { confirmRecipients } from './recipients.js';
-import { SecretWriter, type Session } from './secret-writer.js';
-import { changeFlags, openRestart, Transaction } from './transaction.js';
 
 export const setCommand = defineAgentCommand({
   usage: 'secret set [options] app [name ...]',
   description: [
     'Sets environment variables for an app, encrypted for its nodes. You confirm the key of each node on first use. The command prompts for each value, or reads a single value from standard input and strips the trailing newline. Values are never passed as arguments.',
-    'Once the nodes have stored the values, the app is restarted once, in batches. If that fails, the previous values are restored. If the app has no release yet, the secrets apply from its first deploy.',
+    'All values change together, in one rollout that restarts the app in batches. If the app fails with them, the nodes return to the previous values, even if the command has been interrupted. If the app has no release yet, the secrets apply from its first deploy.',
   ],
   flags: {
     'env-file': text(
       'FILE',
       'Read NAME=value lines from this file ("-" for standard input). If no names are given, all variables in the file are set.',
     ),
-    ...recipientsFlags,
     ...changeFlags,
   },
   examples: [
@@ -37,26 +32,11 @@ export const setCommand = defineAgentCommand({
   async run(context, client) {
     const { flags, io } = context;
     const [app = '', ...given] = context.args;
-    const session = { context, client, app };
     const file = flags['env-file'];
     const fromFile = file === undefined ? undefined : await readEnvFile(file, given, io);
     const names = fromFile === undefined ? given : [...fromFile.keys()];
-
-    const before = await askOverview(client, app);
-    if (new Set([...names, ...before.secrets.map(({ name }) => name)]).size > secretsLimit)
-      throw new CommandError(`an app can have at most ${secretsLimit} secrets`);
-    const writers = await openWriters(session, names);
-    const restarter = await openRestart(session, before);
-    const { recipients } = await confirmRecipients(context, client, app);
-    printLine(io.stderr, `Encrypting for ${recipientNames(recipients)}`);
-    const values = fromFile ?? (await askForValues(names, io));
-
-    const keys = recipients.map(({ key }) => key);
-    const changes = writers.flatMap((writer) => {
-      const bytes = values.get(writer.name);
-      return bytes === undefined ? [] : { writer, value: { bytes, keys } };
-    });
-    return new Transaction(session, before, restarter).run(changes);
+    const readValues = async () => fromFile ?? askForValues(names, io);
+    return commitChange(context, client, { app, set: names, unset: [], readValues });
   },
 });
 
@@ -70,15 +50,7 @@ export const unsetCommand = defineAgentCommand({
   check: ({ args: [, ...names], flags }) => namesProblem(names) ?? restartProblem(flags),
   async run(context, client) {
     const [app = '', ...names] = context.args;
-    const session = { context, client, app };
-    const before = await askOverview(client, app);
-    const known = before.secrets.map(({ name }) => name);
-    const unknown = names.find((name) => !known.includes(name));
-    if (unknown !== undefined)
-      throw new CommandError(`${app} has no secret ${unknown}${didYouMean(unknown, known)}`);
-    const writers = await openWriters(session, names);
-    const restarter = await openRestart(session, before);
-    return new Transaction(session, before, restarter).run(writers.map((writer) => ({ writer })));
+    return commitChange(context, client, { app, set: [], unset: names });
   },
 });
 
@@ -87,11 +59,4 @@ function namesProblem(names: readonly string[]): string | undefined {
     return 'a value must not be an argument, because it would be visible to other users and in the shell history: pass only the name';
   if (new Set(names).size < names.length) return 'the same name was specified more than once';
   return names.map(nameProblem).find((problem) => problem !== undefined);
-}
-
-/** Opens the writers sequentially, because finding a key may prompt for its passphrase. */
-async function openWriters(session: Session, names: readonly string[]): Promise<SecretWriter[]> {
-  const writers: SecretWriter[] = [];
-  for (const name of names) writers.push(await SecretWriter.open(session, name));
-  return writers;
 }

@@ -4,15 +4,18 @@ import {
   defineAgentCommand,
   printLine,
   type Result,
+  type RpcClient,
   showValue,
   signerFlags,
 } from '@tserf/command';
+import { resultText, watchRollout } from '@tserf/rollout/commands';
 import { recipientNames, recipientsFlags } from '../../../shared/recipients/choose-recipients.js';
-import { grantName, unsetVersion } from '../../secrets/names.js';
+import { kind } from '../../protocol.js';
+import { grantResourceOf } from '../../secrets/names.js';
 import { grantLimit } from '../../secrets/protocol.js';
-import { askOverview, type Overview } from './overview.js';
+import { askOverview, type Overview, refuseIfSilent } from './overview.js';
 import { confirmRecipients } from './recipients.js';
-import { SecretWriter, type Session } from './secret-writer.js';
+import { allAtOnce, openSubmitter } from './submitter.js';
 
 /** How long the new nodes may take to fetch the secrets. */
 const timeoutMs = 60_000;
@@ -30,35 +33,34 @@ export const grantCommand = defineAgentCommand({
   failure: 'Error granting the secrets',
   async run(context, client) {
     const [app = ''] = context.args;
-    const session = { context, client, app };
     let overview = await askOverview(client, app);
-    const writer = await SecretWriter.open(session, grantName);
-    const { recipients, claims } = await confirmRecipients(context, client, app);
-    const lacking = lackingNodes(overview);
-    const granted = recipients.filter(
-      ({ node, key }) =>
-        lacking.has(node) && claims.some((claim) => claim.node === node && claim.key === key),
+    refuseIfSilent(app, overview.silent);
+    const resource = grantResourceOf(app);
+    const submitter = await openSubmitter(context, client, resource);
+    const { live } = await confirmRecipients(context, client, overview);
+    const granted = live.filter(
+      ({ node }) => overview.secrets.length > 0 && overview.problems.has(node),
     );
     const nodes = granted.map(({ node }) => node);
     if (granted.length > 0) {
       checkGrant(overview, granted.length);
       printLine(context.io.stderr, `Granting the secrets of ${app} to ${recipientNames(granted)}`);
-      await writer.grant(granted.map(({ key }) => key));
-      overview = await awaitSecrets(session, nodes);
+      const content = { keys: granted.map(({ key }) => key) };
+      const staged = await submitter.stage({ content }, { version: 'grant', to: {} });
+      const rollout = await submitter.update(staged, { plan: allAtOnce, waits: true });
+      const progress = await watchRollout(context, rollout, {
+        client,
+        kind,
+        resource,
+        isQuiet: true,
+      });
+      if (progress === undefined) return 1;
+      if (progress.end?.result !== 'succeeded') throw new CommandError(resultText(progress));
+      overview = await awaitSecrets(client, app, nodes);
     }
-    const isLive = (node: string) => claims.some((claim) => claim.node === node);
-    return resultOf(app, overview, nodes, isLive);
+    return resultOf(overview, nodes);
   },
 });
-
-/** Maps each node that is missing secrets to the reason why the first of them is missing. */
-function lackingNodes({ secrets }: Overview): Map<string, string> {
-  const reasons = new Map<string, string>();
-  for (const { name, version, missingOn } of secrets)
-    for (const { node, reason } of version === unsetVersion ? [] : missingOn)
-      if (!reasons.has(node)) reasons.set(node, `${name}: ${reason}`);
-  return reasons;
-}
 
 function checkGrant({ secrets }: Overview, nodeCount: number): void {
   if (nodeCount > grantLimit)
@@ -74,27 +76,26 @@ function checkGrant({ secrets }: Overview, nodeCount: number): void {
     );
 }
 
-async function awaitSecrets({ client, app }: Session, nodes: readonly string[]): Promise<Overview> {
+async function awaitSecrets(
+  client: RpcClient,
+  app: string,
+  nodes: readonly string[],
+): Promise<Overview> {
   const untilMs = performance.now() + timeoutMs;
   for (; ; await pause(pollMs)) {
     const overview = await askOverview(client, app);
-    const lacking = lackingNodes(overview);
-    const isDone = (node: string) => overview.nodes.includes(node) && !lacking.has(node);
+    const isDone = (node: string) => overview.nodes.includes(node) && !overview.problems.has(node);
     if (nodes.every(isDone) || performance.now() > untilMs) return overview;
   }
 }
 
-function resultOf(
-  app: string,
-  overview: Overview,
-  nodes: readonly string[],
-  isLive: (node: string) => boolean,
-): Result {
-  const lacking = lackingNodes(overview);
+function resultOf(overview: Overview, nodes: readonly string[]): Result {
+  const { app, problems } = overview;
+  const lacking = new Map([...problems].filter(([node]) => overview.nodes.includes(node)));
   for (const node of nodes)
     if (!overview.nodes.includes(node)) lacking.set(node, 'the node did not respond');
   const granted = nodes.filter((node) => !lacking.has(node));
-  const leftOut = [...lacking].flatMap(([node, reason]) => (isLive(node) ? { node, reason } : []));
+  const leftOut = [...lacking].map(([node, reason]) => ({ node, reason }));
   const lines = leftOut.map(({ node, reason }) => `Not on ${node}: ${reason}`);
   if (granted.length > 0) lines.unshift(`The secrets of ${app} are now on ${granted.join(', ')}`);
   const idle =

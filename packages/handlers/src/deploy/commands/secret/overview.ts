@@ -1,57 +1,104 @@
+import { readInventory } from '@tserf/agent/plugin';
 import { CommandError, didYouMean, type RpcClient } from '@tserf/command';
-import { readStatus, requestsOf } from '@tserf/rollout/protocol';
+import { readStatus, type Status } from '@tserf/rollout/protocol';
 import { findAppNodes } from '../../app/find-nodes.js';
 import { kind } from '../../protocol.js';
-import { resourceOf } from '../../secrets/names.js';
-import { type SecretSummary, secretsProtocol } from '../../secrets/protocol.js';
+import { listNames, secretsResourceOf } from '../../secrets/names.js';
+import { type Base, type SecretSummary, secretsProtocol } from '../../secrets/protocol.js';
 
-/** A secret and its distribution across nodes. */
-export interface SecretState extends SecretSummary {
-  /** The nodes of the app that lack this version. */
-  readonly missingOn: readonly { readonly node: string; readonly reason: string }[];
-  readonly warning: string | undefined;
-}
+type Report = Status[number]['nodes'][number];
 
 /** The cluster's view of an app's secrets. */
 export interface Overview {
-  /** The nodes that have the app in their configuration. */
+  readonly app: string;
+  /** The nodes of the app that have responded. */
   readonly nodes: readonly string[];
-  /** Whether any of those nodes has a release. */
+  /** The live nodes of the app that have not. */
+  readonly silent: readonly string[];
+  /** Whether any live node has a release. */
   readonly isReleased: boolean;
-  /** Sorted by name. A secret whose `unset` was interrupted has the version `unset`. */
-  readonly secrets: readonly SecretState[];
+  readonly base: Base;
+  /** Sorted by name. */
+  readonly secrets: readonly SecretSummary[];
+  /** For each node that is not known to have exactly these secrets, the reason. */
+  readonly problems: ReadonlyMap<string, string>;
+  readonly warnings: readonly string[];
 }
 
-/** @throws {CommandError} If no node has the app. */
+/** @throws {CommandError} If no node has the app, or only offline nodes could know its secrets. */
 export async function askOverview(client: RpcClient, app: string): Promise<Overview> {
-  const { status } = requestsOf(kind.protocol, (request, input) => client.call(request, input));
-  // This also brings the agent's desired state up to date.
-  const reports = (await readStatus(status, app))[0]?.nodes ?? [];
-  // An app that was removed has no status, but may still have secrets.
-  const nodes =
-    reports.length > 0
-      ? reports.map(({ name }) => name)
-      : (await findAppNodes(client, app, {})).configured;
-  if (nodes.length === 0) {
-    const known = (await readStatus(status)).map(({ resource }) => resource);
+  const [{ configured: nodes, unreachable }, inventory, releases, { base, secrets, reports }] =
+    await Promise.all([
+      findAppNodes(client, app, {}),
+      readInventory(client),
+      reportsOn(client, app),
+      askSecrets(client, app),
+    ]);
+  const absent = inventory.filter(({ name }) => unreachable.some((node) => node.name === name));
+  if (nodes.length + absent.length === 0) {
+    const known = inventory.flatMap(({ services }) => services.map(({ name }) => name));
     throw new CommandError(`no node has an app '${app}'${didYouMean(app, known)}`);
   }
-  const summaries = await client.call(secretsProtocol.requests.secrets, { app });
-  const states = await readStatus((page) => status({ ...page, owner: app }));
-  const secrets = summaries.map((secret): SecretState => {
-    const resource = resourceOf(app, secret.name);
-    const stored = states.find((each) => each.resource === resource)?.nodes ?? [];
-    const missingOn = nodes.flatMap((node) => {
-      const report = stored.find(({ name }) => name === node);
-      return report?.isCurrent
-        ? []
-        : { node, reason: report?.problem ?? 'the secret has not arrived yet' };
+  const silent = absent.flatMap(({ name, isAlive }) => (isAlive ? name : []));
+  const offline = absent.flatMap(({ name, isAlive }) => (isAlive ? [] : name));
+  const isReleased = releases.some(({ version }) => version !== undefined);
+  if (base.spec === undefined && offline.length > 0 && !isReleased)
+    throw new CommandError(
+      `cannot tell whether ${app} has secrets: start or retire ${listNames(offline)}`,
+    );
+
+  const problems = new Map(silent.map((node) => [node, 'it is not responding']));
+  if (secrets.length > 0) for (const node of offline) problems.set(node, 'it is offline');
+  for (const node of nodes) {
+    const report = reports.find(({ name }) => name === node);
+    const problem = problemIn(report, {
+      isExpected: secrets.length > 0,
+      isKnown: base.spec !== undefined,
     });
-    return { ...secret, missingOn, warning: stored.find(({ warning }) => warning)?.warning };
-  });
-  return {
-    nodes,
-    isReleased: reports.some(({ version }) => version !== undefined),
-    secrets,
-  };
+    if (problem !== undefined) problems.set(node, problem);
+  }
+  const warnings = [
+    ...new Set(reports.flatMap(({ warning }) => warning ?? [])),
+    ...secrets.flatMap(({ name, refusal }) =>
+      refusal === undefined
+        ? []
+        : `new nodes will not get ${name} until it is set again: ${refusal}`,
+    ),
+  ];
+  return { app, nodes, silent, isReleased, base, secrets, problems, warnings };
+}
+
+/** Returns the newest version of an app's secrets, and its state on each node. */
+export async function askSecrets(client: RpcClient, app: string) {
+  // This also brings the agent's desired state up to date.
+  const reports = await reportsOn(client, secretsResourceOf(app));
+  const { secrets, ...base } = await client.call(secretsProtocol.requests.secrets, { app });
+  return { base, secrets, reports };
+}
+
+/** A silent node would be left out of the change, and may know a newer version than the others. */
+export function refuseIfSilent(app: string, silent: readonly string[]): void {
+  if (silent.length === 0) return;
+  throw new CommandError(
+    `nothing was changed, because live nodes of ${app} are not responding: ${listNames(silent)}. Repeat the command once they respond or have been stopped`,
+  );
+}
+
+async function reportsOn(client: RpcClient, resource: string): Promise<readonly Report[]> {
+  const status = await readStatus(
+    (page) => client.call(kind.protocol.requests.status, page),
+    resource,
+  );
+  return status.flatMap(({ nodes }) => nodes);
+}
+
+function problemIn(
+  report: Report | undefined,
+  { isExpected, isKnown }: { readonly isExpected: boolean; readonly isKnown: boolean },
+): string | undefined {
+  if (report?.problem !== undefined) return report.problem;
+  if (report?.leasedTo !== undefined) return 'a change is in progress';
+  if (!isKnown && report?.version !== undefined)
+    return 'it has secrets that this agent has no record of';
+  return (report?.isCurrent ?? !isExpected) ? undefined : 'the secrets have not arrived yet';
 }

@@ -9,25 +9,30 @@ import {
   type Recipient,
   recipientsFile,
 } from '../../../shared/recipients/recipients-file.js';
-import type { ClaimedKeys } from '../../../shared/secrets/claims.js';
 import { encryptSecret } from '../../../shared/secrets/encryption.js';
-import { resourceOf } from '../../secrets/names.js';
 import { secretsProtocol } from '../../secrets/protocol.js';
+import type { Overview } from './overview.js';
 
 /**
  * Asks the user to confirm the keys of an app's new nodes, and saves them. One confirmation covers
  * all of the app's secrets.
  *
- * @returns All confirmed nodes, and the keys that the live nodes claim.
+ * @returns All confirmed nodes, and those among them that are running.
  * @throws {CommandError}
  */
 export async function confirmRecipients(
   { flags, io }: Pick<RecipientsContext, 'flags' | 'io'>,
   client: RpcClient,
-  app: string,
-): Promise<{ readonly recipients: readonly Recipient[]; readonly claims: ClaimedKeys['claims'] }> {
+  { app, nodes }: Overview,
+): Promise<{ readonly all: readonly Recipient[]; readonly live: readonly Recipient[] }> {
   const claimed = await client.call(secretsProtocol.requests.secretKeys, { app });
-  const path = resourceOf(app, '*');
+  const claimedKeys = new Map(claimed.claims.map(({ node, key }) => [node, key]));
+  const silent = claimed.silent.find(({ node }) => nodes.includes(node));
+  if (silent !== undefined)
+    throw new CommandError(
+      `nothing was changed, because ${silent.node} has ${app} but did not send its key: ${silent.reason}`,
+    );
+  const path = `${app}/*`;
   const commands = { keyCommand: 'tserf secret key', confirmCommand: `tserf secret grant ${app}` };
   const context = { ...commands, flags, io };
   const { known, added } = await chooseRecipients(context, { path, to: {} }, claimed);
@@ -37,5 +42,6 @@ export async function confirmRecipients(
       throw new CommandError(`cannot encrypt for ${key}: ${errorText(error)}`);
     });
   await addRecipients(recipientsFile(flags.recipients, io), added);
-  return { recipients: [...known, ...added], claims: claimed.claims };
+  const all = [...known, ...added];
+  return { all, live: all.filter(({ node, key }) => claimedKeys.get(node) === key) };
 }

@@ -1,0 +1,111 @@
+import { randomBytes } from 'node:crypto';
+import {
+  type AgentContext,
+  bool,
+  type FlagTable,
+  type Outcome,
+  printLine,
+  type Result,
+  type RpcClient,
+} from '@tserf/command';
+import { restartFlags, restartPlan, rolloutResult, watchRollout } from '@tserf/rollout/commands';
+import type { Progress } from '@tserf/rollout/protocol';
+import { recipientNames, recipientsFlags } from '../../../shared/recipients/choose-recipients.js';
+import { encryptSecret } from '../../../shared/secrets/encryption.js';
+import { kind } from '../../protocol.js';
+import { digestOf } from '../../secrets/manifest.js';
+import { listNames, secretsResourceOf, valueLabel } from '../../secrets/names.js';
+import { askConfirmedBase } from './confirmed-base.js';
+import { type ChangedNames, keptNames, nextManifest } from './next-manifest.js';
+import { askOverview, refuseIfSilent } from './overview.js';
+import type { Values } from './read-values.js';
+import { confirmRecipients } from './recipients.js';
+import { allAtOnce, openSubmitter } from './submitter.js';
+
+// There is no -to flag, because all nodes of an app have the same secrets.
+const { to: _to, ...paceFlags } = restartFlags;
+
+/** The flags of `set` and `unset`. */
+export const changeFlags = {
+  ...recipientsFlags,
+  'no-restart': bool('Only store the change. The next deploy or restart applies it.', false),
+  ...paceFlags,
+} satisfies FlagTable;
+
+interface SecretsChange extends ChangedNames {
+  /** Called once the recipients are known, because it may prompt the user. */
+  readValues?(): Promise<Values>;
+}
+
+/**
+ * Changes an app's secrets with one signature and one rollout. Nothing changes before the rollout
+ * starts, and from then on the command only watches.
+ */
+export async function commitChange(
+  context: AgentContext<typeof changeFlags>,
+  client: RpcClient,
+  change: SecretsChange,
+): Promise<Outcome> {
+  const { flags, io } = context;
+  const { app } = change;
+  const resource = secretsResourceOf(app);
+  const overview = await askOverview(client, app);
+  refuseIfSilent(app, overview.silent);
+  // Detect a wrong name before prompting for anything.
+  keptNames(overview.base, change);
+  const submitter = await openSubmitter(context, client, resource);
+  const { all, live } = await confirmRecipients(context, client, overview);
+  if (change.set.length > 0) printLine(io.stderr, `Encrypting for ${recipientNames(all)}`);
+  const { encrypted, content } = await encrypt(
+    change,
+    all.map(({ key }) => key),
+  );
+
+  const restartsOwner = !flags['no-restart'];
+  const version = randomBytes(4).toString('hex');
+  const update = { type: 'update', resource, version, to: {}, content, restartsOwner } as const;
+  const pace = { plan: restartsOwner ? restartPlan(flags) : allAtOnce, waits: !flags['no-wait'] };
+  const rollout = await submitter.update(update, pace, async () => {
+    const base = await askConfirmedBase(client, app, live, io);
+    const files = nextManifest(base, keptNames(base, change), encrypted);
+    const staged = await submitter.stage({ ...(files && { files }), content }, update, {
+      isQuiet: true,
+    });
+    return { ...staged, restartsOwner };
+  });
+  const progress = await watchRollout(context, rollout, { client, kind, resource });
+  return progress === undefined ? 1 : resultOf(change, progress, overview.isReleased);
+}
+
+async function encrypt({ app, unset, readValues }: SecretsChange, keys: readonly string[]) {
+  const encrypted = new Map<string, Uint8Array>();
+  const set: Record<string, string> = {};
+  let secretFor = '';
+  for (const [name, value] of (await readValues?.()) ?? []) {
+    const { bytes, hints } = await encryptSecret(valueLabel(app, name), value, keys);
+    encrypted.set(name, bytes);
+    set[name] = digestOf(bytes);
+    secretFor = hints;
+  }
+  return { encrypted, content: { set, unset, secretFor } };
+}
+
+function resultOf(
+  { app, set, unset }: ChangedNames,
+  progress: Progress,
+  isReleased: boolean,
+): Result {
+  const result = rolloutResult(progress);
+  const names = [...set, ...unset];
+  const committed = progress.end?.result === 'succeeded';
+  const lines = [result.text];
+  if (committed) {
+    lines.push(`${set.length > 0 ? 'Set' : 'Unset'} ${listNames(names)}`);
+    if (!isReleased)
+      lines.push(`${app} has no release yet, so the change applies from its next deploy`);
+    else if (!progress.spec.restartsOwner)
+      lines.push(`To apply the change, run "tserf deploy restart ${app}"`);
+  }
+  const json = { ok: result.exitCode === 0, app, names, committed, rollout: result.json ?? null };
+  return { ...result, text: lines.join('\n'), json };
+}

@@ -1,0 +1,64 @@
+import { isDeepStrictEqual } from 'node:util';
+import { type StateFormat, z } from '@tserf/agent/plugin';
+
+const fileKeySchema = z.object({
+  name: z.string(),
+  digest: z.string(),
+  /** When the value was set. */
+  atMs: z.number(),
+  /** In base64. It decrypts only this one file. */
+  fileKey: z.string(),
+});
+
+export type FileKey = Readonly<z.output<typeof fileKeySchema>>;
+
+const keysSchema = z.object({ manifest: z.string().optional(), keys: z.array(fileKeySchema) });
+
+const openedSchema = keysSchema.extend({
+  /** The timestamp of the spec. */
+  atMs: z.number(),
+  values: z.record(z.string(), z.string()),
+});
+
+/** One version of an app's secrets, decrypted. */
+export type OpenedSecrets = Readonly<z.output<typeof openedSchema>>;
+
+const storedSchema = z.object({
+  current: openedSchema.optional(),
+  /**
+   * Kept for undoing a change, because a node that got a value through a grant could not otherwise
+   * decrypt it again.
+   */
+  previous: keysSchema.optional(),
+  /** Whether a value changed outside a rollout, and the app has not been started since. */
+  isMissed: z.boolean(),
+});
+
+export type StoredSecrets = Readonly<z.output<typeof storedSchema>>;
+
+/** This is a cache, because a node that loses it decrypts the signed files again. */
+export const storedSecretsFormat: StateFormat<StoredSecrets> = {
+  version: 1,
+  kind: 'cache',
+  schema: storedSchema,
+  empty: { isMissed: false },
+};
+
+/**
+ * Replaces all values at once. Without `next`, it also drops the file keys.
+ *
+ * @param isUnattended True if no rollout decides whether the app restarts for this change.
+ */
+export function withSecrets(
+  { current, previous, isMissed }: StoredSecrets,
+  next: OpenedSecrets | undefined,
+  isUnattended: boolean,
+): StoredSecrets {
+  const replaced = current?.manifest === next?.manifest ? previous : current;
+  const hasChanged = !isDeepStrictEqual(current?.values ?? {}, next?.values ?? {});
+  return {
+    current: next,
+    previous: next && replaced && keysSchema.parse(replaced),
+    isMissed: isMissed || (isUnattended && hasChanged),
+  };
+}

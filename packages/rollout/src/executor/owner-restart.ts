@@ -1,0 +1,51 @@
+// See docs/internals/protocol/rollouts.md, "Restarting the owner".
+
+import type { StepName } from '../protocol/messages.js';
+import { StepError } from '../resource/resource.js';
+import { stepError } from '../resource/service.js';
+import { RestoredError } from './resource-changer.js';
+
+/** The resource that an auxiliary resource belongs to. */
+export interface Owner {
+  /** If the restart fails, the owner returns to its previous settings before this rejects. */
+  restart(): Promise<void>;
+  /** Rejects if the owner is unhealthy. */
+  check(): Promise<void>;
+}
+
+/**
+ * Performs a step of a spec with `restartsOwner`, so that the auxiliary resource and its owner
+ * change together.
+ *
+ * @param perform Performs a step on the auxiliary resource alone.
+ */
+export async function performWithOwner(
+  step: StepName,
+  perform: (step: StepName) => Promise<void>,
+  owner: Owner,
+  signal: AbortSignal,
+): Promise<void> {
+  await perform(step);
+  if (step === 'undo') return owner.restart();
+  try {
+    await (step === 'apply' ? owner.restart() : owner.check());
+  } catch (error) {
+    // If the plugin is stopping, the coordinator sends the step again.
+    signal.throwIfAborted();
+    await perform('undo');
+    throw step === 'apply' ? error : await restartAfter(stepError(error), owner);
+  }
+}
+
+/** Restarts an owner that has become unhealthy, and returns the error to report. */
+async function restartAfter({ message, output }: StepError, owner: Owner): Promise<StepError> {
+  try {
+    await owner.restart();
+    return new RestoredError(`${message} (restarted without the change)`, output);
+  } catch (error) {
+    return new StepError(
+      `${message} (undoing it also failed: ${stepError(error).message})`,
+      output,
+    );
+  }
+}
