@@ -1,5 +1,5 @@
 import { reasonOf, type ServiceAvailability } from '@tserf/agent/plugin';
-import { type LocalService, orTimeout, type RolloutHost } from '../host/host.js';
+import { type ManagedService, orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import type { ResourceHealth } from '../resource/resource.js';
 import type { Integrity } from './integrity.js';
@@ -71,7 +71,7 @@ export class Condition {
    * This resource's contribution to the state of its service. See
    * docs/internals/protocol/rollouts.md, "Availability".
    */
-  get service(): LocalService | undefined {
+  get service(): ManagedService | undefined {
     const resource = this.#resource;
     if (resource?.service === undefined) return undefined;
     const health = this.#health;
@@ -176,8 +176,8 @@ export class Condition {
  * Merges the contributions of resources that share a service. If several resources have the same
  * `watch` settings object, only one of their checks is kept.
  */
-export function mergeServices(parts: readonly LocalService[]): LocalService[] {
-  const byName = new Map<string, LocalService>();
+export function mergeServices(parts: readonly ManagedService[]): ManagedService[] {
+  const byName = new Map<string, ManagedService>();
   for (const part of parts) {
     const known = byName.get(part.name) ?? part;
     const conditions = [known.condition, part.condition];

@@ -39,7 +39,7 @@ export type Answer<Reply> =
 type LeaseQueries = (typeof leaseProtocol)['queries'];
 
 /** A service that this plugin's resources provide on this node. */
-export interface LocalService extends ServiceDeclaration {
+export interface ManagedService extends ServiceDeclaration {
   /** The checks to run between rollouts. The service is up if all of them pass. */
   readonly checks: readonly ResourceHealth[];
 }
@@ -94,7 +94,7 @@ export interface RolloutHost {
   /**
    * Replaces this plugin's service declarations. Resolves once the `drain` tag has been broadcast.
    */
-  declare(services: readonly LocalService[]): Promise<void>;
+  declare(services: readonly ManagedService[]): Promise<void>;
   /**
    * Returns some live members that have a version's files, or just this node if it has them.
    * Undefined if the version has no manifest.

@@ -1,5 +1,5 @@
 import { type CheckResult, checkResultOf, type Services } from '@tserf/agent/plugin';
-import type { LocalService } from '../host/host.js';
+import type { ManagedService } from '../host/host.js';
 import type { ResourceHealth } from '../resource/resource.js';
 
 /** A generous overall timeout that only serves as a fallback. Each check has its own timeout. */
@@ -23,7 +23,7 @@ export class DeclaredServices {
     this.#services = services;
   }
 
-  declare(services: readonly LocalService[]): Promise<void> {
+  declare(services: readonly ManagedService[]): Promise<void> {
     const watched = new Set<string>();
     for (const { name, checks } of services) {
       const watch = checks[0]?.watch;

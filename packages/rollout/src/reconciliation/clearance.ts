@@ -187,7 +187,7 @@ export class ReconciliationLeases {
     const wanted = Math.min(escortsLimit, Math.max(service === undefined ? 0 : 1, perBatch - 1));
 
     const found: Escort[] = [];
-    const answered = new Set<string>();
+    const reported = new Set<string>();
     const isEnough = () =>
       found.length >= wanted && (service === undefined || found.some((each) => each.isServing));
     for (let start = 0; start < candidates.length && !isEnough(); start += searchWidth) {
@@ -201,17 +201,19 @@ export class ReconciliationLeases {
       for (const member of batch) {
         const survey = replies.get(member.name)?.reply;
         if (survey === undefined) continue;
-        answered.add(member.name);
         const { holder, offer, services } = survey;
         if (holder !== undefined && !holder.isPreemptible) return busy(holder.description);
         const availability = service === undefined ? 'serving' : services[0]?.availability;
-        if (availability === undefined || (availability === 'empty' && !isTarget(member))) continue;
+        // A server whose plugin is restarting reports nothing, and must still count.
+        if (availability === undefined) continue;
+        reported.add(member.name);
+        if (availability === 'empty' && !isTarget(member)) continue;
         const isServing = availability === 'serving' && !host.leases.recordOf(member.name);
         found.push({ name: member.name, offer, isServing });
       }
     }
     found.sort((one, other) => Number(other.isServing) - Number(one.isServing));
-    const lost = [...servers].filter((name) => name !== host.self.name && !answered.has(name));
+    const lost = [...servers].filter((name) => name !== host.self.name && !reported.has(name));
     return { escorts: found.slice(0, wanted), lost: found.length > 0 ? [] : lost };
   }
 

@@ -94,6 +94,17 @@ describe('with one of two servers unavailable', () => {
     expect((await deploy('2')).end?.result).toBe('succeeded');
   });
 
+  test('a reconciliation waits while the other server has stopped reporting the service', async () => {
+    const { clock, web, deploy, versions } = await runningCluster(2);
+    await deploy('2', { to: { zone: 'b' } });
+    Object.assign(web[1].agent?.services ?? {}, { known: () => undefined });
+    web[0].tags = { role: 'web', zone: 'b' };
+
+    await clock.run(minute);
+
+    expect(versions()).toEqual(['1', '2']);
+  });
+
   test('a reconciliation waits, reports why, and continues once the other server is back', async () => {
     const { world, clock, web, client, deploy, versions } = await runningCluster(2);
     await deploy('2', { to: { zone: 'b' } });

@@ -6,11 +6,11 @@ import {
 } from '../../../../agent/src/health/check-state.js';
 import {
   type FreshCheck,
-  type LocalService as ListedService,
+  type LocalService,
   type ServiceReport,
   serviceReport,
 } from '../../../../agent/src/health/service-report.js';
-import type { LocalService } from '../../../src/host/host.js';
+import type { ManagedService } from '../../../src/host/host.js';
 import type { Agent } from './agent.js';
 import type { PluginName } from './machine.js';
 import type { Service } from './service.js';
@@ -20,7 +20,7 @@ const freshMs = 1_000;
 
 interface Entry {
   readonly service: Service;
-  readonly declared: Map<PluginName, LocalService>;
+  readonly declared: Map<PluginName, ManagedService>;
   /** Undefined while no plugin has a check. */
   state: CheckState | undefined;
   fresh: { readonly check: FreshCheck; readonly atMs: number } | undefined;
@@ -61,8 +61,8 @@ export class AgentServices {
   }
 
   /** The services for the inventory. */
-  list(): ListedService[] {
-    return [...this.#entries].flatMap(([name, { declared }]): ListedService[] => {
+  list(): LocalService[] {
+    return [...this.#entries].flatMap(([name, { declared }]): LocalService[] => {
       const isEmpty = [...declared.values()].some(({ condition }) => condition === 'empty');
       return declared.size === 0 ? [] : [{ name, condition: isEmpty ? 'empty' : 'ready' }];
     });
@@ -72,7 +72,7 @@ export class AgentServices {
     return this.#entries.get(name)?.state !== undefined;
   }
 
-  declare(plugin: PluginName, services: readonly LocalService[]): void {
+  declare(plugin: PluginName, services: readonly ManagedService[]): void {
     const { monitor } = this.#agent.machine.world;
     for (const [name, entry] of this.#entries) {
       const before = entry.declared.get(plugin);
@@ -168,7 +168,7 @@ function isDrained({ declared }: Entry): boolean {
   return [...declared.values()].some((service) => service.isDrained);
 }
 
-function conditionOf({ declared }: Entry): LocalService['condition'] | undefined {
+function conditionOf({ declared }: Entry): ManagedService['condition'] | undefined {
   const conditions = [...declared.values()].map(({ condition }) => condition);
   return (['changing', 'empty', 'ready'] as const).find((each) => conditions.includes(each));
 }
