@@ -12,7 +12,7 @@
 import { expect, test } from 'vitest';
 import { simulate } from './simulate.js';
 
-const seeds = Array.from({ length: 12 }, (_, index) => index + 1);
+const seeds = Array.from({ length: 20 }, (_, index) => index + 1);
 
 /** The minimum coverage that the seeds must achieve together. */
 const minimums = {
