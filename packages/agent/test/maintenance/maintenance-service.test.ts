@@ -4,6 +4,7 @@ import { parseNodeCommand } from '../../src/maintenance/command.js';
 import { MaintenanceService } from '../../src/maintenance/maintenance-service.js';
 import { RecordStore } from '../../src/maintenance/record-store.js';
 import type { Agent } from '../../src/node/agent.js';
+import { supervise } from '../system/strict-supervise.js';
 import { command, hour } from './virtual-cluster.js';
 
 test('maintenance that expires while the agent starts does not leave it drained', async () => {
@@ -15,6 +16,7 @@ test('maintenance that expires while the agent starts does not leave it drained'
   const leaving = new AbortController();
   onTestFinished(() => leaving.abort());
   const agent = {
+    supervise,
     config: { node: 'web-1' },
     bindAddress: { host: '127.0.0.1' },
     local: { tags: {} },
