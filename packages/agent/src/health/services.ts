@@ -2,11 +2,11 @@ import { formatGoDuration, printable, within, withSignal } from '@tserf/core/int
 import { serviceNamePattern } from '../node/tags/down-tag.js';
 import { reasonOf } from '../system/reason-of.js';
 import type { CheckResult } from './check.js';
+import { CheckHistory, type CheckHistoryHost } from './check-history.js';
 import { newService } from './check-state.js';
 import type { NodeServices } from './node-services.js';
 import { reasonLimit, type ServiceStatus, serviceLimit, type Warning } from './protocol.js';
 import { type ServiceDeclaration, versionLimit } from './service-report.js';
-import { UptimeHistory, type UptimeHistoryHost } from './uptime-history.js';
 import { serviceConditions } from './vocabulary.js';
 import { Warnings } from './warnings.js';
 import { type Service, Watcher, type WatcherHost } from './watcher.js';
@@ -126,7 +126,7 @@ const defaults = { everyMs: 5_000, timeoutMs: 10_000, failures: 3, recoveries: 2
 export class ServiceTracker implements Services {
   readonly #host: WatcherHost;
   readonly #node: NodeServices;
-  readonly #history: UptimeHistory;
+  readonly #history: CheckHistory;
   readonly #watcher: Watcher;
   readonly #warnings: Warnings;
   readonly #services = new Map<string, Service>();
@@ -134,10 +134,10 @@ export class ServiceTracker implements Services {
   #isRestored = false;
   #isStopped = false;
 
-  constructor(host: WatcherHost & UptimeHistoryHost, node: NodeServices) {
+  constructor(host: WatcherHost & CheckHistoryHost, node: NodeServices) {
     this.#host = host;
     this.#node = node;
-    this.#history = new UptimeHistory(host);
+    this.#history = new CheckHistory(host);
     this.#warnings = new Warnings(host);
     this.#watcher = new Watcher(host, (name, { problem }, forMs) => {
       const isHealthy = problem === undefined;
@@ -210,7 +210,7 @@ export class ServiceTracker implements Services {
   }
 
   /**
-   * Stops all checks after a plugin crash, but keeps the uptime history for when the plugin
+   * Stops all checks after a plugin crash, but keeps the check history for when the plugin
    * restarts. Unlike after `stop`, services can be added again.
    */
   async clear(): Promise<void> {

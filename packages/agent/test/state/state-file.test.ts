@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
-import { UptimeHistory } from '../../src/health/uptime-history.js';
+import { CheckHistory } from '../../src/health/check-history.js';
 import { listFormat } from '../../src/state/format.js';
 import { StateFiles } from '../../src/state/state-files.js';
 import { diskStorage } from '../../src/state/storage.js';
@@ -145,9 +145,9 @@ test('a directory gives any key a file of its own', async () => {
   expect(texts()).toHaveLength(4);
 });
 
-test('the uptime history saves an outage that begins during a write', async () => {
+test('the check history saves an outage that begins during a write', async () => {
   const { dir, start, write } = setUp();
-  const open = () => new UptimeHistory({ dir, stateFiles: start(), problem() {} });
+  const open = () => new CheckHistory({ dir, stateFiles: start(), problem() {} });
   const before = open();
   before.add('web', { isDown: false }, true, 1_000);
   await Promise.resolve();

@@ -107,7 +107,7 @@ test('keeps availability across a restart, even with a wrong clock', async () =>
     await work(handler);
   };
   await run((handler) => vi.waitFor(async () => expect(handler.services[0]?.state).toBe('up')));
-  const file = join(dir, 'uptime-history.json');
+  const file = join(dir, 'check-history.json');
   const saved = JSON.parse(readFileSync(file, 'utf8')).data;
   const hour = 3_600_000;
   saved.services[0][1] = {
@@ -133,7 +133,7 @@ test('keeps availability across a restart, even with a wrong clock', async () =>
 test.each(['', '{"services":', '{"clockMs":-1}', '\0'.repeat(100)])(
   'starts fresh if the file is damaged: %j',
   async (content) => {
-    writeFileSync(join(dir, 'uptime-history.json'), content);
+    writeFileSync(join(dir, 'check-history.json'), content);
     const options = { checks: { web: { http: address, ...quick } } };
     await using handler = await TestHandler.start(uptime, { options, dir });
 
@@ -151,7 +151,7 @@ test('reports an unwritable directory, and keeps monitoring', async () => {
 
   status = 503;
   await vi.waitFor(() => expect(handler.member('self').tags).toEqual({ down: 'web' }));
-  await vi.waitFor(() => expect(handler.problem).toContain('cannot save the uptime history'));
+  await vi.waitFor(() => expect(handler.problem).toContain('cannot save the check history'));
 });
 
 test('forgets a service that is no longer configured', async () => {

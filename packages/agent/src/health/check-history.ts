@@ -31,7 +31,7 @@ const entrySchema = z.tuple([z.string(), recordSchema]);
 
 const fileSchema = z.object({
   /**
-   * The value of the history clock (see `UptimeHistory`) when the file was written. `savedMs` is the
+   * The value of the history clock (see `CheckHistory`) when the file was written. `savedMs` is the
    * wall-clock time at the same moment.
    */
   clockMs: time,
@@ -53,7 +53,7 @@ const format: StateFormat<SavedHistory> = {
     }),
 };
 
-export interface UptimeHistoryHost {
+export interface CheckHistoryHost {
   /** The data directory. It is created on first access, which may throw. */
   readonly dir: string;
   readonly stateFiles: StateFiles;
@@ -70,14 +70,14 @@ const saveMs = 60_000;
  * Persists the uptime of this node's services across restarts. It keeps its own monotonic
  * clock (the history clock), and uses the wall clock only to measure the time between agent runs.
  */
-export class UptimeHistory {
+export class CheckHistory {
   readonly services = new Map<string, ServiceRecord>();
-  readonly #host: UptimeHistoryHost;
+  readonly #host: CheckHistoryHost;
   /** The history clock's value when `performance.now()` was 0. */
   #originMs = -performance.now();
   #savedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(host: UptimeHistoryHost) {
+  constructor(host: CheckHistoryHost) {
     this.#host = host;
   }
 
@@ -165,9 +165,9 @@ export class UptimeHistory {
   /** Returns undefined if the directory cannot be created. */
   #open(): StateFile<SavedHistory> | undefined {
     try {
-      return this.#host.stateFiles.openSync(join(this.#host.dir, 'uptime-history.json'), format);
+      return this.#host.stateFiles.openSync(join(this.#host.dir, 'check-history.json'), format);
     } catch (error) {
-      this.#host.problem(`cannot save the uptime history of services: ${reasonOf(error)}`);
+      this.#host.problem(`cannot save the check history of services: ${reasonOf(error)}`);
       return undefined;
     }
   }
