@@ -35,6 +35,14 @@ export const releaseSchema = z.object({
 /** A version of an app on this node. It keeps its location when the app's options change. */
 export type Release = Readonly<z.output<typeof releaseSchema>>;
 
+/** What a runtime has selected, which a deploy may not have installed. */
+export interface Current {
+  /** The target of a link, or an image reference. */
+  readonly name: string;
+  readonly version: string;
+  is(release: Release): boolean;
+}
+
 /** The option that selects each runtime. */
 export const runtimeOptions = { systemd: 'run', hooks: 'dir', container: 'image' } as const;
 

@@ -3,7 +3,7 @@ import type { Preview, ResourceHealth, Spec, StepContext } from '@tserf/rollout'
 import type { LogLine, LogOptions, Removal, RemoveOptions } from './app.js';
 import type { Masking } from './masking.js';
 import type { AppOptions } from './options.js';
-import type { Release } from './release.js';
+import type { Current, Release } from './release.js';
 import type { Settings } from './settings.js';
 
 /**
@@ -63,14 +63,6 @@ export interface Runtime {
   delete(release: Release, kept: readonly Release[]): Promise<void>;
   /** Stops the app permanently, and deletes these releases. */
   remove(releases: readonly Release[], options: RemoveOptions): Promise<Removal>;
-}
-
-/** What a runtime has selected, which a deploy may not have installed. */
-export interface Current {
-  /** The target of a link, or an image reference. */
-  readonly name: string;
-  readonly version: string;
-  is(release: Release): boolean;
 }
 
 export interface InstallStep extends StepContext {

@@ -13,6 +13,7 @@ import type { AppContext } from './app.js';
 import { Masking } from './masking.js';
 import type { AppOptions } from './options.js';
 import {
+  type Current,
   isSameRelease,
   isSameVersion,
   locationOf,
@@ -20,7 +21,6 @@ import {
   releaseSchema,
   runtimeKey,
 } from './release.js';
-import type { Current } from './runtime.js';
 
 /** The options that take effect when the app starts, apart from `env` and its location. */
 const startOptions = ['run', 'command', 'docker_options', 'shared'] as const;

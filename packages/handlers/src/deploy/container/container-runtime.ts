@@ -2,8 +2,8 @@ import { type Check, checkSchema, runCommand, withSignal } from '@tserf/agent/pl
 import { healthOf, type ResourceHealth, type StepContext, StepError } from '@tserf/rollout';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
 import { defaultDrainMs } from '../app/options.js';
-import type { Release } from '../app/release.js';
-import type { Current, InstallStep, Runtime, RuntimeContext } from '../app/runtime.js';
+import type { Current, Release } from '../app/release.js';
+import type { InstallStep, Runtime, RuntimeContext } from '../app/runtime.js';
 import type { Settings } from '../app/settings.js';
 import { appLabel } from './arguments.js';
 import { containerLogs } from './container-logs.js';

@@ -13,14 +13,8 @@ import {
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
 import { changesSince } from '../app/file-release.js';
 import { versionProblem } from '../app/options.js';
-import { isSameRelease, type Release } from '../app/release.js';
-import type {
-  Current,
-  InstallStep,
-  RunningSettings,
-  Runtime,
-  RuntimeContext,
-} from '../app/runtime.js';
+import { type Current, isSameRelease, type Release } from '../app/release.js';
+import type { InstallStep, RunningSettings, Runtime, RuntimeContext } from '../app/runtime.js';
 import { environmentOf, type Settings } from '../app/settings.js';
 import { linkSharedScript } from '../app/shared-dirs.js';
 import { ReleaseDirs } from './release-dirs.js';

@@ -11,14 +11,8 @@ import {
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
 import { changesSince } from '../app/file-release.js';
 import { defaultDrainMs, versionProblem } from '../app/options.js';
-import type { Release } from '../app/release.js';
-import type {
-  Current,
-  InstallStep,
-  RunningSettings,
-  Runtime,
-  RuntimeContext,
-} from '../app/runtime.js';
+import type { Current, Release } from '../app/release.js';
+import type { InstallStep, RunningSettings, Runtime, RuntimeContext } from '../app/runtime.js';
 import { environmentOf, type Settings } from '../app/settings.js';
 import { failureOutput, type JournalEntry, readJournal } from './journal.js';
 import { ReleaseJobs } from './release-jobs.js';
