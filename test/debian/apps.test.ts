@@ -310,7 +310,7 @@ test('an app keeps running while its release list is unreadable, and recovers wi
 
   sh(`rm ${list}; systemctl restart tserf`);
   await untilInSync();
-  sh('tserf deploy restart shop; tserf deploy rollback shop');
+  sh('tserf deploy restart shop; tserf deploy rollback shop 2');
   expect(environment()).toContain('DEPLOY_VERSION=2');
 });
 
