@@ -12,11 +12,11 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { syncTree, type z } from '@tserf/agent/plugin';
+import { StateFiles, syncTree, type z } from '@tserf/agent/plugin';
 import { stepError } from '@tserf/rollout';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { diskStorage } from '../../../agent/src/state/storage.js';
-import { ResourceChanger } from '../../../rollout/src/executor/resource-changer.js';
+import { journalFormat, ResourceChanger } from '../../../rollout/src/executor/resource-changer.js';
 import type { RolloutHost } from '../../../rollout/src/host/host.js';
 import type { EngineStep, ManagedResource } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
@@ -146,15 +146,15 @@ test('the engine rolls back to the previous release when a new one is unhealthy'
   const resource = open({ after: 'echo "$DEPLOY_VERSION" | tee -a ../../log', ...health });
   let nowMs = 0;
   const host = {
-    saved: new Map(),
-    write: async () => {},
     nowMs: () => nowMs,
     pause: async (ms: number) => {
       nowMs += ms;
     },
     signal: context.signal,
   };
-  const engine = new ResourceChanger('shop', host as Partial<RolloutHost> as RolloutHost);
+  const files = new StateFiles({ warn() {}, logError() {} });
+  const journal = await files.open(join(root, 'journal.json'), journalFormat);
+  const engine = new ResourceChanger('shop', host as Partial<RolloutHost> as RolloutHost, journal);
   const change = {
     ...context,
     resource,

@@ -20,9 +20,9 @@ import { follow, type SessionCommand } from '../../shared/sessions/follow.js';
 import type { Removal } from '../app/app.js';
 import { type AppNodes, findAppNodes } from '../app/find-nodes.js';
 import { agentApp } from '../app/options.js';
-import { findSessionSigner } from '../app/session-signer.js';
 import { kind } from '../protocol.js';
 import { grantResourceOf, secretsResourceOf } from '../secrets/names.js';
+import { findSessionSigner } from '../session-signer.js';
 import {
   type RemovalRequest,
   type RemovalTerms,

@@ -11,7 +11,7 @@ import {
 } from '@tserf/command';
 import { follow, interruptSignal, type SessionCommand } from '../../../shared/sessions/follow.js';
 import { findAppNodes } from '../../app/find-nodes.js';
-import { findSessionSigner } from '../../app/session-signer.js';
+import { findSessionSigner } from '../../session-signer.js';
 import { type LogsTerms, linesLimit, logsProtocol, logsSubject } from '../protocol.js';
 import { MergedLines } from './merged-lines.js';
 

@@ -1,7 +1,7 @@
 import type { Patterns, RpcClient, SignerContext } from '@tserf/command';
 import { findSigner } from '@tserf/command/signing';
 import { newTickets, type Subject } from '@tserf/signing';
-import { kind } from '../protocol.js';
+import { kind } from './protocol.js';
 
 /** Signs the command that opens sessions on an app's nodes. */
 type SessionSigner = (
