@@ -1,11 +1,11 @@
 import { randomUUID } from 'node:crypto';
-import { leaseProtocol, type Protocol, type ServiceReport } from '@tserf/agent/plugin';
+import { leaseProtocol, type Protocol, type ServiceReport, StateFiles } from '@tserf/agent/plugin';
 import { LeaseTable } from '@tserf/agent/testing';
 import { CallError } from '@tserf/client';
 import { parseInput, type QueryAddress } from '@tserf/client/protocol';
 import { type HistoryEntry, rolloutProtocol } from '@tserf/rollout/protocol';
 import { Engine } from '../../packages/rollout/src/engine/engine.ts';
-import type { LocalService, RolloutHost } from '../../packages/rollout/src/host/host.ts';
+import type { ManagedService, RolloutHost } from '../../packages/rollout/src/host/host.ts';
 import type { ManagedResource } from '../../packages/rollout/src/host/managed-resource.ts';
 import { pausesUntil } from '../../packages/rollout/src/plugin/pauses.ts';
 import type { Responder, SimulatedMember } from './simulated-members.ts';
@@ -37,7 +37,7 @@ export async function simulatedTarget(
   member: SimulatedMember,
   history: readonly HistoryEntry[],
 ): Promise<Responder> {
-  let service: LocalService | undefined;
+  let service: ManagedService | undefined;
   const leases = new LeaseTable({
     nowMs: () => performance.now(),
     newToken: randomUUID,
@@ -47,6 +47,18 @@ export async function simulatedTarget(
   const self = { name: member.name, tags: { role: 'web' }, status: 'alive' } as const;
   const { signal } = new AbortController();
   const silence = async () => ({ failure: 'silent' }) as const;
+  const readSync = (path: string) =>
+    path === 'history.json' ? JSON.stringify({ version: 1, data: history }) : undefined;
+  const stateFiles = new StateFiles(
+    { warn: ignore, logError: console.error },
+    {
+      list: async () => [],
+      read: async (path) => readSync(path),
+      readSync,
+      write: nothing,
+      keep: nothing,
+    },
+  );
   const host: RolloutHost = {
     self,
     leases,
@@ -55,7 +67,8 @@ export async function simulatedTarget(
     log: { debug: ignore, info: ignore, warn: console.error, error: console.error },
     operators: undefined,
     signal,
-    saved: new Map([['history', JSON.stringify(history)]]),
+    stateFile: (path, format) => stateFiles.open(path, format),
+    stateDirectory: (path, format) => stateFiles.openDirectory(path, format),
     action: () => plugin,
     members: () => [self],
     member: (name) => (name === self.name ? self : undefined),
@@ -69,7 +82,6 @@ export async function simulatedTarget(
     },
     locate: nothing,
     prefetch: nothing,
-    write: nothing,
     announce: ignore,
     report: ignore,
     supervise: nothing,
@@ -87,7 +99,7 @@ export async function simulatedTarget(
       : answer({ queries: leaseProtocol.queries, functions: leases.queries }, query, json, from);
 }
 
-function reportOf(service: LocalService | undefined): ServiceReport | undefined {
+function reportOf(service: ManagedService | undefined): ServiceReport | undefined {
   if (service === undefined) return undefined;
   const { name, condition } = service;
   return { name, availability: condition === 'ready' ? 'serving' : condition };

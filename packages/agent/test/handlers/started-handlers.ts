@@ -52,7 +52,7 @@ export class Started {
         (text.includes(' slow, ') ? this.slow : this.log).push(`[${level}] ${text}`),
       self: () => member('nodeA'),
       services: idleServices(),
-      status: testStatus(() => []),
+      ...testStatus(() => []),
       members: () => [],
       peers: new TestPeers({ node: 'nodeA', members: () => [] }),
       event: async () => {},

@@ -26,7 +26,7 @@ export class FakeCluster {
     self: () => this.#self(),
     services: idleServices(),
     members: () => this.members,
-    status: testStatus(() => this.members),
+    ...testStatus(() => this.members),
     peers: new TestPeers({ node: 'web-1', members: () => this.members }),
     event: async (name, payload) => void this.sent.push([name, payload]),
     setTag: async (_, ...tag) => void this.sent.push(tag),

@@ -8,7 +8,7 @@ import type { Member, NoReply } from '../host/host.js';
  * A member that is involved in a rollout, either because it is a target or because it runs the same
  * service.
  */
-export interface CensusNode {
+interface CensusNode {
   readonly name: string;
   /**
    * An `absent` node is a target that has failed, has shut down, is unresponsive, or is skipped for
