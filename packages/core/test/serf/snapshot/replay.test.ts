@@ -37,7 +37,7 @@ describe('a snapshot that a Serf agent wrote', () => {
   });
 
   test('has no members and no clocks after a leave, except for the clock written after it', () => {
-    expect(ofSerf('lan-n0-after-own-leave')).toEqual({ clocks: [4, 0, 0] });
+    expect(ofSerf('lan-n0-after-own-leave')).toEqual({ clocks: [4, 0, 0], peers: [] });
   });
 
   test('keeps everything after a leave with rejoinAfterLeave', () => {
