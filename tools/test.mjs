@@ -1,7 +1,7 @@
 // `npm test` runs the quick suites and the unit tests that aren't tagged `slow`. `npm test -- all`
 // runs every suite that this machine supports, and `npm test -- unit docker` runs the named ones.
-// This wrapper around Vitest installs and builds first, kills leftover processes, and prints a
-// one-line summary.
+// The name of a lane stands for its suites. This wrapper around Vitest installs and builds first,
+// kills leftover processes, and prints a one-line summary.
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
@@ -49,12 +49,14 @@ finish(total.failures.length > 0 || total.passed === 0 || isIncomplete ? 1 : 0);
 
 function choose(args) {
   const all = [{ name: 'unit' }, ...suites];
-  if (args.includes('all')) return all.filter(({ isNightlyOnly }) => isNightly || !isNightlyOnly);
+  const namesOf = ({ name, lane, isNightlyOnly }) =>
+    isNightlyOnly && !isNightly ? [name] : [name, lane, 'all'];
   const names = args.length > 0 ? args : ['unit', 'quick', 'answers'];
-  const unknown = names.find((name) => !all.some((suite) => suite.name === name));
-  if (unknown === undefined) return all.filter(({ name }) => names.includes(name));
+  const unknown = names.find((name) => !all.some((suite) => namesOf(suite).includes(name)));
+  if (unknown === undefined)
+    return all.filter((suite) => namesOf(suite).some((name) => names.includes(name)));
   const known = all.map(({ name }) => name).join(', ');
-  console.error(`Unknown suite '${unknown}'. Use 'all', or any of: ${known}`);
+  console.error(`Unknown suite '${unknown}'. Use 'all', 'parallel', 'serial', or any of: ${known}`);
   process.exit(2);
 }
 

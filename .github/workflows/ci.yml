@@ -24,10 +24,17 @@ concurrency:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        # Together, the four default jobs do what .ci/run does without arguments.
+        arguments: >-
+          ${{ fromJSON(inputs.arguments && format('["{0}"]', inputs.arguments)
+          || '["checks", "tests unit", "tests parallel", "tests serial"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ inputs.timeout-minutes || 60 }}
     env:
-      ARGUMENTS: ${{ inputs.arguments }}
+      ARGUMENTS: ${{ matrix.arguments }}
     steps:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
