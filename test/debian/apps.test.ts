@@ -38,6 +38,13 @@ const configuration = `handlers:
           keep: 2
           drain: 1ms
           healthy_for: 1ms
+        notes:
+          migrate: sh migrate
+          run: exec sh run
+          health: http://127.0.0.1:8000/
+          health_timeout: 10s
+          drain: 1ms
+          healthy_for: 1ms
         other: { run: exec sh run, drain: 1ms, healthy_for: 1ms }
         slow: { build: sh build, run: exec sh run, command_timeout: 10s }`;
 
@@ -72,6 +79,40 @@ beforeAll(async () => {
   sh('tserf deploy other 1 ./release');
 }, 900_000);
 afterAll(removeServers);
+
+describe('a web app with a secret and a migration', () => {
+  const app = `const { DEPLOY_VERSION, TOKEN } = process.env;
+    if (TOKEN === 'invalid') throw new Error('bad token');
+    require('http').createServer((_, page) => page.end(DEPLOY_VERSION + ' ' + TOKEN)).listen(8000);`;
+  const setToken = (value: string) =>
+    `echo ${value} | tserf secret set -new-recipients=accept notes TOKEN`;
+  const page = () => sh('curl -fsS http://127.0.0.1:8000/');
+  const migrations = () => sh('cat /var/lib/tserf-apps/notes/shared/migrations');
+
+  test('is migrated and started with the secret', () => {
+    writeRelease({
+      'app.js': app,
+      migrate: 'echo "$DEPLOY_VERSION $TOKEN" >> ~/migrations',
+      run: 'exec /usr/lib/tserf/node app.js',
+    });
+
+    sh(`${setToken('first')}; tserf deploy notes 1 ./release`);
+
+    expect(page()).toBe('1 first');
+    expect(migrations()).toBe('1 first');
+  });
+
+  test('restarts with a new value, and returns to it if it fails with the next', () => {
+    sh(setToken('second'));
+    expect(page()).toBe('1 second');
+
+    expect(fails(setToken('invalid'))).toContain('bad token');
+
+    expect(page()).toBe('1 second');
+    expect(migrations()).toBe('1 first');
+    sh('tserf deploy status notes; tserf secret list notes');
+  });
+});
 
 describe('a hostile release from a key that may only deploy', () => {
   const attack = readFileSync(join(import.meta.dirname, 'fixtures/attack.sh'), 'utf8');
