@@ -46,15 +46,20 @@ export function clusterStatus(facts: StatusFacts): ClusterStatus {
 export function inventoryNodes(facts: StatusFacts): InventoryNode[] {
   return nodesOf(facts)
     .filter(({ isExempt }) => !isExempt)
-    .map(({ name, absence, plugins, services }) => ({
+    .map(({ name, absence, plugins, services, previous }) => ({
       name,
       isAlive: absence === undefined,
       hasShutDown: absence?.cause === 'stopped',
+      isForeign:
+        plugins === undefined && facts.nowMs - sinceOf('alive', previous, facts) > entryLimitMs,
       plugins,
       services,
     }))
     .sort((one, other) => byCodePoint(one.name, other.name));
 }
+
+/** A member's entry reaches every agent within this time, even if its announcement is lost. */
+const entryLimitMs = 120_000;
 
 /** The facts about one node, from all sources. */
 interface Node {

@@ -123,6 +123,8 @@ const inventoryNodeSchema = z.object({
   isAlive: z.boolean(),
   /** Whether it is absent because it has shut down, rather than failed. */
   hasShutDown: z.boolean().optional(),
+  /** Whether it has been alive for two minutes without an entry, so it will not answer a plugin. */
+  isForeign: z.boolean().optional(),
   /**
    * The names of the node's active plugins. Undefined if that is unknown, because the member has no
    * entry: it is a Serf agent or an embedded member, or it has only just joined.

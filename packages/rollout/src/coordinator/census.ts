@@ -79,8 +79,11 @@ export class CensusTaker {
     const host = this.#host;
     const { plugin } = host.kind;
     const isSelected = await memberSelector(to);
-    const live = (await expectedNodes(host)).filter(({ isAlive }) => isAlive);
     const isExplicit = Object.keys(to).length > 0;
+    // Waiting for Serf agents would delay every command by seconds.
+    const live = (await expectedNodes(host)).filter(
+      (node) => node.isAlive && (!node.isForeign || (isExplicit && isSelected(node))),
+    );
     const inspectTries = ({ plugins }: InventoryNode) => {
       if (plugins?.includes(plugin)) return tries.expected;
       return plugins === undefined && isExplicit ? tries.selected : tries.other;

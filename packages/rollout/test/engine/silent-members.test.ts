@@ -23,3 +23,23 @@ test('unlocking names a silent node, which may still hold its lease', async () =
   const { refusal } = await world.finish(client.operator.control('unlock', 'shop', rollout));
   expect(refusal).toBe('no response from web-2');
 });
+
+test('a deploy asks a member without an inventory entry only while it may be a newcomer', async () => {
+  const { world, clock, ops, deploy } = await runningCluster(2);
+  const asked: string[] = [];
+  world.network.drops = ({ name, from, to }) => {
+    if (to.name === 'serf' && (name === 'inspect' || name === 'survey')) asked.push(name);
+    return from.name === 'serf' || to.name === 'serf';
+  };
+  world.add({ name: 'serf', tags: {}, services: [], plugins: [] });
+  await clock.run(10 * second);
+  // A real agent computes the status whenever a member joins.
+  ops.agent?.inventory.status();
+  await deploy('2', { to: {} });
+  expect(asked.splice(0)).toContain('inspect');
+
+  await clock.run(120 * second);
+
+  expect((await deploy('3', { to: {} })).end?.result).toBe('succeeded');
+  expect(asked).toEqual([]);
+});

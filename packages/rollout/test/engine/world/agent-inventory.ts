@@ -16,6 +16,7 @@ export class AgentInventory {
   readonly opened: Promise<Inventory>;
   readonly #agent: Agent;
   #inventory: Inventory | undefined;
+  #previous: ClusterStatus | undefined;
 
   constructor(agent: Agent, signal: AbortSignal) {
     const { machine } = agent;
@@ -50,7 +51,8 @@ export class AgentInventory {
 
   /** What `tserf status` shows on this node. */
   status(): ClusterStatus {
-    return clusterStatus(this.#facts());
+    this.#previous = clusterStatus(this.#facts());
+    return this.#previous;
   }
 
   async read({ syncWith = [] }: InventoryOptions = {}): Promise<InventoryNode[]> {
@@ -83,7 +85,9 @@ export class AgentInventory {
     const { machine } = this.#agent;
     const inventory = this.#inventory?.nodes() ?? [];
     const members = machine.members();
-    return { nowMs: machine.clockMs(), graceMs, members, inventory, records: this.#records() };
+    const records = this.#records();
+    const previous = this.#previous;
+    return { nowMs: machine.clockMs(), graceMs, members, inventory, records, previous };
   }
 
   #file(table: InventoryTable) {
