@@ -22,6 +22,7 @@ import { type AppNodes, findAppNodes } from '../app/find-nodes.js';
 import { agentApp } from '../app/options.js';
 import { kind } from '../protocol.js';
 import { grantResourceOf, secretsResourceOf } from '../secrets/names.js';
+import { secretsProtocol } from '../secrets/protocol.js';
 import { findSessionSigner } from '../session-signer.js';
 import {
   type RemovalRequest,
@@ -94,7 +95,7 @@ export const removeCommand = defineAgentCommand({
         outcomes.set(node, outcome);
       }),
     );
-    const keepsSecrets = !request.deletesData && (await hasSecrets(client, app));
+    const keepsSecrets = !request.deletesData && (await mayHaveValues(client, app));
     const note = keepsSecrets ? `The app's secrets were kept (see "tserf secret list ${app}")` : '';
     return { ...resultOf(request, outcomes), note };
   },
@@ -123,6 +124,15 @@ async function openSubmitters(
 async function hasSecrets(client: RpcClient, app: string): Promise<boolean> {
   const nodes = await statusOf(client, secretsResourceOf(app));
   return nodes.some(({ version, desired }) => (version ?? desired) !== undefined);
+}
+
+/** Unlike `hasSecrets`, this is false once the last secret has been unset. */
+function mayHaveValues(client: RpcClient, app: string): Promise<boolean> {
+  return client.call(secretsProtocol.requests.secrets, { app }).then(
+    ({ secrets }) => secrets.length > 0,
+    // The app has been removed by now, so unreadable secrets must not fail the command.
+    () => true,
+  );
 }
 
 async function statusOf(client: RpcClient, resource: string) {
