@@ -9,6 +9,7 @@ import { Budget } from '../../src/auth/budget.js';
 import type { Action } from '../../src/auth/permissions.js';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { defaultConfig } from '../../src/main/config/agent-config.js';
+import { statusProtocol } from '../../src/status/protocol.js';
 import { anyRequest } from '../plugins/inline-protocol.js';
 import { eventually } from '../running.js';
 import { type GuardedAgent, startGuarded } from './guarded-agent.js';
@@ -65,6 +66,7 @@ describe('a client without a token', () => {
     ['join', (client) => client.join(['127.0.0.1:1'])],
     ['leave', (client) => client.leave()],
     ['force-leave', (client) => client.forceLeave('b')],
+    ['force-leave', (client) => client.call(statusProtocol.requests.removeMissing, {})],
     ['reload', (client) => client.reload()],
     ['tags', (client) => client.updateTags({})],
     ['tags:role', (client) => client.updateTags({ delete: ['role'] })],
