@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import { leaseProtocol, type Protocol, type ServiceReport, StateFiles } from '@tserf/agent/plugin';
-import { LeaseTable } from '@tserf/agent/testing';
+import { leaseProtocol, type Protocol, type ServiceReport } from '@tserf/agent/plugin';
+import { LeaseTable, StateFiles } from '@tserf/agent/testing';
 import { CallError } from '@tserf/client';
 import { parseInput, type QueryAddress } from '@tserf/client/protocol';
 import { type HistoryEntry, rolloutProtocol } from '@tserf/rollout/protocol';

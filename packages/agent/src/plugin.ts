@@ -165,8 +165,7 @@ export { redactUrl } from './http-client/urls.js';
 export { listFormat, type StateFormat, validEntries } from './state/format.js';
 export type { StateDirectory } from './state/state-directory.js';
 export { type StateFile, StateFileError, type StateFileErrorCode } from './state/state-file.js';
-export { StateFiles, type StateReporter, stateWarning } from './state/state-files.js';
-export type { StateStorage } from './state/storage.js';
+export { stateWarning } from './state/state-files.js';
 
 // Processes, threads and files.
 

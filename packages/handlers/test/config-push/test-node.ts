@@ -1,7 +1,6 @@
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { StateFiles } from '@tserf/agent/plugin';
-import { testMember } from '@tserf/agent/testing';
+import { StateFiles, testMember } from '@tserf/agent/testing';
 import type { Spec } from '@tserf/rollout';
 import type { EngineStep } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { StateFiles } from '@tserf/agent/plugin';
+import { StateFiles } from '@tserf/agent/testing';
 import type { AppContext } from '../../src/deploy/app/app.js';
 import { type AppFiles, openAppFiles } from '../../src/deploy/create-app.js';
 

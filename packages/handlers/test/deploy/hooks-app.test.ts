@@ -12,7 +12,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { StateFiles, syncTree, type z } from '@tserf/agent/plugin';
+import { syncTree, type z } from '@tserf/agent/plugin';
+import { StateFiles } from '@tserf/agent/testing';
 import { stepError } from '@tserf/rollout';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { diskStorage } from '../../../agent/src/state/storage.js';
