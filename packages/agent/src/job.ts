@@ -23,3 +23,4 @@
 export { freeBytes } from '@tserf/core/free-bytes';
 export { errorCode, errorText, syncDirSync, systemErrorText } from '@tserf/core/internal';
 export { isDiskFull, withDiskFullContext } from './system/disk-full.js';
+export { TserfError, type TserfErrorCode } from './system/tserf-error.js';

@@ -220,3 +220,4 @@ export {
   withSignal,
 } from '@tserf/core/internal';
 export { reasonOf } from './system/reason-of.js';
+export { TserfError, type TserfErrorCode } from './system/tserf-error.js';

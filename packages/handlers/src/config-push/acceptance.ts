@@ -1,7 +1,7 @@
 // Decides which pushes a node accepts.
 
 import { basename } from 'node:path';
-import type { HandlerContext } from '@tserf/agent/plugin';
+import { type HandlerContext, TserfError } from '@tserf/agent/plugin';
 import { type Spec, signedText } from '@tserf/rollout';
 import { type Destination, parseDestination, pathProblem } from './destination.js';
 import type { FileContent } from './file-content.js';
@@ -84,12 +84,12 @@ export async function requireRoles(
   const expected = { action: kind.action, resource };
   const own = await operators.verify(text, expected);
   const { refusal, signerExpiry } = await operators.verify(text, { ...expected, alsoFor: paths });
-  if (refusal !== undefined) throw new Error(refusal);
+  if (refusal !== undefined) throw new TserfError('DENIED', refusal);
   // The engine only checks the expiry of the directory's role, so make sure that no file's role
   // expired earlier.
   const limitMs = Math.min(Date.now(), own.signerExpiry?.atMs ?? Number.POSITIVE_INFINITY);
   if (signerExpiry !== undefined && signerExpiry.atMs < limitMs)
-    throw new Error(signerExpiry.message);
+    throw new TserfError('DENIED', signerExpiry.message);
 }
 
 function notAllowed(path: string, context: Context): string {

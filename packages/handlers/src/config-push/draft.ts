@@ -17,6 +17,7 @@ import {
   runCommand,
   syncDir,
   systemErrorText,
+  TserfError,
   withDiskFullContext,
   withDiskTimeout,
 } from '@tserf/agent/plugin';
@@ -125,14 +126,16 @@ export class Draft {
     } catch (cause) {
       if (!isDirRefusal(cause)) throw cause;
       if (existing === undefined)
-        throw new Error(
+        throw new TserfError(
+          'MISCONFIGURED',
           `this agent has no permission to create files in ${dirname(this.#target)}`,
           { cause },
         );
     }
     const hasSameAccess = draft.mode === existing?.mode && (owner === undefined || hasSameOwner);
     if (this.#new.isSecret && !hasSameAccess)
-      throw new Error(
+      throw new TserfError(
+        'MISCONFIGURED',
         `${this.#target} can only be overwritten in place, so first change its mode and owner to the ones requested for the secret`,
       );
     const file = await open(this.#target, 'r+');
@@ -174,12 +177,13 @@ export class Draft {
 
   async #write(): Promise<this> {
     const existing = await statOf(this.#target);
-    if (existing?.isFile() === false) throw new Error(`${this.#target} is not a file`);
+    if (existing?.isFile() === false)
+      throw new TserfError('MISCONFIGURED', `${this.#target} is not a file`);
     // A draft left behind by a crash may belong to another user, or be a link.
     await rm(this.path, { force: true });
     const file = await open(this.path, 'wx', 0o600).catch((cause) => {
       if (errorCode(cause) !== 'ENOENT') throw cause;
-      throw new Error(`the directory ${dirname(this.path)} does not exist`);
+      throw new TserfError('MISCONFIGURED', `the directory ${dirname(this.path)} does not exist`);
     });
     try {
       // Set the attributes before writing, so that only users who may read the target can read the
@@ -255,14 +259,18 @@ async function overwrite(path: string, file: FileHandle, content: Uint8Array): P
  */
 async function refusePublicDir(dir: string): Promise<void> {
   if (((await statOf(dir))?.mode ?? 0) & 0o002)
-    throw new Error(`${dir} is world-writable (choose another directory for a secret)`);
+    throw new TserfError(
+      'MISCONFIGURED',
+      `${dir} is world-writable (choose another directory for a secret)`,
+    );
 }
 
 /** Rejects if the path is a dangling link. Otherwise returns the path unchanged. */
 async function refuseBrokenLink(path: string): Promise<string> {
   const target = await readlink(path).catch(() => undefined);
   if (target === undefined) return path;
-  throw new Error(
+  throw new TserfError(
+    'MISCONFIGURED',
     `${path} is a link to ${target}, which does not exist (create that file, or remove the link)`,
   );
 }

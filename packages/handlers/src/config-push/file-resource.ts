@@ -1,5 +1,10 @@
 import { posix } from 'node:path';
-import { type HandlerContext, type Services, withDiskTimeout } from '@tserf/agent/plugin';
+import {
+  type HandlerContext,
+  type Services,
+  TserfError,
+  withDiskTimeout,
+} from '@tserf/agent/plugin';
 import {
   type Preview,
   type Resource,
@@ -131,7 +136,8 @@ class FileResource implements Resource {
       // Never roll back a trust file. Any member can make a rollout fail, and could use the
       // rollback to restore keys that were being removed.
       if (wouldChange && this.#isTrustFile)
-        throw new Error(
+        throw new TserfError(
+          'DENIED',
           'this file is never rolled back automatically (push the version that you want to restore)',
         );
       if (step.isReconciling) await this.#refuseToLoseEdits(undefined, [], step);
@@ -240,7 +246,10 @@ class FileResource implements Resource {
       // The pushed version already includes the manual edit.
       if (write && (await this.#files.read(path))?.content.equals(write.content)) continue;
       const name = path === this.#name ? 'the file' : path;
-      throw new Error(`${name} was changed by hand (to replace it, push with -overwrite)`);
+      throw new TserfError(
+        'CONFLICT',
+        `${name} was changed by hand (to replace it, push with -overwrite)`,
+      );
     }
   }
 
@@ -256,13 +265,14 @@ class FileResource implements Resource {
     for (const entry of await (await step.fetchFiles()).read()) {
       if (entry.type === 'directory') continue;
       const path = posix.join(destination.dir, entry.path);
-      if (entry.type === 'link') throw new Error(`${path} is a link, and only files can be pushed`);
+      if (entry.type === 'link')
+        throw new TserfError('INVALID', `${path} is a link, and only files can be pushed`);
       if (destination.type === 'files' && !destination.paths.includes(path))
-        throw new Error(`${path} is not part of ${this.#name}`);
+        throw new TserfError('INVALID', `${path} is not part of ${this.#name}`);
       const rule = this.#accepted.ruleOf(path);
-      if (typeof rule === 'string') throw new Error(rule);
+      if (typeof rule === 'string') throw new TserfError('DENIED', rule);
       const refusal = commandRefusal(content, rule);
-      if (refusal !== undefined) throw new Error(refusal);
+      if (refusal !== undefined) throw new TserfError('DENIED', refusal);
       writes.push({
         path,
         content: await this.#contentAt(path, Buffer.from(entry.bytes), spec, step.signal),
@@ -274,7 +284,7 @@ class FileResource implements Resource {
       });
     }
     if (destination.type === 'files' && writes.length < destination.paths.length)
-      throw new Error(`the spec is missing some files of ${this.#name}`);
+      throw new TserfError('INVALID', `the spec is missing some files of ${this.#name}`);
     return writes;
   }
 

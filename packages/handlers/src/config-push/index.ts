@@ -1,4 +1,4 @@
-import { reasonOf } from '@tserf/agent/plugin';
+import { reasonOf, TserfError } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, type ProposedUpdate, type Rollouts } from '@tserf/rollout';
 import { askForKeys } from '../shared/secrets/claims.js';
 import { openRecipient } from '../shared/secrets/recipient.js';
@@ -75,11 +75,14 @@ export default defineRolloutPlugin({
  */
 function checkedSettings({ resource, content, params }: ProposedUpdate, rollouts: Rollouts) {
   const { data, error } = fileContentSchema.safeParse(content);
-  if (error !== undefined) throw new Error(problemsOf(error));
+  if (error !== undefined) throw new TserfError('INVALID', problemsOf(error));
   const wasSecret = rollouts
     .specs()
     .some((spec) => spec.resource === resource && spec.content?.['secretFor'] !== undefined);
   if (wasSecret && data.secretFor === undefined && params['isPlain'] !== true)
-    throw new Error(`${resource} was previously a secret: specify -secret or -secret=false`);
+    throw new TserfError(
+      'CONFLICT',
+      `${resource} was previously a secret: specify -secret or -secret=false`,
+    );
   return data;
 }

@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path';
 import {
   createPublicDir,
   syncDir,
+  TserfError,
   withDiskFullContext,
   withDiskTimeout,
 } from '@tserf/agent/plugin';
@@ -69,7 +70,7 @@ export class ManagedFiles {
   async read(path: string): Promise<FileOnDisk | undefined> {
     const file = this.locate(path);
     const stats = await unlessMissing(withDiskTimeout(file, () => stat(file)));
-    if (stats?.isFile() === false) throw new Error(`${file} is not a file`);
+    if (stats?.isFile() === false) throw new TserfError('MISCONFIGURED', `${file} is not a file`);
     const content = stats && (await unlessMissing(withDiskTimeout(file, () => readFile(file))));
     return (
       content && stats && { content, mode: stats.mode & 0o7777, uid: stats.uid, gid: stats.gid }
@@ -274,7 +275,8 @@ export class ManagedFiles {
       const owner = this.#host.states.ownerOf(path, this.#resource);
       if (owner === undefined) continue;
       const what = owner === path ? 'was pushed on its own' : `belongs to the push of ${owner}`;
-      throw new Error(
+      throw new TserfError(
+        'CONFLICT',
         `${path} ${what}: update it with the same kind of push, or first run "tserf push forget '${owner}'"`,
       );
     }

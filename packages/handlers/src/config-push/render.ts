@@ -1,3 +1,4 @@
+import { TserfError } from '@tserf/agent/plugin';
 import { Liquid } from 'liquidjs';
 
 /**
@@ -23,7 +24,8 @@ export async function render(input: {
   const template = liquid.parse(text);
   for (const name of await liquid.globalVariables(template))
     if (!Object.hasOwn(variables, name))
-      throw new Error(
+      throw new TserfError(
+        'INVALID',
         `unknown variable '${name}' (available: ${Object.keys(variables).join(', ')})`,
       );
   return String(await liquid.render(template, variables));

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { errorText, type HandlerContext, runJob } from '@tserf/agent/plugin';
+import { errorText, type HandlerContext, runJob, TserfError } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { render } from './render.js';
 
@@ -23,7 +23,8 @@ export async function renderTemplate(
   source: Uint8Array,
   { self, members, signal }: Pick<HandlerContext, 'members' | 'self' | 'signal'>,
 ): Promise<string> {
-  if (!isUtf8(source)) throw new Error(`${path} is not UTF-8, so it cannot be a template`);
+  if (!isUtf8(source))
+    throw new TserfError('INVALID', `${path} is not UTF-8, so it cannot be a template`);
   const text = Buffer.from(source).toString();
   const live = members()
     .filter(({ name, status }) => status === 'alive' && !syntax.test(name))
@@ -41,7 +42,7 @@ export async function renderTemplate(
       { signal, timeoutMs },
     );
   } catch (error) {
-    throw new Error(`${path}: ${errorText(error)}`);
+    throw new TserfError('INVALID', `${path}: ${errorText(error)}`);
   }
 }
 

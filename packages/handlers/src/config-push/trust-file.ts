@@ -1,7 +1,7 @@
 import { realpathSync } from 'node:fs';
 import { mkdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { type HandlerContext, replaceFile, withDiskTimeout } from '@tserf/agent/plugin';
+import { type HandlerContext, replaceFile, TserfError, withDiskTimeout } from '@tserf/agent/plugin';
 import { type Spec, sha256Of, signedText } from '@tserf/rollout';
 import {
   commandLifetimeMs,
@@ -46,7 +46,10 @@ export async function refuseAliases(
     // disk.
     await withDiskTimeout(file);
     if (trustFiles.includes(resolved(file)))
-      throw new Error(`${path} defines the operators: change it with "tserf operators"`);
+      throw new TserfError(
+        'DENIED',
+        `${path} defines the operators: change it with "tserf operators"`,
+      );
   }
 }
 
@@ -65,7 +68,8 @@ export async function checkTrustFile(spec: Spec, draft: string, context: Context
   if (name === undefined || files === undefined) return;
   const trust = parseTrust(await readTrustFiles({ ...files, [name]: draft }), files);
   const { refusal } = verifyCommand(signedText(spec.envelope.spec), trust);
-  if (refusal !== undefined) throw new Error(`the new file would lock you out: ${refusal}`);
+  if (refusal !== undefined)
+    throw new TserfError('DENIED', `the new file would lock you out: ${refusal}`);
 }
 
 /**
@@ -85,19 +89,26 @@ export async function stampTrustFile(
   // Refuse rollbacks. The operator who signs a rollback does not see the content, so the
   // coordinating agent could use it to restore any key.
   if (isKept)
-    throw new Error('this file is never rolled back (use "tserf operators add" or "remove")');
+    throw new TserfError(
+      'DENIED',
+      'this file is never rolled back (use "tserf operators add" or "remove")',
+    );
   const next = withStamp(`${pushed}`, 'signed', atMs);
   const existing = await unlessMissing(readFile(file, 'utf8'));
   if (existing === undefined || existing === next) return Buffer.from(next);
   if ((await changedMs(file, existing, context)) >= atMs)
-    throw new Error(
+    throw new TserfError(
+      'CONFLICT',
       'the file on this node is newer than the pushed one (to replace it, push again)',
     );
   const stamp = readStamp(existing);
   const basisMs = preconditionOf(`${pushed}`) ?? Number.POSITIVE_INFINITY;
   const isConcurrent = stamp?.origin === 'signed' && stamp.atMs > basisMs;
   if (isConcurrent && withoutStamps(existing) !== withoutStamps(next))
-    throw new Error('another admin has changed the file in the meantime (run the command again)');
+    throw new TserfError(
+      'CONFLICT',
+      'another admin has changed the file in the meantime (run the command again)',
+    );
   return Buffer.from(next);
 }
 

@@ -1,4 +1,4 @@
-import { defineProtocol, z } from '@tserf/agent/plugin';
+import { defineProtocol, TserfError, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, manifestOf, type RolloutContext } from '@tserf/rollout';
 import type { App } from './app/life-cycle.js';
 import { appNameSchema, nameSchema, optionsSchema } from './app/options.js';
@@ -59,7 +59,8 @@ export default defineRolloutPlugin({
       admit({ resource, version }) {
         const [issue] =
           updateSchema.safeParse({ app: appOf(resource), version }).error?.issues ?? [];
-        if (issue !== undefined) throw new Error(`${issue.path.join('.')} ${issue.message}`);
+        if (issue !== undefined)
+          throw new TserfError('INVALID', `${issue.path.join('.')} ${issue.message}`);
       },
       resolveContent: (update) => resolveContent(update, context, rollouts),
       async keptManifests() {

@@ -4,6 +4,7 @@ import {
   memberSelector,
   nodesWithService,
   outputsOf,
+  TserfError,
   z,
 } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
@@ -34,7 +35,10 @@ export async function resolveContent(
   const requireReplies = (unknown: Iterable<string>) => {
     const silent = [...unknown].filter((name) => listed.has(name));
     if (silent.length > 0)
-      throw new Error(`cannot look up ${app} ${version}: no response from ${silent.join(', ')}`);
+      throw new TserfError(
+        'UNREACHABLE',
+        `cannot look up ${app} ${version}: no response from ${silent.join(', ')}`,
+      );
   };
   requireReplies(kept.silent);
 
@@ -45,13 +49,17 @@ export async function resolveContent(
   const image = await lookUpTag(context, nodes, { app, version });
   if (image !== undefined) return image;
   if (nodes.length > 0)
-    throw new Error(
+    throw new TserfError(
+      'NOT_FOUND',
       `no node has kept ${app} ${version}: specify its directory, archive or URL (a directory path must contain a slash, as in ./build)`,
     );
   const known = (await rollouts.status()).map(({ resource }) => resource);
   if (known.includes(app))
-    throw new Error(`none of the nodes selected by -to has the app '${app}'`);
-  throw new Error(`no node has an app '${app}' (known apps: ${known.join(', ') || 'none'})`);
+    throw new TserfError('NOT_FOUND', `none of the nodes selected by -to has the app '${app}'`);
+  throw new TserfError(
+    'NOT_FOUND',
+    `no node has an app '${app}' (known apps: ${known.join(', ') || 'none'})`,
+  );
 }
 
 /**
@@ -60,7 +68,7 @@ export async function resolveContent(
  */
 async function nodesWith(context: HandlerContext, app: string, members: readonly SerfMember[]) {
   const live = members.flatMap(({ name, status }) => (status === 'alive' ? name : []));
-  if (live.length === 0) throw new Error('-to does not match any live member');
+  if (live.length === 0) throw new TserfError('NOT_FOUND', '-to does not match any live member');
   const options = { timeoutMs: 3_000, signal: context.signal };
   const ask = (nodes: readonly string[]) =>
     context.ask(inspectionProtocol.queries.inspectApp, { app }, { ...options, nodes });

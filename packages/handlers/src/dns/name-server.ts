@@ -7,6 +7,7 @@ import {
   problemText,
   systemErrorText,
   type Timer,
+  TserfError,
 } from '@tserf/agent/plugin';
 import type { Options } from './options.js';
 import { RecordTable } from './record-table.js';
@@ -48,7 +49,11 @@ export async function startNameServer(context: HandlerContext<Options>): Promise
   }).catch((cause) => {
     const hint =
       errorCode(cause) === 'EACCES' ? '; ports below 1024 need root or CAP_NET_BIND_SERVICE' : '';
-    throw new Error(`cannot listen on ${address}: ${systemErrorText(cause)}${hint}`, { cause });
+    throw new TserfError(
+      'FAILED',
+      `cannot listen on ${address}: ${systemErrorText(cause)}${hint}`,
+      { cause },
+    );
   });
   context.log.info(`serving ${zone} on ${address}`);
   onMembers();

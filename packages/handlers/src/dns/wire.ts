@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { TserfError } from '@tserf/agent/plugin';
 import { type Answer, encode } from 'dns-packet';
 
 export const headerBytes = 12;
@@ -31,7 +32,7 @@ export async function* messagesOf(connection: Socket, limitBytes = Number.POSITI
     received = Buffer.concat([received, chunk]);
     while (received.length >= 2) {
       const end = 2 + received.readUInt16BE(0);
-      if (end > limitBytes) throw new Error('the message is too long');
+      if (end > limitBytes) throw new TserfError('TOO_LARGE', 'the message is too long');
       if (received.length < end) break;
       yield received.subarray(2, end);
       received = received.subarray(end);

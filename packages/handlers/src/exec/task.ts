@@ -1,4 +1,10 @@
-import { type HandlerContext, runCommand, ShellCommandError, type z } from '@tserf/agent/plugin';
+import {
+  type HandlerContext,
+  runCommand,
+  ShellCommandError,
+  TserfError,
+  type z,
+} from '@tserf/agent/plugin';
 import type { SessionTask } from '../shared/sessions/sessions.js';
 import { isAllowed, type optionsSchema } from './options.js';
 import { digestOf, type ExecTerms, subject, termsSchema } from './protocol.js';
@@ -38,9 +44,11 @@ export function execTask(context: Context, stdin: Uint8Array): SessionTask<ExecT
         // Report only the failure reason, because the full error message would repeat the command
         // and its output.
         if (!signal.aborted)
-          throw error instanceof ShellCommandError ? new Error(error.failure) : error;
+          throw error instanceof ShellCommandError
+            ? new TserfError('FAILED', error.failure)
+            : error;
       }
-      if (signal.aborted) throw new Error(signal.reason);
+      if (signal.aborted) throw new TserfError('FAILED', signal.reason);
     },
     onEnd: ({ result }) => context.count(result),
   };

@@ -24,6 +24,6 @@ test.for([
 ] as const)('%s does not replace the operators without an admin', async ([resource, texts]) => {
   const node = await packagedNode();
 
-  await expect(node.push(specFor(resource, texts))).rejects.toThrow('defines the operators');
+  await expect(node.push(specFor(resource, texts))).rejects.toMatchObject({ code: 'DENIED' });
   expect(node.files()['tserf/trust/operators']).toBe('ada');
 });

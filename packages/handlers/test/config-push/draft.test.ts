@@ -103,7 +103,7 @@ test('says what is blocking the write', async () => {
   await expect(replace(join(dir, 'none', 'app.conf'))).rejects.toThrow(
     /the directory .*none does not exist/,
   );
-  await expect(replace(dir)).rejects.toThrow(`${dir} is not a file`);
+  await expect(replace(dir)).rejects.toMatchObject({ code: 'MISCONFIGURED' });
   await expect(replace(join(dir, 'a'), { owner: 'no-such-user' })).rejects.toThrow('chown');
   refuseRename('EXDEV');
   await expect(replace(join(dir, 'a'))).rejects.toThrow(
@@ -152,5 +152,5 @@ test('refuses a secret in a directory where any user could have prepared the fil
 
   const writing = replace(join(dir, 'db.env'), { mode: 0o600, isSecret: true });
 
-  await expect(writing).rejects.toThrow(`${dir} is world-writable`);
+  await expect(writing).rejects.toMatchObject({ code: 'MISCONFIGURED' });
 });

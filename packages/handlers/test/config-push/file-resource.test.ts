@@ -188,8 +188,8 @@ test('replaces a file that was changed by hand only if the spec says so', async 
   await write('by hand');
   expect(await resource.difference?.(one)).toBe('changed by hand');
 
-  await expect(resource.prepare(spec('two'), step)).rejects.toThrow('changed by hand');
-  await expect(resource.activate(spec('two'), step)).rejects.toThrow('changed by hand');
+  await expect(resource.prepare(spec('two'), step)).rejects.toMatchObject({ code: 'CONFLICT' });
+  await expect(resource.activate(spec('two'), step)).rejects.toMatchObject({ code: 'CONFLICT' });
   expect(await read()).toBe('by hand');
   await apply(resource, spec('two', { overwrites: true }));
 
@@ -276,13 +276,13 @@ test('the operators file is never rolled back, and an older spec cannot replace 
   await push('# without Bob', 2_000);
   await becomeNewNode();
 
-  await expect(push('# with Bob', 1_000)).rejects.toThrow('newer than the pushed one');
+  await expect(push('# with Bob', 1_000)).rejects.toMatchObject({ code: 'CONFLICT' });
   await push('# without Bob', 2_000);
   await becomeNewNode();
   await push(`${await read()}# with Carol\n`, 3_000);
   await expect(
     ((await find({}, { operators })) as ManagedResource).activate(undefined, back),
-  ).rejects.toThrow('never');
+  ).rejects.toMatchObject({ code: 'DENIED' });
 
   expect(await read()).toMatch(/Bob\n# with Carol\n# tserf: signed at \S+:03.000Z \w+\n$/);
 });
@@ -295,13 +295,15 @@ test('reconciliation never replaces a file that was changed by hand, whatever th
   const reconciling = { ...step, isReconciling: true };
   await write('by hand');
 
-  await expect(resource.prepare(two, reconciling)).rejects.toThrow('changed by hand');
-  await expect(resource.activate(two, reconciling)).rejects.toThrow('changed by hand');
+  await expect(resource.prepare(two, reconciling)).rejects.toMatchObject({ code: 'CONFLICT' });
+  await expect(resource.activate(two, reconciling)).rejects.toMatchObject({ code: 'CONFLICT' });
   expect(await read()).toBe('by hand');
 
   await apply(resource, two);
   await write('by hand again');
-  await expect(resource.activate(one, { ...back, isReconciling: true })).rejects.toThrow('by hand');
+  await expect(resource.activate(one, { ...back, isReconciling: true })).rejects.toMatchObject({
+    code: 'CONFLICT',
+  });
   expect(await read()).toBe('by hand again');
 });
 

@@ -50,7 +50,7 @@ test.for([
     const invitedInTurn = await startNode('c', await invited.invitation());
 
     for (const each of [node, invited, invitedInTurn]) {
-      await expect(each.push('ada\nbob\n', 4_000)).rejects.toThrow('newer than the pushed one');
+      await expect(each.push('ada\nbob\n', 4_000)).rejects.toMatchObject({ code: 'CONFLICT' });
       expect(`${await each.push('ada\ncarol\n', 6_000)}`).toContain('carol');
     }
   },
@@ -71,7 +71,7 @@ test('a change does not undo one that its author has not seen', async () => {
   const node = await startNode('a', withStamp('ada\n', 'signed', 2_000));
   const push = (text: string, basisMs: number) => node.push(withPrecondition(text, basisMs), 3_000);
 
-  await expect(push('ada\nbob\ncarol\n', 1_000)).rejects.toThrow('in the meantime');
+  await expect(push('ada\nbob\ncarol\n', 1_000)).rejects.toMatchObject({ code: 'CONFLICT' });
   expect(`${await push('ada\n', 1_000)}`).toBe(withStamp('ada\n', 'signed', 3_000));
   expect(`${await push('ada\ncarol\n', 2_000)}`).toBe(withStamp('ada\ncarol\n', 'signed', 3_000));
 });

@@ -1,6 +1,7 @@
 // @module-tag slow
+
+import { TserfError } from '@tserf/agent/plugin';
 import { expect, test } from 'vitest';
-import { RefusedError } from '../../src/notify/channels/channel.js';
 import { minutes, seconds, VirtualCluster } from './virtual-cluster.js';
 
 const dbDown = 'db is down: 0 of 1 serving (refused)';
@@ -99,7 +100,7 @@ test('a failed node that the restarted sender has forgotten is reported when it 
 
 test.each([
   ['is broken', new Error('no route to host')],
-  ['ends at a proxy that refuses it', new RefusedError('HTTP 403')],
+  ['ends at a proxy that refuses it', new TserfError('DENIED', 'HTTP 403')],
 ])('if the route of the first nodes %s, a node with a route sends', async (_, error) => {
   const cluster = await VirtualCluster.start();
   for (const name of ['balancer', 'db-1', 'web-1', 'web-2']) cluster.node(name).routeError = error;
@@ -126,7 +127,7 @@ test('when the channel recovers from its own outage, one node sends what is miss
 
 test('a message that is refused from every node is dropped once', async () => {
   const cluster = await VirtualCluster.start();
-  for (const node of cluster.nodes.values()) node.routeError = new RefusedError('HTTP 400');
+  for (const node of cluster.nodes.values()) node.routeError = new TserfError('DENIED', 'HTTP 400');
   cluster.broadcast(event);
   await minutes(3);
   expect(cluster.dropped).toBe(1);

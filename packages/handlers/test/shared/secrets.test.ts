@@ -24,7 +24,7 @@ test('a secret cannot be redirected to another path', async () => {
   const { bytes } = await encryptSecret('/db.env', content, [publicKey]);
 
   expect(await decryptSecret('/db.env', bytes, identity)).toEqual(content);
-  await expect(decryptSecret('/db', bytes, identity)).rejects.toThrow('another path');
+  await expect(decryptSecret('/db', bytes, identity)).rejects.toMatchObject({ code: 'DENIED' });
 });
 
 test('a rollback with hints for the maximum number of recipients fits the size limit', async () => {

@@ -3,6 +3,7 @@ import {
   type HandlerLog,
   reasonOf,
   type Timer,
+  TserfError,
   withDiskFullContext,
 } from '@tserf/agent/plugin';
 import type { BatchRequest } from '../protocol/content.js';
@@ -90,7 +91,7 @@ export class ContentStore {
         jobs.dir,
         jobs.run('writeBatch', { manifest, batch, bytes }),
       );
-      if (!isStored) throw new Error('the upload does not match its manifest');
+      if (!isStored) throw new TserfError('DAMAGED', 'the upload does not match its manifest');
     });
   }
 

@@ -1,6 +1,6 @@
 // See docs/internals/protocol/content.md, "Transfer".
 
-import { freeBytes, leaseTtlMs, pause } from '@tserf/agent/plugin';
+import { freeBytes, leaseTtlMs, pause, TserfError } from '@tserf/agent/plugin';
 import type { Batch } from '../manifest/batches.js';
 import type { BatchReply, BatchRequest } from '../protocol/content.js';
 import type { FetchOptions } from '../resource/files.js';
@@ -93,7 +93,7 @@ export class Fetch {
       const { batches, remaining } = missing;
       if (batches.length === 0) return;
       if (batches.join() === previous)
-        throw new Error(`${jobs.dir} is losing data that is written to it`);
+        throw new TserfError('DAMAGED', `${jobs.dir} is losing data that is written to it`);
       previous = batches.join();
       if (scrubs && remaining !== undefined) {
         scrubs = false;

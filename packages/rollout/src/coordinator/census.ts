@@ -6,6 +6,7 @@ import {
   type LeaseScope,
   type MemberReplies,
   memberSelector,
+  TserfError,
 } from '@tserf/agent/plugin';
 import type { AntiEntropy } from '../desired-state/anti-entropy.js';
 import { migratedIn } from '../desired-state/migrations.js';
@@ -96,10 +97,11 @@ export class CensusTaker {
         reply?.status === 'target' ? [[name, reply] as const] : [],
       ),
     );
-    if (targets.size === 0) throw new Error(whyNoTargets(inspected));
+    if (targets.size === 0) throw new TserfError('NOT_FOUND', whyNoTargets(inspected));
     const services = [...new Set([...targets.values()].flatMap(({ service }) => service ?? []))];
     if (services.length > servicesLimit)
-      throw new Error(
+      throw new TserfError(
+        'TOO_LARGE',
         `${resource} belongs to more than ${servicesLimit} services: narrow the selection with -to`,
       );
 

@@ -1,4 +1,4 @@
-import type { LeaseHolder } from '@tserf/agent/plugin';
+import { type LeaseHolder, TserfError } from '@tserf/agent/plugin';
 import { commandLifetimeMs } from '@tserf/signing';
 import type { AntiEntropy } from '../desired-state/anti-entropy.js';
 import type { Verifier } from '../desired-state/verifier.js';
@@ -120,11 +120,11 @@ export class Coordinator {
     let staysQueued = false;
     try {
       const spec = await this.verified(envelope);
-      if (spec.content === undefined) throw new Error('the spec has no content');
+      if (spec.content === undefined) throw new TserfError('INVALID', 'the spec has no content');
       if (new RolloutKey(privateKey).publicKey !== spec.rolloutKey)
-        throw new Error('the key does not match the spec');
+        throw new TserfError('INVALID', 'the key does not match the spec');
       if (this.progress(spec.id) !== undefined)
-        throw new Error('the command has already been used');
+        throw new TserfError('DENIED', 'the command has already been used');
       const census = await this.census.take(spec);
       const rollout = new Rollout(this.#parts, spec, {
         envelope,
@@ -164,20 +164,26 @@ export class Coordinator {
   async verified(envelope: Envelope): Promise<Spec> {
     const { host, verifier } = this.#parts;
     if (jsonBytes(envelope) > envelopeLimitBytes)
-      throw new Error(`the spec is larger than ${envelopeLimitBytes} bytes`);
+      throw new TserfError('TOO_LARGE', `the spec is larger than ${envelopeLimitBytes} bytes`);
     const spec = readSpec(envelope);
-    if (spec === undefined) throw new Error('the command is malformed');
+    if (spec === undefined) throw new TserfError('INVALID', 'the command is malformed');
     await this.#requireState(spec.resource);
     const isSigned = envelope.spec.signature !== undefined;
     if (!isSigned && host.operators?.policy.signatures === 'require')
-      throw new Error('this cluster accepts only signed commands: use the command line');
+      throw new TserfError(
+        'DENIED',
+        'this cluster accepts only signed commands: use the command line',
+      );
     const rejection = await verifier.rejection(spec);
     if (rejection !== undefined) {
       await verifier.record(spec, 'refused', rejection.message);
-      throw new Error(rejection.message);
+      throw new TserfError('DENIED', rejection.message);
     }
     if (isSigned && host.clockMs() - spec.atMs > commandLifetimeMs)
-      throw new Error('the command has expired (check the clocks of the agent and of the signer)');
+      throw new TserfError(
+        'DENIED',
+        'the command has expired (check the clocks of the agent and of the signer)',
+      );
     return spec;
   }
 
@@ -240,7 +246,8 @@ export class Coordinator {
       // Fail instead of waiting. Once the other rollout has finished, "the previous version" would
       // mean a different version, and this rollback would undo someone else's rollout.
       const cancel = `tserf ${this.#host.kind.command} cancel ${change.resource}`;
-      throw new Error(
+      throw new TserfError(
+        'BUSY',
         `${behind.description} is in progress: undo it with "${cancel}", or wait for it to finish and repeat this command`,
       );
     }

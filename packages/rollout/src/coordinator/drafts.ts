@@ -1,3 +1,4 @@
+import { TserfError } from '@tserf/agent/plugin';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import { askAll, type RolloutHost } from '../host/host.js';
@@ -111,14 +112,16 @@ export class Drafts {
       const command = `tserf ${this.#host.kind.command} rollback ${resource} ${previous}`;
       const further =
         previous === undefined || newest.isRollback ? '' : ` To go back further, run "${command}"`;
-      throw new Error(
+      throw new TserfError(
+        'CONFLICT',
         `nothing to roll back: ${resource} ${failed.version} did not succeed, and its nodes roll back automatically. The last successful rollout (${newest.version}) still applies.${further}`,
       );
     }
     if (previous === undefined)
-      throw new Error(`${resource} had no version before ${newest.version}`);
+      throw new TserfError('NOT_FOUND', `${resource} had no version before ${newest.version}`);
     if (expected !== undefined && expected !== previous)
-      throw new Error(
+      throw new TserfError(
+        'CONFLICT',
         `a rollback of ${resource} would restore ${previous}, not ${expected} (to get another version, roll it out explicitly)`,
       );
   }

@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Queueing".
 
-import type { LeaseHolder } from '@tserf/agent/plugin';
+import { type LeaseHolder, TserfError } from '@tserf/agent/plugin';
 import { inBackground, type RolloutHost } from '../host/host.js';
 import type { Census } from './census.js';
 
@@ -68,7 +68,7 @@ export class Queue {
       if (host.nowMs() - usedMs > idleMs) this.#tickets.delete(id);
     const known = this.#tickets.get(holder.id);
     if (known === undefined && this.#tickets.size >= ticketsLimit)
-      throw new Error(`${ticketsLimit} commands are already waiting on this agent`);
+      throw new TserfError('BUSY', `${ticketsLimit} commands are already waiting on this agent`);
     const ticket = known ?? {
       holder,
       keys: census.scope.keys,

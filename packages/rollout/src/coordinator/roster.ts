@@ -1,4 +1,4 @@
-import { leaseTtlMs } from '@tserf/agent/plugin';
+import { leaseTtlMs, TserfError } from '@tserf/agent/plugin';
 import type { Answer, RolloutHost } from '../host/host.js';
 import type { Acknowledgment } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';
@@ -111,7 +111,10 @@ export class Roster {
       const live = this.targets.filter(({ state }) => state !== 'skipped');
       const leased = live.filter(({ wasGone }) => !wasGone);
       if (2 * leased.length <= live.length)
-        throw new Error(`only ${leased.length} of ${live.length} live targets responded`);
+        throw new TserfError(
+          'UNREACHABLE',
+          `only ${leased.length} of ${live.length} live targets responded`,
+        );
     } catch (error) {
       await this.release();
       throw error;

@@ -4,6 +4,7 @@ import {
   memberSelector,
   reasonOf,
   type StateFile,
+  TserfError,
 } from '@tserf/agent/plugin';
 import type { Member, RolloutHost } from '../host/host.js';
 import { sha256Of } from '../manifest/manifest.js';
@@ -153,7 +154,8 @@ export class SpecStore {
 
   /** Returns the error for a command that needs a version when the resource has none. */
   noVersionError(resource: string): Error {
-    return new Error(
+    return new TserfError(
+      'NOT_FOUND',
       `${resource} has no version yet${similarResourceHint(resource, this.resources)}`,
     );
   }

@@ -1,5 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Dry runs".
 
+import { TserfError } from '@tserf/agent/plugin';
 import pLimit from 'p-limit';
 import { absenceText, type Census, type CensusTaker } from '../coordinator/census.js';
 import { isMigrationDue } from '../coordinator/migration.js';
@@ -60,9 +61,9 @@ export class DryRuns {
 
   async run(envelope: Envelope, privateKey: string): Promise<DryRun> {
     const spec = readDryRun(envelope);
-    if (spec?.content === undefined) throw new Error('the command is malformed');
+    if (spec?.content === undefined) throw new TserfError('INVALID', 'the command is malformed');
     const rejection = await this.#verifier.rejection(spec);
-    if (rejection !== undefined) throw new Error(rejection.message);
+    if (rejection !== undefined) throw new TserfError('DENIED', rejection.message);
     this.#running.add(spec);
     try {
       const census = await this.#census.take(spec);
@@ -77,7 +78,10 @@ export class DryRuns {
   async #previewAll(spec: Spec, key: RolloutKey, { nodes }: Census) {
     const sources = await this.#host.locate(spec);
     if (sources?.length === 0)
-      throw new Error(`no live member has the content of ${spec.version}: upload it again`);
+      throw new TserfError(
+        'NOT_FOUND',
+        `no live member has the content of ${spec.version}: upload it again`,
+      );
     const previewOf = async ({
       name,
       role,

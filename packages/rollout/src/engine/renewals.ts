@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Expired signers".
 
-import { readJson } from '@tserf/agent/plugin';
+import { readJson, TserfError } from '@tserf/agent/plugin';
 import { askAll } from '../host/host.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { renewalSchema } from '../protocol/control.js';
@@ -20,7 +20,8 @@ export async function expiringSpecs(parts: EngineParts, owner: string) {
   for (const name of [owner, ...store.expiredResources.filter(isAuxiliary)]) {
     const missed = await store.expiredFor(name);
     if (missed === undefined) continue;
-    throw new Error(
+    throw new TserfError(
+      'CONFLICT',
       `this agent has not accepted ${name} ${missed.spec.version}, because ${missed.message}: connect to a node that has it (if none does, it may be forged, so revoke that key)`,
     );
   }
@@ -43,10 +44,11 @@ export async function expiringSpecs(parts: EngineParts, owner: string) {
 export async function renew({ host, store }: EngineParts, renewal: Signed) {
   const fields = readJson(renewalSchema, renewal.command);
   const spec = fields && store.of(fields.resource).find(({ id }) => id === fields.renews);
-  if (spec === undefined) throw new Error('the spec has been replaced: repeat the command');
+  if (spec === undefined)
+    throw new TserfError('CONFLICT', 'the spec has been replaced: repeat the command');
   const { envelope } = withRenewal(spec, renewal);
   const [own] = await store.learn([envelope]);
-  if (own?.status === 'rejected') throw new Error(own.message);
+  if (own?.status === 'rejected') throw new TserfError('DENIED', own.message);
   const { replies } = await askAll(host, 'commit', { envelope }, { tries: 2 });
   const [refusal] = [...replies].flatMap(([name, reply]) =>
     reply.status === 'rejected' ? clipReason(`${name} says: ${reply.message}`) : [],

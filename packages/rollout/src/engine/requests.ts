@@ -1,4 +1,4 @@
-import { readJson } from '@tserf/agent/plugin';
+import { readJson, TserfError } from '@tserf/agent/plugin';
 import { askAll, type NoReply } from '../host/host.js';
 import { controlSchema } from '../protocol/control.js';
 import { clipReason, noResponseFrom, sampleOf } from '../protocol/limits.js';
@@ -67,11 +67,12 @@ function withProvenEnd(progress: Progress, { rollout, coordinator }: RolloutRef)
 
 async function control({ host }: EngineParts, command: Signed, coordinator: string) {
   const verb = readJson(controlSchema, command.command)?.verb;
-  if (verb === undefined) throw new Error('the command is malformed');
+  if (verb === undefined) throw new TserfError('INVALID', 'the command is malformed');
   if (verb !== 'unlock') {
     const { reply, failure } = await host.ask(coordinator, verb, { command });
     if (failure !== undefined) throw noReply(coordinator, failure);
-    if (reply.status === 'rejected') throw new Error(`${coordinator} says: ${reply.message}`);
+    if (reply.status === 'rejected')
+      throw new TserfError('DENIED', `${coordinator} says: ${reply.message}`);
     return { nodes: sampleOf([coordinator]) };
   }
   // A node accepts a signed command only once.
@@ -84,7 +85,8 @@ async function control({ host }: EngineParts, command: Signed, coordinator: stri
       : [],
   );
   const refusal = rejection ?? noResponseFrom(sampleOf(asked.unknown));
-  if (applied.length === 0) throw new Error(refusal ?? 'the rollout no longer holds any leases');
+  if (applied.length === 0)
+    throw new TserfError('CONFLICT', refusal ?? 'the rollout no longer holds any leases');
   return { nodes: sampleOf(applied.sort()), refusal };
 }
 
@@ -93,12 +95,13 @@ async function forget(parts: EngineParts, envelopes: readonly Envelope[]): Promi
   const { host, store, verifier, coordinator } = parts;
   const specs = await Promise.all(envelopes.map((envelope) => coordinator.verified(envelope)));
   if (specs.some(({ content }) => content !== undefined))
-    throw new Error('a spec with content requires a rollout');
+    throw new TserfError('INVALID', 'a spec with content requires a rollout');
   for (const spec of specs) {
     const [reply] = await store.learn([spec.envelope]);
-    if (reply?.status === 'rejected') throw new Error(reply.message);
+    if (reply?.status === 'rejected') throw new TserfError('DENIED', reply.message);
     if (!store.of(spec.resource).some(({ id }) => id === spec.id))
-      throw new Error(
+      throw new TserfError(
+        'CONFLICT',
         `a newer spec for ${spec.resource} has arrived in the meantime: repeat the command`,
       );
     await verifier.record(spec, 'succeeded', 'forget');
@@ -114,5 +117,5 @@ function noReply(coordinator: string, failure: NoReply): Error {
     'no-plugin': 'does not run the plugin',
     incompatible: 'uses a different protocol version',
   }[failure];
-  return new Error(`${coordinator}, which coordinates the rollout, ${what}`);
+  return new TserfError('UNREACHABLE', `${coordinator}, which coordinates the rollout, ${what}`);
 }

@@ -1,6 +1,7 @@
 // See docs/internals/protocol/content.md, "Manifests".
 
 import { hash } from 'node:crypto';
+import { TserfError } from '@tserf/agent/job';
 
 /**
  * The size of the chunks in which files are hashed, stored and sent. A file's last chunk may be
@@ -63,8 +64,12 @@ export interface Chunk {
 }
 
 /** Thrown when a manifest is invalid or too large. The message names the offending file. */
-export class ManifestError extends Error {
+export class ManifestError extends TserfError {
   override readonly name = 'ManifestError';
+
+  constructor(message: string, options?: ErrorOptions) {
+    super('INVALID', message, options);
+  }
 }
 
 /** Returns the SHA-256 hash of `content` as a hex string. */

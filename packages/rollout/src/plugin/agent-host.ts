@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { type HandlerContext, problemText, reasonOf } from '@tserf/agent/plugin';
+import { type HandlerContext, problemText, reasonOf, TserfError } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { briefReason, commandOf, type HistoryEntry } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';
@@ -20,7 +20,8 @@ export function agentHost(
   resources: Pick<RolloutHost, 'resource' | 'resources' | 'action' | 'locate' | 'prefetch'>,
 ): RolloutHost {
   const { log, signal, leases } = context;
-  if (leases === undefined) throw new Error("a rollout plugin cannot run with 'thread: true'");
+  if (leases === undefined)
+    throw new TserfError('MISCONFIGURED', "a rollout plugin cannot run with 'thread: true'");
   const services = new DeclaredServices(context.services);
 
   // Remember the `operators` setting, so that a reload that removes it does not leave this node
@@ -30,7 +31,8 @@ export function agentHost(
     operators ??= context.operators;
     if (context.options.unsigned) return undefined;
     if (operators !== undefined) return operators;
-    throw new Error(
+    throw new TserfError(
+      'MISCONFIGURED',
       "set 'operators' in the agent's configuration, or 'unsigned: true' for this plugin",
     );
   }

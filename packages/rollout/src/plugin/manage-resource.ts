@@ -1,3 +1,4 @@
+import { TserfError } from '@tserf/agent/plugin';
 import type { ContentStore } from '../content/content-store.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
 import type { RolloutKind } from '../protocol/kind.js';
@@ -22,7 +23,7 @@ export function manageResource(
       ...step,
       async fetchFiles({ isListOnly } = {}) {
         const manifest = manifestOf(spec);
-        if (manifest === undefined) throw new Error('the spec has no manifest');
+        if (manifest === undefined) throw new TserfError('INVALID', 'the spec has no manifest');
         const files = content.files(manifest);
         const onProgress = (fraction: number) => enter(`fetching ${Math.floor(100 * fraction)} %`);
         await files.fetch({ from: sources, signal, isListOnly, onProgress });

@@ -1,4 +1,10 @@
-import { type CallFunctions, freeBytes, type HandlerContext, pause } from '@tserf/agent/plugin';
+import {
+  type CallFunctions,
+  freeBytes,
+  type HandlerContext,
+  pause,
+  TserfError,
+} from '@tserf/agent/plugin';
 import type { ContentStore } from '../content/content-store.js';
 import type { Engine } from '../engine/engine.js';
 import { collectHistory } from '../history/collect-history.js';
@@ -35,11 +41,13 @@ export function requestFunctions(parts: Parts): CallFunctions<RolloutProtocol['r
     ...requests,
     limits: () => parts.limits() ?? null,
     async missing({ manifest }) {
-      if (parts.limits() === undefined) throw new Error('this plugin accepts no files');
+      if (parts.limits() === undefined)
+        throw new TserfError('INVALID', 'this plugin accepts no files');
       return content.missing(manifest);
     },
     async upload(request, { bytes }) {
-      if (parts.limits() === undefined) throw new Error('this plugin accepts no files');
+      if (parts.limits() === undefined)
+        throw new TserfError('INVALID', 'this plugin accepts no files');
       await content.receive(request, bytes);
       freeBytes(bytes);
       return null;
@@ -80,7 +88,7 @@ async function stage({ kind, engine, content, functions }: Parts, request: Stage
   await functions.admit?.(update);
   const resolved = (await functions.resolveContent?.(update)) ?? request.content;
   const problem = await problemWith(kind.content, resolved);
-  if (problem !== undefined) throw new Error(`invalid content: ${problem}`);
+  if (problem !== undefined) throw new TserfError('INVALID', `invalid content: ${problem}`);
   const newest = manifestOf(engine.parts.store.newest(request.resource));
   const changes = newest === undefined ? undefined : await files?.changesSince(newest);
   return { content: resolved, changes: changes && countChanges(changes) };

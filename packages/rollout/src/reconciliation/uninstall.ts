@@ -1,3 +1,4 @@
+import { TserfError } from '@tserf/agent/plugin';
 import type { AntiEntropy } from '../desired-state/anti-entropy.js';
 import type { Executor } from '../executor/executor.js';
 import type { Executors } from '../executor/executors.js';
@@ -21,7 +22,7 @@ export async function uninstall(
   work: (signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
   const resource = host.resource(name);
-  if (typeof resource === 'string') throw new Error(resource);
+  if (typeof resource === 'string') throw new TserfError('NOT_FOUND', resource);
   const executor = executors.open(name);
   const { keys } = scopeOf(host, name, resource.service === undefined ? [] : [resource.service]);
   // Sync first, since this node may have missed the `forget` or a later rollout.
@@ -29,10 +30,13 @@ export async function uninstall(
   for (const untilMs = host.nowMs() + waitLimitMs; ; await host.pause(pollMs)) {
     const { desired } = executor;
     if (desired?.content !== undefined)
-      throw new Error(`${name} ${desired.version} is still the desired state on this node`);
+      throw new TserfError(
+        'CONFLICT',
+        `${name} ${desired.version} is still the desired state on this node`,
+      );
     const obstacle = host.leases.holderOf(keys)?.description ?? ownObstacle(executor);
     if (obstacle === undefined) return executor.uninstall(work);
-    if (host.nowMs() > untilMs) throw new Error(`${obstacle} is still in progress`);
+    if (host.nowMs() > untilMs) throw new TserfError('BUSY', `${obstacle} is still in progress`);
   }
 }
 

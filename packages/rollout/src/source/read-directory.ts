@@ -198,7 +198,7 @@ function reading<Result>(dir: string, path: string, read: (absolute: string) => 
   try {
     return read(join(dir, path));
   } catch (cause) {
-    if (errorCode(cause) === undefined) throw cause;
+    if (cause instanceof ManifestError || errorCode(cause) === undefined) throw cause;
     throw new ManifestError(`cannot read ${join(dir, path)}: ${systemErrorText(cause)}`, { cause });
   }
 }

@@ -1,6 +1,6 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { errorCode, freeBytes, syncDirSync } from '@tserf/agent/job';
+import { errorCode, freeBytes, syncDirSync, TserfError } from '@tserf/agent/job';
 import { type Chunk, isSha256 } from '../manifest/manifest.js';
 import {
   compress,
@@ -21,14 +21,6 @@ const openPacksLimit = 8;
 
 /** A pack is compacted when less than this fraction of its bytes is still referenced. */
 const minimumUsage = 0.5;
-
-/**
- * Thrown when the store lacks a chunk. If the chunk was in a corrupt pack, that pack has been
- * deleted, so the next fetch downloads the chunk again.
- */
-export class MissingChunkError extends Error {
-  override readonly name = 'MissingChunkError';
-}
 
 interface OpenPack {
   readonly content: Buffer;
@@ -68,13 +60,14 @@ export class ChunkStore {
   /**
    * Returns a chunk's verified bytes, which are valid only until the next call.
    *
-   * @throws {MissingChunkError} If the chunk is missing or corrupt.
+   * @throws {TserfError} `DAMAGED` if the chunk is missing or corrupt. A corrupt pack is deleted,
+   *   so the next fetch downloads the chunk again.
    */
   read(sha256: string): Buffer {
     const pack = this.#packByChunk.get(sha256);
     const bytes = pack && this.#unpack(pack)?.parts.get(sha256);
     if (bytes !== undefined) return bytes;
-    throw new MissingChunkError(`the stored copy in ${this.#dir} is missing or damaged`);
+    throw new TserfError('DAMAGED', `the stored copy in ${this.#dir} is missing or damaged`);
   }
 
   /**
@@ -84,13 +77,13 @@ export class ChunkStore {
   readSized({ sha256, size }: Chunk): Buffer {
     const bytes = this.read(sha256);
     if (bytes.length === size) return bytes;
-    throw new MissingChunkError('the manifest declares an incorrect size for its content');
+    throw new TserfError('DAMAGED', 'the manifest declares an incorrect size for its content');
   }
 
   /**
    * Returns these chunks compressed as one body.
    *
-   * @throws {MissingChunkError} If a chunk is missing or corrupt.
+   * @throws {TserfError} `DAMAGED` if a chunk is missing or corrupt.
    */
   pack(chunks: readonly Chunk[]): Buffer {
     const same = this.#packs.get(packId(chunks));

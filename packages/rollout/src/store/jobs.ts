@@ -4,12 +4,12 @@
 
 import { chmodSync, lstatSync, mkdirSync, realpathSync, renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { freeBytes } from '@tserf/agent/job';
+import { freeBytes, TserfError } from '@tserf/agent/job';
 import { type Batch, batchesOf, chunksIn } from '../manifest/batches.js';
 import { changesBetween, type FileChange } from '../manifest/changes.js';
 import { type Chunk, chunksOf, type Entry, type ManifestLimits } from '../manifest/manifest.js';
 import type { ManifestSummary, ValidManifest } from '../manifest/validate.js';
-import { ChunkStore, MissingChunkError } from './chunk-store.js';
+import { ChunkStore } from './chunk-store.js';
 import { decompress } from './pack.js';
 import { differingEntries, loadManifest, neededChunks, unlessMissing } from './stored-manifest.js';
 import { type Difference, differenceAt } from './tree-reader.js';
@@ -201,14 +201,14 @@ export function repair(input: RepairInput): void {
  */
 function rejectSymlinks(path: string): void {
   if (realpathSync(path) !== path)
-    throw new Error(`${path} was replaced by a link during the repair: try again`);
+    throw new TserfError('CONFLICT', `${path} was replaced by a link during the repair: try again`);
 }
 
 function open(input: JobInput): { store: ChunkStore; manifest: ValidManifest } {
   const store = ChunkStore.at(input.storeDir);
   const { manifest } = loadManifest(store, input.manifest, input.limits);
   if (manifest !== undefined) return { store, manifest };
-  throw new MissingChunkError(`the manifest is missing from ${input.storeDir}`);
+  throw new TserfError('DAMAGED', `the manifest is missing from ${input.storeDir}`);
 }
 
 function chunksOfBatch(store: ChunkStore, input: JobInput & { readonly batch: Batch }) {

@@ -1,3 +1,4 @@
+import { errorCode } from '@tserf/agent/job';
 import {
   type Chunk,
   type Entry,
@@ -6,7 +7,7 @@ import {
 } from '../manifest/manifest.js';
 import { decodePage, decodeRoot, fileChunks } from '../manifest/pages.js';
 import { readEntry, type ValidManifest, validateManifest } from '../manifest/validate.js';
-import { type ChunkStore, MissingChunkError } from './chunk-store.js';
+import type { ChunkStore } from './chunk-store.js';
 
 /** Number of decoded manifests cached per thread. */
 const cacheLimit = 3;
@@ -87,7 +88,7 @@ export function unlessMissing<Result>(read: () => Result): Result | undefined {
   try {
     return read();
   } catch (error) {
-    if (error instanceof MissingChunkError) return undefined;
+    if (errorCode(error) === 'DAMAGED') return undefined;
     throw error;
   }
 }

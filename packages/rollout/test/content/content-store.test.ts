@@ -91,7 +91,7 @@ test('rejects a batch that does not match its manifest, and discards the upload'
 
   const wrong = store.receive({ manifest, batch: [2] }, batchBytes(randomFiles(), [2]));
 
-  await expect(wrong).rejects.toThrow('does not match its manifest');
+  await expect(wrong).rejects.toMatchObject({ code: 'DAMAGED' });
   expect(packs()).toEqual([]);
 });
 
@@ -182,6 +182,6 @@ test('garbage collection never overlaps another job, and is retried if it had to
 
   await summary();
 
-  await expect(late).rejects.toThrow('the manifest is missing');
+  await expect(late).rejects.toMatchObject({ code: 'DAMAGED' });
   expect(overlaps).toEqual([]);
 });

@@ -47,7 +47,7 @@ test.for([
 
   const repaired = files.repair(dir, differences, { ...options, asideDir: join(root, 'aside') });
 
-  await expect(repaired).rejects.toThrow('replaced by a link');
+  await expect(repaired).rejects.toMatchObject({ code: 'CONFLICT' });
   expect(fs.readFileSync(secret, 'utf8')).toBe('secret');
   expect(fs.statSync(secret).mode & 0o777).toBe(0o600);
 });

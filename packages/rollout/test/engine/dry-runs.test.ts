@@ -121,7 +121,7 @@ test('the signature of a dry run can neither start a rollout nor be committed', 
   const { envelope, key } = dry;
 
   const started = client.requests.start({ envelope, privateKey: key.privateKey });
-  await expect(world.finish(started)).rejects.toThrow('is malformed');
+  await expect(world.finish(started)).rejects.toMatchObject({ code: 'INVALID' });
   await rogue.lease(dry);
   expect(await rogue.admit(dry)).toMatchObject({ code: 'malformed' });
   expect(await rogue.send('commit', { envelope: committed(dry) })).toMatchObject({

@@ -155,7 +155,7 @@ describe('a rollback', () => {
     await deploy('bad');
     await restart();
 
-    await expect(rollback()).rejects.toThrow('nothing to roll back: shop bad did not succeed');
+    await expect(rollback()).rejects.toMatchObject({ code: 'CONFLICT' });
   });
 
   test('still detects a deploy whose coordinator died, even after a restart', async () => {

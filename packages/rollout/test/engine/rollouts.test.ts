@@ -254,7 +254,7 @@ test('a node that a new coordinator recently failed to reach takes part in the n
   web[1].isDeafTo.add(ops);
   ops.recreate(0);
   await clock.run(10 * second);
-  await expect(deploy('2')).rejects.toThrow('only 1 of 2 live targets responded');
+  await expect(deploy('2')).rejects.toMatchObject({ code: 'UNREACHABLE' });
 
   web[1].isDeafTo.clear();
   world.network.drops = ({ name }) => name === 'digest';

@@ -115,7 +115,9 @@ test('a manifest in another plugin’s store does not count', () => {
   const files = fileSet({ a: 'one' });
   fillStore(tempDir(), files);
 
-  expect(() => jobs.summarize(inputFor(files))).toThrow('the manifest is missing');
+  expect(() => jobs.summarize(inputFor(files))).toThrow(
+    expect.objectContaining({ code: 'DAMAGED' }),
+  );
 });
 
 test.each<[string, (path: string) => void]>([

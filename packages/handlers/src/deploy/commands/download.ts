@@ -1,6 +1,13 @@
 import { createWriteStream } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
-import { after, escapeCredentials, httpRequest, reasonOf, redactUrl } from '@tserf/agent/plugin';
+import {
+  after,
+  escapeCredentials,
+  httpRequest,
+  reasonOf,
+  redactUrl,
+  TserfError,
+} from '@tserf/agent/plugin';
 import { CommandError, showBytes } from '@tserf/command';
 import type { ProgressBar } from '@tserf/command/terminal';
 
@@ -30,10 +37,14 @@ export async function download(url: string, path: string, options: DownloadOptio
   const { limitBytes, progress, isChecked } = options;
   const refuseUnprotected = (each: string) => {
     if (!isChecked && isUnprotected(each))
-      throw new Error('plain HTTP can be tampered with, so specify the -checksum of the archive');
+      throw new TserfError(
+        'INVALID',
+        'plain HTTP can be tampered with, so specify the -checksum of the archive',
+      );
   };
   const stalled = new AbortController();
-  const watch = () => after(stallMs, () => stalled.abort(new Error('the download has stalled')));
+  const watch = () =>
+    after(stallMs, () => stalled.abort(new TserfError('UNREACHABLE', 'the download has stalled')));
   let timer = watch();
   try {
     // `httpRequest` refuses an ambiguous URL, and explains why.
@@ -44,13 +55,15 @@ export async function download(url: string, path: string, options: DownloadOptio
     });
     const totalBytes = Number(response.headers['content-length']) || undefined;
     async function* body() {
-      if (response.status !== 200) throw new Error(`the server responded with ${response.status}`);
+      if (response.status !== 200)
+        throw new TserfError('FAILED', `the server responded with ${response.status}`);
       let bytes = 0;
       for await (const part of response.body) {
         timer.cancel();
         timer = watch();
         bytes += part.length;
-        if (bytes > limitBytes) throw new Error(`it is larger than ${showBytes(limitBytes)}`);
+        if (bytes > limitBytes)
+          throw new TserfError('TOO_LARGE', `it is larger than ${showBytes(limitBytes)}`);
         progress.show(`downloading, ${showBytes(bytes)}`, totalBytes && bytes / totalBytes);
         yield part;
       }

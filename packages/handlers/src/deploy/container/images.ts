@@ -1,4 +1,4 @@
-import { createMutex, type StateFile, type StateFormat } from '@tserf/agent/plugin';
+import { createMutex, type StateFile, type StateFormat, TserfError } from '@tserf/agent/plugin';
 import { type StepContext, StepError } from '@tserf/rollout';
 import {
   digestOf,
@@ -117,6 +117,7 @@ export class Images {
 }
 
 function tagOf({ version, location }: Omit<Release, 'content'>): string {
-  if (location.runtime !== 'container') throw new Error(`the release ${version} is not an image`);
+  if (location.runtime !== 'container')
+    throw new TserfError('CONFLICT', `the release ${version} is not an image`);
   return `${location.image}:${version}`;
 }

@@ -8,6 +8,7 @@ import {
   type InputOf,
   pause,
   reasonOf,
+  TserfError,
 } from '@tserf/agent/plugin';
 import type { Content } from '@tserf/rollout';
 import { downloadLimitMs } from './images.js';
@@ -60,7 +61,8 @@ export async function lookUpTag(
     if (reply.status === 'found') return { digest: reply.digest, isFromTag: true };
     if (reply.status === 'failed') problem ??= `${node}: ${reply.reason}`;
   }
-  if (problem !== undefined) throw new Error(`cannot look up ${app} ${version}: ${problem}`);
+  if (problem !== undefined)
+    throw new TserfError('FAILED', `cannot look up ${app} ${version}: ${problem}`);
   return undefined;
 }
 

@@ -1,5 +1,5 @@
 import { basename, join, resolve } from 'node:path';
-import { type Check, runCommand, syncTree } from '@tserf/agent/plugin';
+import { type Check, runCommand, syncTree, TserfError } from '@tserf/agent/plugin';
 import {
   type Files,
   healthOf,
@@ -203,10 +203,12 @@ export class HooksRuntime implements Runtime {
   ): AsyncGenerator<LogLine> {
     const { log, command_timeout: timeoutMs } = this.#context.options;
     if (log === undefined)
-      throw new Error(
+      throw new TserfError(
+        'MISCONFIGURED',
         `tserf does not run ${this.#context.name}: set its 'log' option to see its output`,
       );
-    if (follows) throw new Error("the output of the 'log' command cannot be followed");
+    if (follows)
+      throw new TserfError('INVALID', "the output of the 'log' command cannot be followed");
     const options = { ...(await this.#commandContext(running)), signal, timeoutMs };
     const command = runCommand(log, { ...options, name: "the command in 'log'" });
     const output = await this.#context.masking.masked(command);

@@ -9,6 +9,7 @@ import {
   replaceFile,
   runCommand,
   syncDir,
+  TserfError,
   withDiskFullContext,
   withDiskTimeout,
 } from '@tserf/agent/plugin';
@@ -95,7 +96,9 @@ export class ReleaseDirs {
       await createPublicDir(this.releasesDir);
     } catch (cause) {
       if (errorCode(cause) !== 'EACCES') throw cause;
-      throw new Error(`${this.#dir} must be owned by the agent's user`, { cause });
+      throw new TserfError('MISCONFIGURED', `${this.#dir} must be owned by the agent's user`, {
+        cause,
+      });
     }
   }
 

@@ -1,5 +1,6 @@
 import { readdir, readlink, realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
+import { TserfError } from '@tserf/agent/plugin';
 import type { ExternalLink } from '@tserf/rollout';
 import { isShared } from '../app/shared-dirs.js';
 
@@ -26,7 +27,8 @@ export async function checkLinks(
       !isInside(resolved, [...allowed, ...physical]) &&
       !isInside(await physicalPath(resolved), physical)
     )
-      throw new Error(
+      throw new TserfError(
+        'DENIED',
         `the link ${path} points outside the release, to ${resolved} (to allow that, add it to the app's 'links' option)`,
       );
     accepted.add(resolved);
@@ -46,11 +48,12 @@ export async function checkLinksWithShared(
   for await (const path of linksIn(releaseDir, '')) {
     const problem = `the link ${path} cannot be checked`;
     if (isShared(dirname(path), shared))
-      throw new Error(`${problem}, because it is in a shared directory: remove it`);
+      throw new TserfError('INVALID', `${problem}, because it is in a shared directory: remove it`);
     const target = await readlink(join(releaseDir, path));
     const names = target.replace(/^(\.{0,2}\/)*/, '').split('/');
     if (names.includes('..', 1))
-      throw new Error(
+      throw new TserfError(
+        'INVALID',
         `${problem} when 'shared' is set: rewrite ${target} so that '..' appears only at the start`,
       );
   }

@@ -1,3 +1,4 @@
+import { TserfError } from '@tserf/agent/plugin';
 import type { SessionIo } from '../../shared/sessions/session.js';
 import type { SessionTask } from '../../shared/sessions/sessions.js';
 import type { App } from '../app/life-cycle.js';
@@ -11,7 +12,8 @@ export function logsTask(name: string, app: LogSource | undefined): SessionTask<
     subject: logsSubject(name),
     termsSchema,
     async run(terms, io) {
-      if (app === undefined) throw new Error(`this node has no app ${name} in its 'apps' option`);
+      if (app === undefined)
+        throw new TserfError('NOT_FOUND', `this node has no app ${name} in its 'apps' option`);
       await sendLines(app, terms, io).catch((error) => {
         // Aborting is the normal way to finish.
         if (!io.signal.aborted) throw error;

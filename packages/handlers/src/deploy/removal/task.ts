@@ -1,3 +1,4 @@
+import { TserfError } from '@tserf/agent/plugin';
 import type { Rollouts } from '@tserf/rollout';
 import type { SessionTask } from '../../shared/sessions/sessions.js';
 import type { App } from '../app/life-cycle.js';
@@ -16,7 +17,8 @@ export function removalTask(
     subject: removalSubject(request),
     termsSchema,
     async run(_terms, io) {
-      if (app === undefined) throw new Error(`this node has no app ${name} in its 'apps' option`);
+      if (app === undefined)
+        throw new TserfError('NOT_FOUND', `this node has no app ${name} in its 'apps' option`);
       await rollouts.uninstall(name, async (signal) => {
         const removal = await app.remove({ deletesData, signal });
         await io.write(Buffer.from(JSON.stringify(removal)));

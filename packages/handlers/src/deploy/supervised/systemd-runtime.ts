@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { type Check, checkSchema, reasonOf } from '@tserf/agent/plugin';
+import { type Check, checkSchema, reasonOf, TserfError } from '@tserf/agent/plugin';
 import {
   healthOf,
   manifestOf,
@@ -141,7 +141,8 @@ export class SystemdRuntime implements Runtime {
 
   async select(settings: Settings, { signal }: StepContext): Promise<void> {
     const { version, shared, run } = settings;
-    if (run === undefined) throw new Error(`the settings of ${version} have no command`);
+    if (run === undefined)
+      throw new TserfError('MISCONFIGURED', `the settings of ${version} have no command`);
     if (!(await this.has(settings))) throw new StepError(this.#missing(settings));
     await this.#jobs.link(version, shared, signal);
     await this.#units.select(version, startScript(version, this.#script(run, settings)));

@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
-import { joinHostPort, systemErrorText } from '@tserf/agent/plugin';
+import { joinHostPort, systemErrorText, TserfError } from '@tserf/agent/plugin';
 import { type Answer, decode } from 'dns-packet';
 import type { UpdateOptions } from '../options.js';
 import { framed, messagesOf } from '../wire.js';
@@ -29,7 +29,9 @@ export class DnsConnection {
     this.#server = `DNS server ${joinHostPort(host, port)}`;
     this.#socket = addAbortSignal(signal, connect({ host, port }));
     this.#socket.setTimeout(silenceLimitMs, () =>
-      this.#socket.destroy(new Error(`no response within ${silenceLimitMs / 1_000} seconds`)),
+      this.#socket.destroy(
+        new TserfError('UNREACHABLE', `no response within ${silenceLimitMs / 1_000} seconds`),
+      ),
     );
     void this.#receive();
   }
@@ -50,12 +52,12 @@ export class DnsConnection {
       const report = verify(response, { key: this.#key, requestMac: mac });
       const { flags = 0, answers = [] } = decode(response);
       const problem = explain(flags & 0x0f, report, this.#key);
-      if (problem !== undefined) throw new Error(problem);
+      if (problem !== undefined) throw new TserfError('FAILED', problem);
       return answers;
     } catch (cause) {
       const isTruncated = cause instanceof RangeError;
       const reason = isTruncated ? 'the server sent a malformed response' : systemErrorText(cause);
-      throw new Error(`${this.#server}: ${reason}`, { cause });
+      throw new TserfError('FAILED', `${this.#server}: ${reason}`, { cause });
     }
   }
 
@@ -66,7 +68,7 @@ export class DnsConnection {
 
   #exchange(id: number, request: Buffer): Promise<Buffer> {
     return new Promise((resolve, reject) => {
-      if (this.#socket.destroyed) throw new Error('connection lost');
+      if (this.#socket.destroyed) throw new TserfError('UNREACHABLE', 'connection lost');
       this.#waiting.set(id, { resolve, reject });
       this.#socket.write(framed(request));
     });
@@ -78,11 +80,12 @@ export class DnsConnection {
       for await (const response of messagesOf(this.#socket)) {
         const id = response.length < 2 ? -1 : response.readUInt16BE(0);
         const waiting = this.#waiting.get(id);
-        if (waiting === undefined) throw new Error('the server sent an unexpected response');
+        if (waiting === undefined)
+          throw new TserfError('FAILED', 'the server sent an unexpected response');
         this.#waiting.delete(id);
         waiting.resolve(response);
       }
-      throw new Error('the server closed the connection');
+      throw new TserfError('UNREACHABLE', 'the server closed the connection');
     } catch (error) {
       for (const { reject } of this.#waiting.values()) reject(error);
     }

@@ -1,4 +1,5 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
+import { TserfError } from '@tserf/agent/plugin';
 import { decode, encode } from 'dns-packet';
 import type { UpdateOptions } from '../options.js';
 import { headerBytes, recordBytes, uint } from '../wire.js';
@@ -77,7 +78,7 @@ export function verify(
   ]);
   const mac = data.subarray(macAt, macEnd);
   if (mac.length !== expected.length || !timingSafeEqual(mac, expected))
-    throw new Error('the response has an invalid signature');
+    throw new TserfError('DENIED', 'the response has an invalid signature');
   return { error, serverTime, isSigned: true };
 }
 

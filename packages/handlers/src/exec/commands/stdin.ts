@@ -1,4 +1,4 @@
-import { after, errorText } from '@tserf/agent/plugin';
+import { after, errorText, TserfError } from '@tserf/agent/plugin';
 import { CommandError, choice, type FlagTable, type Io, printLine } from '@tserf/command';
 
 /** The input and the signed command must fit in one query together. */
@@ -28,7 +28,8 @@ export async function readStdin(mode: 'auto' | 'wait' | 'none', io: Io): Promise
   const { input } = io;
   const giveUp = () =>
     input.destroy(
-      new Error(
+      new TserfError(
+        'INVALID',
         `the stream is open, but no data has arrived for ${silenceLimitMs / 1_000} s (use -stdin=none to ignore it, or -stdin=wait to keep waiting)`,
       ),
     );
@@ -39,7 +40,8 @@ export async function readStdin(mode: 'auto' | 'wait' | 'none', io: Io): Promise
     for await (const chunk of input) {
       bytes = Buffer.concat([bytes, chunk]);
       if (bytes.length > limitBytes)
-        throw new Error(
+        throw new TserfError(
+          'TOO_LARGE',
           `it is larger than ${limitBytes / 1_024} KiB (send a file with "tserf push")`,
         );
       timer?.cancel();

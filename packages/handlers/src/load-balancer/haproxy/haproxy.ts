@@ -1,3 +1,4 @@
+import { TserfError } from '@tserf/agent/plugin';
 import type { BackEnd } from '../../shared/pool/back-ends.js';
 import { replace } from '../../shared/pool/checked-file.js';
 import type { PoolTarget } from '../../shared/pool/pool-keeper.js';
@@ -48,14 +49,15 @@ export function haproxyBackend({ socket, backend, state }: HaproxyOptions): Pool
     }
     const reasons = new Set(responses.split('\n').filter((line) => line !== ''));
     const hint = reasons.has('Permission denied') ? " (the stats socket needs 'level admin')" : '';
-    throw new Error(`HAProxy refused a change: ${[...reasons].join('; ')}${hint}`);
+    throw new TserfError('FAILED', `HAProxy refused a change: ${[...reasons].join('; ')}${hint}`);
   }
 
   function checkSize(servers: readonly HaproxyServer[], backEnds: readonly BackEnd[]): void {
     const names = unservedBackEnds(servers, backEnds).map(({ name }) => name);
     if (names.length === 0) return;
     const size = `backend '${backend}' has ${servers.length} server slots`;
-    throw new Error(
+    throw new TserfError(
+      'MISCONFIGURED',
       `${size}, with none left for ${names.join(', ')}: raise the number in server-template`,
     );
   }

@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
 import { addAbortSignal } from 'node:stream';
-import { systemErrorText } from '@tserf/agent/plugin';
+import { systemErrorText, TserfError } from '@tserf/agent/plugin';
 
 /** HAProxy normally responds within milliseconds. */
 const responseLimitMs = 5_000;
@@ -19,17 +19,24 @@ export async function askHaproxy(
   signal: AbortSignal,
 ): Promise<string> {
   const socket = addAbortSignal(signal, connect(socketPath)).setEncoding('utf8');
-  socket.setTimeout(responseLimitMs, () => socket.destroy(new Error('no response')));
+  socket.setTimeout(responseLimitMs, () =>
+    socket.destroy(new TserfError('UNREACHABLE', 'no response')),
+  );
   socket.on('connect', () => socket.write(`${commands}\n`));
   try {
     let response = '';
     // HAProxy closes the connection after responding.
     for await (const text of socket) {
       response += text;
-      if (response.length > responseLimitCharacters) throw new Error('the response is too long');
+      if (response.length > responseLimitCharacters)
+        throw new TserfError('FAILED', 'the response is too long');
     }
     return response;
   } catch (cause) {
-    throw new Error(`cannot reach HAProxy at ${socketPath}: ${systemErrorText(cause)}`, { cause });
+    throw new TserfError(
+      'UNREACHABLE',
+      `cannot reach HAProxy at ${socketPath}: ${systemErrorText(cause)}`,
+      { cause },
+    );
   }
 }

@@ -1,3 +1,5 @@
+import { TserfError } from '@tserf/agent/plugin';
+
 /** One server of a backend, as `show servers state` lists it. */
 export interface HaproxyServer {
   /** Qualified with its backend, as in `web/web1`. */
@@ -34,7 +36,10 @@ export function parseServers(response: string, backend: string): HaproxyServer[]
   const [, header = '', ...rows] = response.split('\n');
   const columns = header.replace(/^# /, '').split(' ');
   if (!columns.includes('srv_name'))
-    throw new Error(`cannot read backend '${backend}': ${response.trim() || 'empty response'}`);
+    throw new TserfError(
+      'FAILED',
+      `cannot read backend '${backend}': ${response.trim() || 'empty response'}`,
+    );
   const servers = rows
     .filter((row) => row.trim() !== '')
     .map((row) => {
@@ -57,5 +62,8 @@ export function parseServers(response: string, backend: string): HaproxyServer[]
     });
   if (servers.length > 0) return servers;
   const line = `server-template ${backend} 20 ${templateHost}:80 init-addr last,0.0.0.0 disabled`;
-  throw new Error(`backend '${backend}' has no servers for this plugin. Add the line: ${line}`);
+  throw new TserfError(
+    'MISCONFIGURED',
+    `backend '${backend}' has no servers for this plugin. Add the line: ${line}`,
+  );
 }

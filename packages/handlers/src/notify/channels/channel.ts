@@ -28,7 +28,7 @@ export interface Channel {
    */
   readonly publicId: string | undefined;
   /**
-   * Sends a report. Rejects with a `RefusedError` if retrying the same message is pointless,
+   * Sends a report. Rejects with the code `DENIED` if retrying the same message is pointless,
    * although a short version may still succeed.
    */
   send(report: Report, how: { isShort?: boolean; signal: AbortSignal }): Promise<void>;
@@ -39,6 +39,3 @@ export const shortBytes = 500;
 
 /** The timeout for one delivery. */
 export const sendLimitMs = 20_000;
-
-/** The channel will never accept this message, so it should not be retried. */
-export class RefusedError extends Error {}

@@ -1,7 +1,14 @@
 import type { Socket } from 'node:net';
 import { unescape as percentDecode } from 'node:querystring';
-import { connectTcp, escapeCredentials, reasonOf, tlsOptions, z } from '@tserf/agent/plugin';
-import { type Channel, RefusedError, shortBytes } from './channel.js';
+import {
+  connectTcp,
+  escapeCredentials,
+  reasonOf,
+  TserfError,
+  tlsOptions,
+  z,
+} from '@tserf/agent/plugin';
+import { type Channel, shortBytes } from './channel.js';
 import { messageOf } from './message.js';
 import { render, template } from './template.js';
 
@@ -96,7 +103,7 @@ export function mail(options: MailOptions, node: string): Channel {
         // effect here.
         const text = reasonOf(error).replace(/; if the root CA .*/, '');
         const reason = password ? text.replaceAll(password, '…') : text;
-        throw new (responseCode >= 500 ? RefusedError : Error)(reason);
+        throw new TserfError(responseCode >= 500 ? 'DENIED' : 'FAILED', reason);
       } finally {
         socket.destroy();
       }

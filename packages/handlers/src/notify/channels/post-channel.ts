@@ -1,6 +1,6 @@
 import { unescape as percentDecode } from 'node:querystring';
-import { httpRequest, printable, reasonOf, within } from '@tserf/agent/plugin';
-import { type Channel, type IncidentChange, RefusedError, shortBytes } from './channel.js';
+import { httpRequest, printable, reasonOf, TserfError, within } from '@tserf/agent/plugin';
+import { type Channel, type IncidentChange, shortBytes } from './channel.js';
 import { type Message, messageOf } from './message.js';
 import type { Post } from './webhooks.js';
 
@@ -37,7 +37,7 @@ export function webhook(type: string, post: Post, node: string): Channel {
       redirects: 'none',
       signal,
     }).catch((error) => {
-      throw new Error(withoutSecrets(reasonOf(error)));
+      throw new TserfError('UNREACHABLE', withoutSecrets(reasonOf(error)));
     });
     if (response.status >= 200 && response.status < 300) return response.close();
     // Limit the wait for the body. It may never finish, and the status code matters more.
@@ -45,7 +45,7 @@ export function webhook(type: string, post: Post, node: string): Channel {
     response.close();
     const reason = withoutSecrets(`HTTP ${response.status} ${text}`.trim());
     const isFinal = response.status < 500 && response.status !== 408 && response.status !== 429;
-    throw new (isFinal ? RefusedError : Error)(reason);
+    throw new TserfError(isFinal ? 'DENIED' : 'FAILED', reason);
   };
   return {
     type,

@@ -1,4 +1,4 @@
-import { errorText, z } from '@tserf/agent/plugin';
+import { errorText, TserfError, z } from '@tserf/agent/plugin';
 import { Liquid } from 'liquidjs';
 import type { Message } from './message.js';
 
@@ -23,7 +23,10 @@ export const template = z.unknown().superRefine((value, context) => {
     mapStrings(value, (text) => {
       const unknown = liquid.globalVariablesSync(text).find((name) => !names.includes(name));
       if (unknown !== undefined)
-        throw new Error(`unknown variable '${unknown}' (available: ${names.join(', ')})`);
+        throw new TserfError(
+          'INVALID',
+          `unknown variable '${unknown}' (available: ${names.join(', ')})`,
+        );
     });
   } catch (error) {
     context.addIssue(errorText(error));

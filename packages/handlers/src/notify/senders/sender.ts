@@ -1,5 +1,6 @@
 import {
   type ClusterStatus,
+  errorCode,
   type HandlerContext,
   reasonOf,
   within,
@@ -15,7 +16,7 @@ import type { Now, Periods } from '../alerts/periods.js';
 import { Stopwatches } from '../alerts/stopwatches.js';
 import { keyOf } from '../alerts/subject.js';
 import { alertLines, recoveryLines } from '../alerts/wording.js';
-import { type Channel, RefusedError, type Report, sendLimitMs } from '../channels/channel.js';
+import { type Channel, type Report, sendLimitMs } from '../channels/channel.js';
 import { Peers, peerLimit } from './peers.js';
 import { askReasons } from './reasons.js';
 import type { SavedLedger } from './saved-ledger.js';
@@ -244,7 +245,7 @@ export class Sender {
     try {
       await withSignal([], limitMs, (signal) =>
         channel.send(report, { signal }).catch((error) => {
-          if (!(error instanceof RefusedError)) throw error;
+          if (errorCode(error) !== 'DENIED') throw error;
           return channel.send(report, { isShort: true, signal });
         }),
       );
@@ -255,7 +256,7 @@ export class Sender {
       // The refusal may come from this node's own proxy or mail relay, so let the other nodes try
       // before dropping the message.
       const isLast = this.#peers.first().every(({ fitness }) => fitness === 'failing');
-      const isDropped = error instanceof RefusedError && isLast;
+      const isDropped = errorCode(error) === 'DENIED' && isLast;
       const problem = `cannot send to ${channel.name}: ${reasonOf(error)}`;
       this.#isFailing = true;
       if (isDropped) this.#host.delivered('dropped', `${problem}; the message was dropped`);

@@ -4,6 +4,7 @@ import {
   joinHostPort,
   memberSelector,
   serviceNamePattern,
+  TserfError,
   z,
 } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
@@ -68,7 +69,7 @@ const maxWeight = 256;
  */
 export function backEndOf(member: SerfMember, options: BackEndOptions): BackEnd | undefined {
   const { name, address } = member;
-  if (isIP(address) === 0) throw new Error(`${name} has no IP address`);
+  if (isIP(address) === 0) throw new TserfError('MISCONFIGURED', `${name} has no IP address`);
   const port =
     typeof options.port === 'number' ? options.port : numberOf(member, options.port, 1, 65_535);
   const weight =
@@ -85,9 +86,12 @@ export function addressOf({ host, port }: Pick<BackEnd, 'host' | 'port'>): strin
 
 function numberOf({ name, tags }: SerfMember, tag: string, min: number, max: number): number {
   const text = Object.hasOwn(tags, tag) ? (tags[tag] ?? '') : undefined;
-  if (text === undefined) throw new Error(`${name} has no tag '${tag}'`);
+  if (text === undefined) throw new TserfError('MISCONFIGURED', `${name} has no tag '${tag}'`);
   const number = /^\d{1,5}$/.test(text) ? Number(text) : Number.NaN;
   if (number >= min && number <= max) return number;
   const expected = `expected a number from ${min} to ${max}`;
-  throw new Error(`${name} has an invalid tag ${tag}=${JSON.stringify(text)} (${expected})`);
+  throw new TserfError(
+    'MISCONFIGURED',
+    `${name} has an invalid tag ${tag}=${JSON.stringify(text)} (${expected})`,
+  );
 }

@@ -1,6 +1,12 @@
 import { readFile, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { replaceFile, runCommand, systemErrorText, withDiskTimeout } from '@tserf/agent/plugin';
+import {
+  replaceFile,
+  runCommand,
+  systemErrorText,
+  TserfError,
+  withDiskTimeout,
+} from '@tserf/agent/plugin';
 import { unlessMissing } from '../unless-missing.js';
 import type { BackEnd } from './back-ends.js';
 import type { PoolTarget } from './pool-keeper.js';
@@ -69,7 +75,7 @@ export async function writeChecked(
 
 function textOf(path: string): Promise<string | undefined> {
   return unlessMissing(withDiskTimeout(path, () => readFile(path, 'utf8'))).catch((cause) => {
-    throw new Error(`cannot read ${path}: ${systemErrorText(cause)}`, { cause });
+    throw new TserfError('FAILED', `cannot read ${path}: ${systemErrorText(cause)}`, { cause });
   });
 }
 
@@ -79,6 +85,8 @@ export async function replace(path: string, content: string, mode = newFileMode)
     await withDiskTimeout(path);
     await replaceFile(path, content, mode);
   } catch (error) {
-    throw new Error(`cannot write ${path}: ${systemErrorText(error)}`, { cause: error });
+    throw new TserfError('FAILED', `cannot write ${path}: ${systemErrorText(error)}`, {
+      cause: error,
+    });
   }
 }

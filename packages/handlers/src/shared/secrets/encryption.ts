@@ -2,6 +2,7 @@
 // so it is loaded lazily.
 
 import { createHash } from 'node:crypto';
+import { TserfError } from '@tserf/agent/plugin';
 
 /**
  * Maximum number of recipients. It limits the size of specs, because each recipient adds a hint,
@@ -28,9 +29,11 @@ const firstLine = (path: string) => Buffer.from(`tserf secret for ${path}\n`);
  *   MiB.
  */
 export async function encryptSecret(path: string, content: Uint8Array, keys: readonly string[]) {
-  if (content.length > secretLimitBytes) throw new Error('a secret is limited to 1 MiB');
+  if (content.length > secretLimitBytes)
+    throw new TserfError('TOO_LARGE', 'a secret is limited to 1 MiB');
   if (keys.length > recipientsLimit)
-    throw new Error(
+    throw new TserfError(
+      'TOO_LARGE',
       `a secret can have at most ${recipientsLimit} recipients (narrow the selection with -to)`,
     );
   const { Encrypter } = await import('age-encryption');
@@ -55,11 +58,13 @@ export function hasHint(hints: string, key: string): boolean {
 export async function decryptSecret(path: string, bytes: Uint8Array, key: string | Uint8Array) {
   const decrypter = await decrypterFor(key);
   const plain: Uint8Array = await decrypter.decrypt(bytes).catch((cause) => {
-    throw new Error('this node cannot decrypt the secret (push it again)', { cause });
+    throw new TserfError('DAMAGED', 'this node cannot decrypt the secret (push it again)', {
+      cause,
+    });
   });
   const line = firstLine(path);
   if (line.equals(plain.subarray(0, line.length))) return plain.subarray(line.length);
-  throw new Error('the secret was encrypted for another path');
+  throw new TserfError('DENIED', 'the secret was encrypted for another path');
 }
 
 /**

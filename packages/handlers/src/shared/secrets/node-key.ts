@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createMutex, replaceFile } from '@tserf/agent/plugin';
+import { createMutex, replaceFile, TserfError } from '@tserf/agent/plugin';
 import { unlessMissing } from '../unless-missing.js';
 
 /** The key pair that this node uses to receive secrets. */
@@ -57,5 +57,5 @@ async function openKey(dir: string): Promise<NodeKey> {
   // Discard the library's error, because it quotes the key.
   const publicKey = await identityToRecipient(identity).catch(() => undefined);
   if (publicKey !== undefined) return { identity, publicKey };
-  throw new Error(`${path} is damaged (delete it, and send the secrets again)`);
+  throw new TserfError('DAMAGED', `${path} is damaged (delete it, and send the secrets again)`);
 }

@@ -1,3 +1,4 @@
+import { TserfError } from '@tserf/agent/plugin';
 import { Budget, type Entry, type ManifestLimits, manifestMode } from '@tserf/rollout/commands';
 import type { FileContent } from './spool.js';
 
@@ -44,7 +45,10 @@ export class ArchiveEntries {
   addHardLink(name: string, original: string): void {
     const entry = this.#byPath.get(pathOf(original));
     if (entry === undefined || entry.type === 'directory')
-      throw new Error(`${name} is a hard link to ${original}, which is not a file in the archive`);
+      throw new TserfError(
+        'INVALID',
+        `${name} is a hard link to ${original}, which is not a file in the archive`,
+      );
     this.#add({ ...entry, path: pathOf(name) });
   }
 

@@ -1,5 +1,5 @@
 import { open } from 'node:fs/promises';
-import { errorText } from '@tserf/agent/plugin';
+import { errorText, TserfError } from '@tserf/agent/plugin';
 import { CommandError } from '@tserf/command';
 import { type Entry, FileSet, type ManifestLimits } from '@tserf/rollout/commands';
 import { Header } from 'tar/header';
@@ -80,11 +80,15 @@ async function formatOf(path: string): Promise<'zip' | 'gzip' | 'tar'> {
   if (start.startsWith('1f8b')) return 'gzip';
   const [, other] = Object.entries(otherFormats).find(([magic]) => start.startsWith(magic)) ?? [];
   if (other !== undefined)
-    throw new Error(`${other} is not supported: extract it, and deploy the directory`);
+    throw new TserfError(
+      'INVALID',
+      `${other} is not supported: extract it, and deploy the directory`,
+    );
   // Servers often return an HTML error page, sometimes with status 200.
   const isPage = buffer.toString('latin1').trimStart().startsWith('<');
   const what = bytesRead === 0 ? ' (it is empty)' : isPage ? ' (it is a web page)' : '';
-  throw new Error(
+  throw new TserfError(
+    'INVALID',
     `it is not a .tar, .tar.gz or .zip file${what || ' (to deploy a single file, put it in a directory)'}`,
   );
 }

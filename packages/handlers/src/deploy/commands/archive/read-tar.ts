@@ -3,7 +3,7 @@ import { stat } from 'node:fs/promises';
 import { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
-import { errorCode, errorText } from '@tserf/agent/plugin';
+import { errorCode, errorText, TserfError } from '@tserf/agent/plugin';
 import type { ReadEntry } from 'tar';
 import { Parser } from 'tar/parse';
 import type { ArchiveEntries } from './archive-entries.js';
@@ -39,7 +39,10 @@ export async function readTar(
   let isFirst = true;
   let hasEndMarker = false;
   const damaged = (reason: string) =>
-    new Error(`the archive is damaged${last === undefined ? '' : ` at ${last}`} (${reason})`);
+    new TserfError(
+      'DAMAGED',
+      `the archive is damaged${last === undefined ? '' : ` at ${last}`} (${reason})`,
+    );
   const onEntry = (entry: ReadEntry) => {
     last = entry.path;
     if (entry.type === 'SparseFile' || sparseHeader) throw sparseError(entry, sparseHeader);
@@ -92,13 +95,14 @@ function readEntry(entry: ReadEntry, { entries, spool }: ArchiveOutput): void {
   } else if (type === 'Directory' || type === 'GNUDumpDir') entries.addDirectory(path, mode);
   else if (type === 'SymbolicLink') entries.addLink(path, linkpath);
   else if (type === 'Link') entries.addHardLink(path, linkpath);
-  else throw new Error(`${path} is not a file, directory or link (${type})`);
+  else throw new TserfError('INVALID', `${path} is not a file, directory or link (${type})`);
   entry.resume();
 }
 
 function sparseError({ path }: ReadEntry, header = ''): Error {
   const name = /^\d+ GNU\.sparse\.name=(.*)$/m.exec(header)?.[1] ?? path;
-  return new Error(
+  return new TserfError(
+    'INVALID',
     `${name} is a sparse file: repack the archive without --sparse (with the tar of macOS or BSD, add --format=gnutar), or deploy the directory`,
   );
 }

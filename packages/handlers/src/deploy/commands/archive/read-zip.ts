@@ -2,7 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
-import { errorText } from '@tserf/agent/plugin';
+import { errorText, TserfError } from '@tserf/agent/plugin';
 import {
   type Entry,
   fromRandomAccessReaderPromise,
@@ -75,16 +75,19 @@ async function readEntry(zip: ZipFile, entry: Entry, { entries, spool }: Archive
   await checkName(zip, entry, name);
   if (name.endsWith('/') || type === constants.S_IFDIR)
     return entries.addDirectory(name, mode & 0o777 || 0o755);
-  if (entry.isEncrypted()) throw new Error(`${name} is encrypted`);
+  if (entry.isEncrypted()) throw new TserfError('INVALID', `${name} is encrypted`);
   if (!entry.canDecodeFileData())
-    throw new Error(`${name} is not compressed with Deflate: extract it, and deploy the directory`);
+    throw new TserfError(
+      'INVALID',
+      `${name} is not compressed with Deflate: extract it, and deploy the directory`,
+    );
   if (type === constants.S_IFLNK && entry.uncompressedSize <= linkLimitBytes) {
     const parts: Buffer[] = [];
     for await (const part of contentOf(zip, entry, name)) parts.push(part);
     return entries.addLink(name, `${Buffer.concat(parts)}`);
   }
   if (type !== 0 && type !== constants.S_IFREG)
-    throw new Error(`${name} is not a file, directory or link`);
+    throw new TserfError('INVALID', `${name} is not a file, directory or link`);
   for await (const part of contentOf(zip, entry, name)) spool.write(part);
   // Make entries with no file type world-readable. Python's `writestr` gives them mode 600 by
   // default, which is rarely what the archive's author intended.
@@ -115,5 +118,5 @@ function nameOf({ fileNameRaw, generalPurposeBitFlag, extraFields }: Entry): str
 
 function damaged(reason: unknown, name?: string): Error {
   const where = name === undefined ? '' : ` at ${name}`;
-  return new Error(`the archive is damaged${where} (${errorText(reason)})`);
+  return new TserfError('DAMAGED', `the archive is damaged${where} (${errorText(reason)})`);
 }

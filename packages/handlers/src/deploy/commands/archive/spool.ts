@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { closeSync, openSync, readSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { systemErrorText } from '@tserf/agent/plugin';
+import { systemErrorText, TserfError } from '@tserf/agent/plugin';
 import { type ChunkSource, chunkBytes, type FileEntry, sha256Of } from '@tserf/rollout/commands';
 
 /** A file's size and chunk hashes. */
@@ -73,7 +73,8 @@ function explainWriteError<Result>(write: () => Result): Result {
   try {
     return write();
   } catch (error) {
-    throw new Error(
+    throw new TserfError(
+      'FAILED',
       `cannot write to ${tmpdir()}: ${systemErrorText(error)} (set TMPDIR to use another directory)`,
     );
   }
