@@ -74,6 +74,7 @@ export async function simulatedTarget(
     member: (name) => (name === self.name ? self : undefined),
     resources: () => ['shop'],
     resource: () => shop,
+    whyMissing: (name) => `${name} is not configured here`,
     ask: silence,
     askAgent: silence,
     async declare(services) {

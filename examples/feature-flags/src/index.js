@@ -1,4 +1,4 @@
-import { serviceNamePattern, z } from '@tserf/agent/plugin';
+import { serviceNamePattern, TserfError, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, healthOf, serviceShape } from '@tserf/rollout';
 import { flagName, kind, protocol } from './protocol.js';
 import { FlagStore } from './store.js';
@@ -34,7 +34,8 @@ export default defineRolloutPlugin({
 
     return {
       resource(name) {
-        if (!flagName.safeParse(name).success) return `'${name}' is not a valid name for a flag`;
+        if (!flagName.safeParse(name).success)
+          throw new TserfError('INVALID', `'${name}' is not a valid name for a flag`);
         return {
           activate: (spec) => set(name, spec?.content.percent),
           service: context.options.service,

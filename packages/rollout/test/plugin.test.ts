@@ -165,7 +165,7 @@ test('read-only clients get only the status and history, without the output of f
 test('a kind cannot take over a reserved role or a built-in request', () => {
   const status = { permission: 'read', input: z.object({}) } as const;
   const protocol = defineProtocol({ plugin: 'banners', requests: { status } });
-  const setup = () => ({ resource: () => 'none', requests: { status() {} } });
+  const setup = () => ({ resource: () => undefined, requests: { status() {} } });
 
   expect(() => defineRolloutKind({ plugin: 'admin', noun: 'thing' })).toThrow(
     "invalid action 'admin'",
@@ -177,7 +177,7 @@ test('a kind cannot take over a reserved role or a built-in request', () => {
 
 test('a misspelled option is reported with a suggestion, even if the schema would drop it', async () => {
   const options = z.object({ drain: z.string().optional() });
-  const lenient = defineRolloutPlugin({ kind, options, resource: () => 'none' });
+  const lenient = defineRolloutPlugin({ kind, options, resource: () => undefined });
 
   const started = TestHandler.start(lenient, { options: { unsigned: true, drian: '3s' } });
 

@@ -11,7 +11,7 @@ test('a resource that cannot be created is refused, and does not stop the others
     resourceNames: () => ['broken'],
     resource(name) {
       if (name === 'broken') throw new Error('its settings are invalid');
-      return { activate() {} };
+      return name === 'intact' ? { activate() {} } : undefined;
     },
   });
   const ada = new TestOperator('ada', { roles: ['flags.*@tserf'] });
@@ -22,6 +22,10 @@ test('a resource that cannot be created is refused, and does not stop the others
   expect(await update('broken')).toMatchObject({
     code: 1,
     stdout: expect.stringContaining('a says: its settings are invalid'),
+  });
+  expect(await update('unknown')).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('a says: this node has no flag unknown'),
   });
   expect(await update('intact')).toMatchObject({ code: 0 });
 });

@@ -3,7 +3,7 @@
 import { basename } from 'node:path';
 import { type HandlerContext, TserfError } from '@tserf/agent/plugin';
 import { type Spec, signedText } from '@tserf/rollout';
-import { type Destination, parseDestination, pathProblem } from './destination.js';
+import { checkPath, type Destination, parseDestination } from './destination.js';
 import type { FileContent } from './file-content.js';
 import { type Options, type Rule, ruleFor, ruleSchema, rulesBelow } from './options.js';
 import { kind } from './protocol.js';
@@ -18,48 +18,59 @@ export interface Accepted {
   readonly rules: readonly Rule[];
   readonly service: string | undefined;
   /**
-   * Returns the rule for one of the resource's files, or the reason why this node refuses that
-   * file.
+   * Returns the rule for one of the resource's files.
+   *
+   * @throws {TserfError} If this node refuses that file.
    */
-  ruleOf(path: string): Rule | string;
+  ruleOf(path: string): Rule;
 }
 
-/** Returns the accepted resource, or the reason why this node refuses it. */
-export function accept(resource: string, context: Context): Accepted | string {
+/** @throws {TserfError} If the name is invalid, or this node refuses the resource. */
+export function accept(resource: string, context: Context): Accepted {
   const destination = parseDestination(resource);
-  if (typeof destination === 'string') return destination;
   const { options } = context;
   if (destination.type === 'files' && trustFileAt(resource, context)) {
     if (options.unsigned)
-      return `${resource} needs a signed command, but this node is configured with 'unsigned'`;
+      throw new TserfError(
+        'DENIED',
+        `${resource} needs a signed command, but this node is configured with 'unsigned'`,
+      );
     const rule = ruleSchema.parse({ path: resource });
     return { destination, rules: [rule], service: undefined, ruleOf: () => rule };
   }
 
   const found =
     destination.type === 'files'
-      ? destination.paths.map((path) => ruleOrRefusal(path, context))
+      ? destination.paths.map((path) => requireRule(path, context))
       : rulesBelow(destination.dir, options);
-  const refusal = found.find((each) => typeof each === 'string');
-  if (refusal !== undefined || found.length === 0) return refusal ?? notAllowed(resource, context);
-  const rules = [...new Set(found as Rule[])];
+  if (found.length === 0) throw notAllowed(resource, context);
+  const rules = [...new Set(found)];
   const services = [...new Set(rules.flatMap(({ service }) => service ?? []))];
   if (services.length > 1)
-    return `${resource} contains files for several services (${services.join(', ')}): push each service's files separately`;
+    throw new TserfError(
+      'DENIED',
+      `${resource} contains files for several services (${services.join(', ')}): push each service's files separately`,
+    );
   return {
     destination,
     rules,
     service: services[0],
-    ruleOf: (path) => ruleOrRefusal(path, context),
+    ruleOf: (path) => requireRule(path, context),
   };
 }
 
-function ruleOrRefusal(path: string, context: Context): Rule | string {
+function requireRule(path: string, context: Context): Rule {
   // Trust files must be pushed on their own, because they are never rolled back and an admin must
   // be able to change them at any time.
   if (trustFileAt(path, context))
-    return `${path} cannot be pushed with other files: list it in .tserfignore, and change it with "tserf operators"`;
-  return pathProblem(path) ?? ruleFor(path, context.options) ?? notAllowed(path, context);
+    throw new TserfError(
+      'DENIED',
+      `${path} cannot be pushed with other files: list it in .tserfignore, and change it with "tserf operators"`,
+    );
+  checkPath(path);
+  const rule = ruleFor(path, context.options);
+  if (rule === undefined) throw notAllowed(path, context);
+  return rule;
 }
 
 /** Returns why a rule forbids the commands in a spec, or undefined if it allows them. */
@@ -92,12 +103,15 @@ export async function requireRoles(
     throw new TserfError('DENIED', signerExpiry.message);
 }
 
-function notAllowed(path: string, context: Context): string {
+function notAllowed(path: string, context: Context): TserfError {
   const allowed = context.options.files.map((each) => each.path).join(', ') || 'none';
   const operators = context.operators?.policy.files.operators;
   const hint =
     operators && basename(operators) === basename(path)
       ? `; the operators file on this node is ${operators}`
       : '';
-  return `this node does not accept ${path} (its 'files' option allows: ${allowed}${hint})`;
+  return new TserfError(
+    'DENIED',
+    `this node does not accept ${path} (its 'files' option allows: ${allowed}${hint})`,
+  );
 }

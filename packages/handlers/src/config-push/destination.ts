@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import { TserfError } from '@tserf/agent/plugin';
 
 /**
  * The parsed form of a push's resource name: `/etc/a.conf`, `/etc/tls/{a.crt,a.key}` or
@@ -20,26 +21,34 @@ export function pathProblem(path: string): string | undefined {
   return `'${path}' is not an absolute path containing only letters, digits and the characters . _ - @ % + = : ,`;
 }
 
+/** @throws {TserfError} If a file cannot be pushed to this path. */
+export function checkPath(path: string): void {
+  const problem = pathProblem(path);
+  if (problem !== undefined) throw new TserfError('INVALID', problem);
+}
+
 /** Builds the resource name for these files in a directory, regardless of their order. */
 export function filesResource(dir: string, names: readonly string[]): string {
   return posix.join(dir, names.length === 1 ? `${names[0]}` : `{${names.toSorted().join(',')}}`);
 }
 
 /**
- * Parses a resource name, or returns why it is invalid. The name is untrusted, because any member
- * can send one.
+ * Parses a resource name. The name is untrusted, because any member can send one.
+ *
+ * @throws {TserfError} If the name is invalid.
  */
-export function parseDestination(resource: string): Destination | string {
+export function parseDestination(resource: string): Destination {
   if (resource.endsWith('/')) {
     const dir = resource.slice(0, -1);
-    return pathProblem(dir) ?? { type: 'directory', dir };
+    checkPath(dir);
+    return { type: 'directory', dir };
   }
   const dir = posix.dirname(resource);
   const name = posix.basename(resource);
   const names = /^\{(.+)\}$/.exec(name)?.[1]?.split(',') ?? [name];
   const paths = names.map((each) => `${dir === '/' ? '' : dir}/${each}`);
-  const problem = paths.map(pathProblem).find((each) => each !== undefined);
-  if (problem !== undefined) return problem;
+  for (const path of paths) checkPath(path);
   if (filesResource(dir, [...new Set(names)]) === resource) return { type: 'files', dir, paths };
-  return pathProblem(resource) ?? `'${resource}' is not normalized`;
+  checkPath(resource);
+  throw new TserfError('INVALID', `'${resource}' is not normalized`);
 }

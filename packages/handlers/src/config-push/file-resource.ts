@@ -42,12 +42,12 @@ export interface FileResourceHost extends Pick<Rollouts, 'files' | 'specs'> {
 type Step = Pick<StepContext, 'fetchFiles' | 'signal' | 'enter'>;
 
 /**
- * Returns the resource for a file, a set of files or a directory, or the reason why this node
- * refuses it.
+ * Returns the resource for a file, a set of files or a directory.
+ *
+ * @throws {TserfError} If this node refuses it.
  */
-export function fileResource(resource: string, host: FileResourceHost): FileResource | string {
-  const accepted = accept(resource, host.context);
-  return typeof accepted === 'string' ? accepted : new FileResource(resource, accepted, host);
+export function fileResource(resource: string, host: FileResourceHost): FileResource {
+  return new FileResource(resource, accept(resource, host.context), host);
 }
 
 /**
@@ -270,7 +270,6 @@ class FileResource implements Resource {
       if (destination.type === 'files' && !destination.paths.includes(path))
         throw new TserfError('INVALID', `${path} is not part of ${this.#name}`);
       const rule = this.#accepted.ruleOf(path);
-      if (typeof rule === 'string') throw new TserfError('DENIED', rule);
       const refusal = commandRefusal(content, rule);
       if (refusal !== undefined) throw new TserfError('DENIED', refusal);
       writes.push({

@@ -11,6 +11,7 @@ import {
 import { type Accepted, accept } from './acceptance.js';
 import { hideOutput, withoutOutput } from './hide-output.js';
 import type { Options, Rule } from './options.js';
+import { unlessRefused } from './unless-refused.js';
 
 export interface FileServiceHost extends Pick<Rollouts, 'specs'> {
   readonly context: Pick<HandlerContext<Options>, 'dir' | 'operators' | 'options' | 'signal'> & {
@@ -93,9 +94,8 @@ export class FileService {
   get #seesSecrets(): boolean {
     const { context, specs } = this.#host;
     const sharesRule = ({ resource }: Spec) => {
-      const other = accept(resource, context);
-      if (typeof other === 'string') return false;
-      return other.rules.some((rule) => this.#accepted.rules.includes(rule));
+      const other = unlessRefused(() => accept(resource, context));
+      return other?.rules.some((rule) => this.#accepted.rules.includes(rule));
     };
     return specs().some((spec) => spec.content?.['secretFor'] !== undefined && sharesRule(spec));
   }
@@ -122,8 +122,8 @@ export class FileService {
   #byRule(paths: readonly string[]): ReadonlyMap<Rule, readonly string[]> {
     const byRule = new Map<Rule, string[]>();
     for (const path of paths) {
-      const rule = this.#accepted.ruleOf(path);
-      if (typeof rule !== 'string') byRule.set(rule, [...(byRule.get(rule) ?? []), path]);
+      const rule = unlessRefused(() => this.#accepted.ruleOf(path));
+      if (rule !== undefined) byRule.set(rule, [...(byRule.get(rule) ?? []), path]);
     }
     return byRule;
   }

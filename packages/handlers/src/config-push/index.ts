@@ -11,6 +11,7 @@ import { PushStates } from './push-states.js';
 import { renderTemplate } from './template.js';
 import { TemplateMembers } from './template-members.js';
 import { recordInitialFiles, trustFileAt } from './trust-file.js';
+import { unlessRefused } from './unless-refused.js';
 
 /**
  * Writes the files that `tserf push` sends, and re-renders templates when membership changes. A
@@ -61,7 +62,7 @@ export default defineRolloutPlugin({
       },
       queries: {
         claim: ({ path }) =>
-          typeof accept(path, context) === 'string' ? null : claim(context.options.root),
+          unlessRefused(() => accept(path, context)) ? claim(context.options.root) : null,
       },
     };
   },

@@ -51,10 +51,11 @@ export default defineRolloutPlugin({
     return {
       requests: secrets.requests,
       queries: { ...operations.queries, ...secrets.queries },
-      resource: (name) =>
-        apps.get(name) ??
-        secrets.resource(name) ??
-        `this node has no app ${name} in its 'apps' option`,
+      resource(name) {
+        const resource = apps.get(name) ?? secrets.resource(name);
+        if (resource !== undefined) return resource;
+        throw new TserfError('NOT_FOUND', `this node has no app ${name} in its 'apps' option`);
+      },
       resourceNames: () => [...apps.keys()],
       admit({ resource, version }) {
         const [issue] =

@@ -39,7 +39,8 @@ afterEach(() => fs.rm(root, { recursive: true }));
 
 type Rule = Partial<NonNullable<z.input<typeof optionsSchema>['files']>[number]>;
 
-async function find(rule: Rule, more = {}) {
+/** Opens the resource as a freshly started agent would. */
+async function open(rule: Rule = {}, more = {}) {
   const options = {
     ...optionsSchema.parse({ root, files: [{ path: '/*.yaml', ...rule }] }),
     unsigned: false,
@@ -61,14 +62,7 @@ async function find(rule: Rule, more = {}) {
     key: nodeKeyIn(context.dir),
     specs: () => [],
   });
-  return typeof resource === 'string' ? resource : manageResource(resource, kind, store);
-}
-
-/** Opens the resource as a freshly started agent would. */
-async function open(rule: Rule = {}) {
-  const resource = await find(rule);
-  if (typeof resource === 'string') throw new Error(resource);
-  return resource;
+  return manageResource(resource, kind, store);
 }
 
 function spec(text: string, content: Partial<FileContent> = {}): Spec {
@@ -234,7 +228,7 @@ test('re-renders a template when membership changes, but not to a result that wa
 });
 
 test('does not accept a file that the configuration does not allow', async () => {
-  expect(await find({ path: '/etc/*' })).toBe(
+  await expect(open({ path: '/etc/*' })).rejects.toThrow(
     "this node does not accept /app.conf.yaml (its 'files' option allows: /etc/*)",
   );
 });
@@ -270,7 +264,7 @@ test('the operators file is never rolled back, and an older spec cannot replace 
     const signed = ada.sign({ ...fields, action: 'admin' }, 'admin@tserf');
     const [command = '', signature] = signed.split('\n');
     const envelope = { spec: { command, signature } };
-    await apply((await find({}, { operators })) as ManagedResource, { ...fields, envelope });
+    await apply(await open({}, { operators }), { ...fields, envelope });
   };
   const becomeNewNode = () => fs.rm(join(root, 'data'), { recursive: true });
   await push('# without Bob', 2_000);
@@ -280,9 +274,9 @@ test('the operators file is never rolled back, and an older spec cannot replace 
   await push('# without Bob', 2_000);
   await becomeNewNode();
   await push(`${await read()}# with Carol\n`, 3_000);
-  await expect(
-    ((await find({}, { operators })) as ManagedResource).activate(undefined, back),
-  ).rejects.toMatchObject({ code: 'DENIED' });
+  await expect((await open({}, { operators })).activate(undefined, back)).rejects.toMatchObject({
+    code: 'DENIED',
+  });
 
   expect(await read()).toMatch(/Bob\n# with Carol\n# tserf: signed at \S+:03.000Z \w+\n$/);
 });
@@ -310,9 +304,9 @@ test('reconciliation never replaces a file that was changed by hand, whatever th
 test('without `health`, a change waits for the other checks of its service, if there are any', async () => {
   const rule = { service: 'shop', health_timeout: '7s', healthy_for: '3s' };
   const started = async (result: object | undefined) => {
-    const resource = (await find(rule, {
+    const resource = await open(rule, {
       services: { check: async () => result },
-    })) as ManagedResource;
+    });
     await apply(resource, spec('one'));
     return resource.health;
   };

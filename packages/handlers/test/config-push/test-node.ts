@@ -52,7 +52,6 @@ export async function testNode(
   function open({ resource: name }: Pick<Spec, 'resource'>) {
     const host = { context, states, members, key, files: store.files, specs: () => [] };
     const resource = fileResource(name, host);
-    if (typeof resource === 'string') throw new Error(resource);
     return manageResource(resource, kind, store);
   }
 

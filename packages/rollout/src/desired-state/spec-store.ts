@@ -276,9 +276,7 @@ export class SpecStore {
 
   async #isTarget({ resource, to }: Spec): Promise<boolean> {
     const selector = await memberSelector(to).catch(() => undefined);
-    return (
-      selector?.(this.#host.self) === true && typeof this.#host.resource(resource) !== 'string'
-    );
+    return selector?.(this.#host.self) === true && this.#host.resource(resource) !== undefined;
   }
 
   async #add(spec: Spec): Promise<Acknowledgment> {

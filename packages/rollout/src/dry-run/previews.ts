@@ -78,7 +78,8 @@ export class Previews {
   async #preview(spec: Spec, sources: readonly string[]): Promise<NodePreview> {
     const { host, verifier, executors } = this.#parts;
     const resource = host.resource(spec.resource);
-    if (typeof resource === 'string') return bareResult('rejected', clipReason(resource));
+    if (resource === undefined)
+      return bareResult('rejected', clipReason(host.whyMissing(spec.resource)));
     const refusal =
       (await verifier.accept(spec))?.message ??
       (await resource.refuses(spec)) ??

@@ -83,7 +83,7 @@ export function messageHandlers(parts: EngineParts): MessageHandlers {
       const originals = takeFitting(
         store.originals.of(name, version).slice(0, pageSizes.originals),
       );
-      if (typeof resource === 'string') return { originals };
+      if (resource === undefined) return { originals };
       return { originals, content: await resource.find(version).catch(() => undefined) };
     },
 

@@ -137,8 +137,7 @@ export class Condition {
   }
 
   get #resource(): ManagedResource | undefined {
-    const resource = this.#host.resource(this.#name);
-    return typeof resource === 'string' ? undefined : resource;
+    return this.#host.resource(this.#name);
   }
 
   /** The resource's health check, or undefined while nothing is installed. */

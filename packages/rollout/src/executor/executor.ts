@@ -418,7 +418,7 @@ export class Executor {
 
   #contextOf(task: Task, initial: InitialState): ChangeContext {
     const resource = this.#host.resource(this.name);
-    if (typeof resource === 'string') throw new StepError(resource);
+    if (resource === undefined) throw new StepError(this.#host.whyMissing(this.name));
     return {
       resource,
       ...initial,
@@ -484,7 +484,7 @@ export class Executor {
     if (this.stateProblem !== undefined) return;
     const resource = this.#host.resource(this.name);
     const { desired } = this;
-    if (typeof resource === 'string') return;
+    if (resource === undefined) return;
     try {
       await resource.prune([...this.#changer.specs, ...(desired ? [desired] : [])]);
     } catch (error) {

@@ -77,7 +77,7 @@ export class Executors {
     const host = this.#host;
     const isExpected = (resource: string) =>
       this.#store.desiredFor(host.self, resource)?.content !== undefined &&
-      typeof host.resource(resource) !== 'string';
+      host.resource(resource) !== undefined;
     const isNew = (resource: string) => !this.#byName.has(resource);
     const desired = this.#store.resources.filter((name) => isNew(name) && isExpected(name));
     const others = [...host.resources(), ...this.#store.expiredResources].filter(isNew);
@@ -103,7 +103,7 @@ export class Executors {
     const isForgotten = desired !== undefined && desired.content === undefined;
     const holder = host.leases.holderOf([resourceKey(host, name)]);
     const resource = host.resource(name);
-    if (executor === undefined || typeof resource === 'string') return undefined;
+    if (executor === undefined || resource === undefined) return undefined;
     const expired = await this.#store.expiredFor(name);
     const missed = expired && !executor.has(expired.spec) ? expired : undefined;
     const { stateProblem } = executor;
@@ -199,7 +199,7 @@ export class Executors {
   /** Returns the reason that this node rejects the desired spec, such as a revoked key. */
   async refusal({ name, desired }: Executor): Promise<string | undefined> {
     const resource = this.#host.resource(name);
-    if (typeof resource === 'string') return resource;
+    if (resource === undefined) return this.#host.whyMissing(name);
     if (desired === undefined) return undefined;
     const rejection = await this.#parts.verifier.signatureRejection(desired);
     return rejection?.message ?? resource.refuses(desired).catch(reasonOf);

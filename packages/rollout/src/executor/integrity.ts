@@ -77,8 +77,7 @@ export class Integrity {
 
   /** Whether the resource has anything to verify. */
   get isVerifiable(): boolean {
-    const resource = this.#host.resource(this.#name);
-    return typeof resource !== 'string' && resource.verify !== undefined;
+    return this.#host.resource(this.#name)?.verify !== undefined;
   }
 
   findingFor(spec: Spec | undefined): { damage: string; needsRepair: boolean } | undefined {
@@ -135,7 +134,7 @@ export class Integrity {
     const resource = host.resource(this.#name);
     const spec = this.#installed();
     const changes = this.#changes;
-    if (spec?.content === undefined || typeof resource === 'string') return;
+    if (spec?.content === undefined || resource === undefined) return;
     const damage = await resource
       .verify?.(spec, host.signal)
       .catch((error) => `it cannot be verified: ${reasonOf(error)}`);

@@ -59,8 +59,8 @@ export class Target {
     const { resource: name, versionKey: asked } = message;
     const { host, store, executors } = this.#parts;
     const resource = host.resource(name);
-    if (typeof resource === 'string')
-      return { status: 'not-a-target', reason: clipReason(resource) };
+    if (resource === undefined)
+      return { status: 'not-a-target', reason: clipReason(host.whyMissing(name)) };
     const service = this.#interruptedService(message);
     const isExpected = store.desiredFor(host.self, name)?.content !== undefined;
     const isInstalled = executors.find(name)?.installed !== undefined;
@@ -78,7 +78,8 @@ export class Target {
     const spec = readSpec(message.envelope);
     if (spec === undefined) return rejected('malformed', 'the spec is malformed');
     const resource = this.#parts.host.resource(spec.resource);
-    if (typeof resource === 'string') return rejected('not-a-target', resource);
+    if (resource === undefined)
+      return rejected('not-a-target', this.#parts.host.whyMissing(spec.resource));
     const rejection = await this.#serialize(() => this.#accept(spec, message));
     if (rejection !== undefined) return rejection;
     const executor = this.#parts.executors.open(spec.resource);
@@ -170,8 +171,7 @@ export class Target {
 
   #interruptedService(spec: Pick<Spec, 'resource' | 'restartsOwner'>): string | undefined {
     const { host } = this.#parts;
-    const resource = host.resource(restartedOwner(host.kind, spec) ?? spec.resource);
-    return typeof resource === 'string' ? undefined : resource.service;
+    return host.resource(restartedOwner(host.kind, spec) ?? spec.resource)?.service;
   }
 
   #migrationsOf(name: string, resource: ManagedResource, asked: string | undefined) {

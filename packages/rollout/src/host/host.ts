@@ -69,11 +69,10 @@ export interface RolloutHost {
    * that are not listed.
    */
   resources(): readonly string[];
-  /**
-   * Returns the resource with this name or, if this node has no such resource, a string explaining
-   * why.
-   */
-  resource(name: string): ManagedResource | string;
+  /** Returns the resource with this name, if this node has it. Never throws. */
+  resource(name: string): ManagedResource | undefined;
+  /** Explains to the operator why `resource` returned undefined. */
+  whyMissing(name: string): string;
   /**
    * Sends a message to the engine of a member, which may be this node. The host limits concurrency.
    * Rejects only when the plugin stops.

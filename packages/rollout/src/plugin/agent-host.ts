@@ -17,7 +17,10 @@ export function agentHost(
   context: RolloutContext,
   kind: RolloutKind,
   network: Network,
-  resources: Pick<RolloutHost, 'resource' | 'resources' | 'action' | 'locate' | 'prefetch'>,
+  resources: Pick<
+    RolloutHost,
+    'resource' | 'whyMissing' | 'resources' | 'action' | 'locate' | 'prefetch'
+  >,
 ): RolloutHost {
   const { log, signal, leases } = context;
   if (leases === undefined)

@@ -94,7 +94,7 @@ type NoProtocol = Protocol<Record<never, never>, Record<never, never>>;
  *   resource: (name, { options }) =>
  *     /^\w+$/.test(name)
  *       ? { activate: (spec) => replaceFile(join(options.dir, name), spec?.version ?? '', 0o644) }
- *       : 'invalid name',
+ *       : undefined,
  * });
  * ```
  */
@@ -136,17 +136,19 @@ async function start(
     return started ? started.missingFor(service) : `waiting for the plugin ${kind.plugin} to start`;
   }, context.signal);
   const network = new Network(context, kind.protocol);
+  function lookUp(name: string) {
+    try {
+      const resource = functions.resource(name, context);
+      return { resource: resource && manageResource(resource, kind, content) };
+    } catch (error) {
+      // Return the error instead of throwing it. The engine also looks up resources during
+      // bookkeeping, where an exception would halt steps and reconciliation for every resource.
+      return { reason: reasonOf(error) };
+    }
+  }
   const host = agentHost(context, kind, network, {
-    resource(name) {
-      try {
-        const resource = functions.resource(name, context);
-        return typeof resource === 'string' ? resource : manageResource(resource, kind, content);
-      } catch (error) {
-        // Return the error instead of throwing it. The engine also looks up resources during
-        // bookkeeping, where an exception would halt steps and reconciliation for every resource.
-        return reasonOf(error);
-      }
-    },
+    resource: (name) => lookUp(name).resource,
+    whyMissing: (name) => lookUp(name).reason ?? `this node has no ${kind.noun} ${name}`,
     resources: () => functions.resourceNames?.(context) ?? [],
     action: (name) => functions.action?.(name) ?? actionFor(kind, name),
     async locate(version) {

@@ -80,11 +80,11 @@ export interface Rollouts {
 /** The functions that a rollout plugin implements. Only `resource` is required. */
 export interface RolloutFunctions<Options = unknown, C extends Content = Content> {
   /**
-   * Returns the resource with this name or, if this node has no such resource, a string explaining
-   * why. This function is called often, so keep it cheap. The name can come from any member, so
-   * validate it before using it in a path or command.
+   * Returns the resource with this name, or undefined if this node has no such resource. To tell
+   * the operator why not, throw instead. This function is called often, so keep it cheap. The name
+   * can come from any member, so validate it before using it in a path or command.
    */
-  resource(name: string, context: RolloutContext<Options>): Resource<C> | string;
+  resource(name: string, context: RolloutContext<Options>): Resource<C> | undefined;
   /**
    * Lists the resources in this node's configuration, so that they appear in `status` and are
    * drained before their first rollout.

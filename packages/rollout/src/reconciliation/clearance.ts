@@ -70,7 +70,7 @@ export class ReconciliationLeases {
     this.#store = store;
     this.#spec = spec;
     this.#isLocal = isLocal;
-    this.#service = typeof resource === 'string' ? undefined : resource.service;
+    this.#service = resource?.service;
     this.#scope = scopeOf(host, spec.resource, this.#service === undefined ? [] : [this.#service]);
     this.#holder = {
       id: host.newId(),

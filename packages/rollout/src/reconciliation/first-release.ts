@@ -31,10 +31,7 @@ async function lackingResource(
 ): Promise<string | undefined> {
   if (store.problem !== undefined) return clipReason(store.problem);
   executors.openExpected();
-  const isNeeded = (name: string) => {
-    const resource = host.resource(name);
-    return typeof resource !== 'string' && resource.service === service;
-  };
+  const isNeeded = (name: string) => host.resource(name)?.service === service;
   const lacking = executors.all.find((executor) => {
     const { name, desired } = executor;
     if (!isNeeded(name)) return false;

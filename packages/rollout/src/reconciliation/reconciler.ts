@@ -133,7 +133,7 @@ export class Reconciler {
     if (executor.isRunning || this.#active.has(executor)) return;
     if (executor.stateProblem !== undefined) return;
     if (desired !== undefined && desired.content === undefined) {
-      const isConfigured = typeof this.#host.resource(executor.name) !== 'string';
+      const isConfigured = this.#host.resource(executor.name) !== undefined;
       if (actual !== undefined && isConfigured) void executor.forget(desired);
       return;
     }
@@ -215,7 +215,7 @@ export class Reconciler {
 
   async #refresh(executor: Executor, actual: Spec, progress: SpecProgress): Promise<void> {
     const resource = this.#host.resource(executor.name);
-    if (typeof resource === 'string' || !(await resource.isStale?.(actual))) return;
+    if (resource === undefined || !(await resource.isStale?.(actual))) return;
     this.#maybeStale.add(executor);
     if ((await resource.refuses(actual).catch(reasonOf)) !== undefined) return;
     // A file without a drain period only triggers a reload, which interrupts nothing, so don't wait

@@ -22,7 +22,7 @@ export async function uninstall(
   work: (signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
   const resource = host.resource(name);
-  if (typeof resource === 'string') throw new TserfError('NOT_FOUND', resource);
+  if (resource === undefined) throw new TserfError('NOT_FOUND', host.whyMissing(name));
   const executor = executors.open(name);
   const { keys } = scopeOf(host, name, resource.service === undefined ? [] : [resource.service]);
   // Sync first, since this node may have missed the `forget` or a later rollout.

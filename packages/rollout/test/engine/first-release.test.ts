@@ -78,7 +78,9 @@ describe('the first release on a node', () => {
     const { world, web, service } = await withNewNode();
     await world.until(() => web[2].agent?.isStarted);
     const start = () => Promise.reject(new Error('shop is not running'));
-    Object.assign(web[2].engine('files').parts.host.resource('shop.conf'), { start });
+    Object.assign(web[2].engine('files').parts.host.resource('shop.conf') ?? expect.unreachable(), {
+      start,
+    });
 
     await world.until(() => service.isServing, minute);
 

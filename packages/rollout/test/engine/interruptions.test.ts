@@ -40,7 +40,9 @@ test('a target does not apply if a reload has moved the resource to a service th
   const rollout = begin('shop.conf', 'a');
   await world.until(() => versions('shop.conf')[0] === 'a');
 
-  Object.assign(web[2].engine('files').parts.host.resource('shop.conf'), { service: 'blog' });
+  Object.assign(web[2].engine('files').parts.host.resource('shop.conf') ?? expect.unreachable(), {
+    service: 'blog',
+  });
 
   expect((await world.finish(rollout)).nodes[2]).toMatchObject({
     state: 'rejected',

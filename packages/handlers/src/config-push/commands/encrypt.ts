@@ -15,6 +15,7 @@ import {
 import { encryptSecret } from '../../shared/secrets/encryption.js';
 import { parseDestination } from '../destination.js';
 import { kind, protocol } from '../protocol.js';
+import { unlessRefused } from '../unless-refused.js';
 import type { LocalFile } from './read-files.js';
 
 type Context = Omit<RecipientsContext, 'keyCommand'>;
@@ -70,9 +71,8 @@ export async function refuseKnownSecret(
   const recipients = await readRecipients(recipientsFile(flags.recipients, io)).catch(() => []);
   const paths = [resource, ...files.map(({ path }) => path)];
   for (const secret of new Set(recipients.map(({ path }) => path))) {
-    const destination = parseDestination(secret);
-    const parts =
-      typeof destination !== 'string' && destination.type === 'files' ? destination.paths : [];
+    const destination = unlessRefused(() => parseDestination(secret));
+    const parts = destination?.type === 'files' ? destination.paths : [];
     const path = [secret, ...parts].find((each) => paths.includes(each));
     if (path !== undefined)
       throw new CommandError(`${path} was previously a secret: specify -secret or -secret=false`);

@@ -1,6 +1,6 @@
 import { readFile, stat } from 'node:fs/promises';
 import { basename, posix } from 'node:path';
-import { systemErrorText } from '@tserf/agent/plugin';
+import { systemErrorText, TserfError } from '@tserf/agent/plugin';
 import { CommandError } from '@tserf/command';
 import {
   Budget,
@@ -107,8 +107,11 @@ function readTree(source: string, dir: string, limits: ManifestLimits): LocalFil
 }
 
 function checkResource(resource: string): string {
-  const destination = parseDestination(resource);
-  if (typeof destination === 'string') throw new CommandError(destination);
+  try {
+    parseDestination(resource);
+  } catch (error) {
+    throw error instanceof TserfError ? new CommandError(error.message) : error;
+  }
   if (resource.length <= resourceLimit) return resource;
   throw new CommandError(
     'too many file names for one push: put the files in a directory and push that',
