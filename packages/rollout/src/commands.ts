@@ -25,6 +25,6 @@ export {
   manifestMode,
   sha256Of,
 } from './manifest/manifest.js';
-export { Budget } from './manifest/validate.js';
+export { ManifestBudget } from './manifest/validate.js';
 export { type ChunkSource, FileSet } from './source/file-set.js';
 export { readDirectory } from './source/read-directory.js';

@@ -19,7 +19,7 @@ const pluginRequestLimit = 64;
  * Rate-limits work per token; anonymous clients share one budget. Requests over the limit are
  * queued. The methods reject if `signal` is aborted while they wait.
  */
-export class Budget {
+export class TokenBudget {
   readonly #byHolder = new Map<string, Record<'local' | 'clusterWide', Turns>>();
   readonly #pluginRequests = new Map<string, number>();
 

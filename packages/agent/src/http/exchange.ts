@@ -3,8 +3,8 @@ import type { ServerResponse } from 'node:http';
 /**
  * A request that cannot be served. The client gets `status` and the body `{ "error": message }`.
  */
-export class HttpError extends Error {
-  override readonly name = 'HttpError';
+export class HttpStatusError extends Error {
+  override readonly name = 'HttpStatusError';
   readonly status: number;
 
   constructor(status: number, message: string) {
@@ -15,11 +15,11 @@ export class HttpError extends Error {
 
 /**
  * Returns the HTTP status for an error. It checks the error's name instead of using `instanceof`,
- * because an app may have its own copy of `HttpError`.
+ * because an app may have its own copy of `HttpStatusError`.
  */
 export function statusOf(error: unknown): number {
-  const isHttpError = error instanceof Error && error.name === 'HttpError';
-  return isHttpError ? (error as HttpError).status : 503;
+  const isHttpError = error instanceof Error && error.name === 'HttpStatusError';
+  return isHttpError ? (error as HttpStatusError).status : 503;
 }
 
 /** Sends `value` as a JSON body and ends the response. */

@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { isLoopback } from '@tserf/core/internal';
 import type { Access } from '../auth/access.js';
 import type { Action, Permissions } from '../auth/permissions.js';
-import { HttpError } from './exchange.js';
+import { HttpStatusError } from './exchange.js';
 
 /** Sent with every response. There are deliberately no CORS headers. */
 export const securityHeaders = {
@@ -23,7 +23,7 @@ export function refuseOtherSites({ origin, host, ...headers }: IncomingHttpHeade
   const site = headers['sec-fetch-site'] ?? 'none';
   const isOwn = [undefined, `http://${host}`, `https://${host}`].includes(origin);
   if (!isOwn || (site !== 'none' && site !== 'same-origin'))
-    throw new HttpError(403, 'cross-site requests are not allowed');
+    throw new HttpStatusError(403, 'cross-site requests are not allowed');
 }
 
 /**
@@ -46,12 +46,12 @@ export function permissionsOf(
   const permissions = token ? access.permissionsOf(token) : isDirect ? access.anonymous : undefined;
   if (permissions !== undefined && permissions.list.length > 0) return permissions;
   const problem = token ? 'the token is invalid or has expired' : 'a token is required';
-  throw new HttpError(
+  throw new HttpStatusError(
     401,
     `${problem}: run "tserf dashboard", or send "Authorization: Bearer TOKEN"`,
   );
 }
 
 export function demand(permissions: Permissions, action: Action): void {
-  if (!permissions.allows(action)) throw new HttpError(403, permissions.refusal(action));
+  if (!permissions.allows(action)) throw new HttpStatusError(403, permissions.refusal(action));
 }

@@ -1,12 +1,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorText } from '@tserf/core/internal';
 import { queryAction } from '../auth/actions.js';
-import { Budget } from '../auth/budget.js';
+import { TokenBudget } from '../auth/budget.js';
 import type { Permissions } from '../auth/permissions.js';
 import type { Agent } from '../node/agent.js';
 import type { HttpApp, HttpClient } from './app.js';
 import type { Connections } from './connections.js';
-import { closeSignal, HttpError, sendJson, statusOf } from './exchange.js';
+import { closeSignal, HttpStatusError, sendJson, statusOf } from './exchange.js';
 import { demand, hasLocalHost, permissionsOf, refuseOtherSites, securityHeaders } from './guard.js';
 import { type ProbeTarget, serveProbe } from './probes.js';
 
@@ -24,7 +24,7 @@ interface SiteParts {
 /** Guards and authenticates each request, and routes it by its path. */
 export class Site {
   readonly #parts: SiteParts;
-  readonly #budget = new Budget();
+  readonly #budget = new TokenBudget();
 
   constructor(parts: SiteParts) {
     this.#parts = parts;
@@ -51,7 +51,7 @@ export class Site {
     const { headers, method, url = '' } = request;
     const isLocal = isOnLoopback && hasLocalHost(headers);
     if (!isLocal && agent.config.tokens.length === 0 && agent.config.rpcAuth === '')
-      throw new HttpError(
+      throw new HttpStatusError(
         403,
         'this agent has no tokens configured, so it only accepts requests for 127.0.0.1 or localhost',
       );
@@ -59,7 +59,7 @@ export class Site {
     const exchange = { path, request, response };
     const isMetrics = path === '/metrics';
     const isGet = method === 'GET' || method === 'HEAD';
-    if (isMetrics && !isGet) throw new HttpError(405, 'use GET');
+    if (isMetrics && !isGet) throw new HttpStatusError(405, 'use GET');
     if (!isMetrics && isGet && (await app?.servePublic?.(exchange))) return;
 
     refuseOtherSites(headers);
@@ -71,7 +71,8 @@ export class Site {
     if (isRateLimited) await this.#budget.clusterWide(permissions.holder, closeSignal(response));
     if (app && !isMetrics) return app.serve(exchange, this.#clientOf(permissions, response));
     demand(permissions, 'read');
-    if (!isMetrics) throw new HttpError(404, 'no such page: try /metrics, /healthz or /readyz');
+    if (!isMetrics)
+      throw new HttpStatusError(404, 'no such page: try /metrics, /healthz or /readyz');
     await sendMetrics(agent, response);
   }
 

@@ -15,7 +15,7 @@ const parallelLimit = 8;
  * Compares this node's records with those of other members, and fetches any that are missing. A
  * node without records never initiates a comparison.
  */
-export class AntiEntropy {
+export class MaintenanceAntiEntropy {
   readonly #host: MaintenanceHost;
   readonly #onChange: () => Promise<unknown>;
   readonly #comparing = new Set<string>();

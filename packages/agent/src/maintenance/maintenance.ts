@@ -4,7 +4,7 @@ import { propagationMs } from '../health/service-report.js';
 import type { CallFunctions } from '../plugins/calls.js';
 import { reasonOf } from '../system/reason-of.js';
 import { admit } from './admission.js';
-import { AntiEntropy } from './anti-entropy.js';
+import { MaintenanceAntiEntropy } from './anti-entropy.js';
 import { checkCommand, submitCommand } from './coordinator.js';
 import { liveNames, type MaintenanceHost } from './host.js';
 import { type maintenanceProtocol, messageLimit, type StoreReply } from './protocol.js';
@@ -51,7 +51,7 @@ export class Maintenance {
     fetch: ({ keys }) => this.#antiEntropy.recordsFor(keys),
   };
   readonly #host: MaintenanceHost;
-  readonly #antiEntropy: AntiEntropy;
+  readonly #antiEntropy: MaintenanceAntiEntropy;
   readonly #submissions = new Set<Promise<unknown>>();
   #hasRounds = false;
   #isRetiring = false;
@@ -59,7 +59,7 @@ export class Maintenance {
 
   constructor(host: MaintenanceHost) {
     this.#host = host;
-    this.#antiEntropy = new AntiEntropy(host, () => this.#settle());
+    this.#antiEntropy = new MaintenanceAntiEntropy(host, () => this.#settle());
     this.#startRounds();
   }
 

@@ -20,7 +20,7 @@ import { type KeyReport, KeysError, type LogLevel } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { errorText, GoRegexError, printable, wireMember } from '@tserf/core/internal';
 import { maySee } from '../auth/actions.js';
-import type { Budget } from '../auth/budget.js';
+import type { TokenBudget } from '../auth/budget.js';
 import type { Permissions } from '../auth/permissions.js';
 import type { Agent } from '../node/agent.js';
 import { type EventFilter, parseEventFilter } from '../node/events/event-pattern.js';
@@ -56,7 +56,7 @@ export interface Answer {
 export interface Session {
   readonly host: Agent;
   readonly subscriptions: Subscriptions;
-  readonly budget: Budget;
+  readonly budget: TokenBudget;
   /** Undefined for an agent that was not started from flags and files. */
   readonly reload: (() => Promise<ReloadReport>) | undefined;
   /** Use this for log lines that the client can trigger at will. */

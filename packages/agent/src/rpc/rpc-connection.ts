@@ -13,7 +13,7 @@ import {
 } from '@tserf/client/protocol';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { after, errorText, printable } from '@tserf/core/internal';
-import type { Budget } from '../auth/budget.js';
+import type { TokenBudget } from '../auth/budget.js';
 import type { Action, Permissions } from '../auth/permissions.js';
 import type { Agent } from '../node/agent.js';
 import type { Log } from '../system/log/log-record.js';
@@ -80,7 +80,7 @@ export interface RpcConnectionOptions {
   readonly host: Agent;
   /** Permissions until the client presents a token. */
   readonly permissions: Permissions;
-  readonly budget: Budget;
+  readonly budget: TokenBudget;
   readonly reload: Session['reload'];
   /** All of the server's connections, including this one. */
   readonly connections: () => Iterable<RpcConnection>;

@@ -1,7 +1,7 @@
 import type { Server, Socket } from 'node:net';
 import type { ReloadReport } from '@tserf/client';
 import { after, errorText, isLoopback, joinHostPort } from '@tserf/core/internal';
-import { Budget } from '../auth/budget.js';
+import { TokenBudget } from '../auth/budget.js';
 import { displaced } from '../auth/displaced.js';
 import type { Permissions } from '../auth/permissions.js';
 import type { Agent } from '../node/agent.js';
@@ -77,7 +77,7 @@ export class RpcServer {
   readonly #host: Agent<RpcConfig>;
   readonly #options: RpcServerOptions;
   readonly #connections = new Map<Socket, RpcConnection>();
-  readonly #budget = new Budget();
+  readonly #budget = new TokenBudget();
   readonly #guestLog: Log;
   #socket: Promise<RpcSocket | undefined> | undefined;
   #tokenFile: OwnerTokenFile | undefined;

@@ -5,7 +5,7 @@ import { encodeSuccess, eventResultsQuery, handlersQuery } from '@tserf/client/p
 import { onlyTserf } from '@tserf/core/internal';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { Access } from '../../src/auth/access.js';
-import { Budget } from '../../src/auth/budget.js';
+import { TokenBudget } from '../../src/auth/budget.js';
 import type { Action } from '../../src/auth/permissions.js';
 import { handlerConfig } from '../../src/handlers/handler-config.js';
 import { defaultConfig } from '../../src/main/config/agent-config.js';
@@ -192,7 +192,7 @@ describe('a token', () => {
 
   test('is rate-limited even for requests that are refused', async () => {
     await using client = await guarded.connectWith('event:x');
-    using turns = vi.spyOn(Budget.prototype, 'local');
+    using turns = vi.spyOn(TokenBudget.prototype, 'local');
 
     await Promise.allSettled([client.members(), client.event('y')]);
 
@@ -219,7 +219,7 @@ describe('a token', () => {
 
   test('is charged for the time spent compiling query patterns', async () => {
     await using client = await guarded.connectWith('query:x');
-    using turns = vi.spyOn(Budget.prototype, 'local');
+    using turns = vi.spyOn(TokenBudget.prototype, 'local');
 
     await client.query('x', undefined, { filterTags: { role: '.{1000}' } });
 

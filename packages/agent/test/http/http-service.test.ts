@@ -97,8 +97,8 @@ test('an app gets only authenticated requests, except for its public files', asy
   expect((await ask('/private', { authorization: 'Bearer ci' })).text).toContain("token 'ci'");
 });
 
-test("the status of an app's error is kept, whichever copy of HttpError it uses", async () => {
-  const error = Object.assign(new Error('gone'), { name: 'HttpError', status: 410 });
+test("the status of an app's error is kept, whichever copy of HttpStatusError it uses", async () => {
+  const error = Object.assign(new Error('gone'), { name: 'HttpStatusError', status: 410 });
   const { ask } = await serve({}, () => ({ serve: () => Promise.reject(error) }));
 
   expect(await ask('/')).toEqual({ status: 410, text: '{"error":"gone"}\n' });

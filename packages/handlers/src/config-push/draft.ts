@@ -60,7 +60,7 @@ const commandLimitMs = 30_000;
  * A file's new content, held in a hidden file until it has been validated. Always call `discard`
  * when done.
  */
-export class Draft {
+export class FileDraft {
   readonly path: string;
   readonly #target: string;
   readonly #new: NewContent;
@@ -74,11 +74,11 @@ export class Draft {
    *
    * @throws {Error} If the target is not a regular file, or is a dangling link.
    */
-  static async write(target: string, content: NewContent, host: DraftHost): Promise<Draft> {
+  static async write(target: string, content: NewContent, host: DraftHost): Promise<FileDraft> {
     const file = await realpath(target).catch(() => refuseBrokenLink(target));
     if (content.isSecret) for (const path of [target, file]) await refusePublicDir(dirname(path));
     const name = draftName(file, host);
-    const writeIn = (dir: string) => new Draft(join(dir, name), file, content, host).#write();
+    const writeIn = (dir: string) => new FileDraft(join(dir, name), file, content, host).#write();
     if (host.createsDirs && (await statOf(dirname(file))) === undefined) return writeIn(host.dir);
     return writeIn(dirname(file)).catch((error) => {
       if (!isDirRefusal(error)) throw error;

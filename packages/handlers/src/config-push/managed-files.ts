@@ -9,7 +9,7 @@ import {
 } from '@tserf/agent/plugin';
 import { sha256Of } from '@tserf/rollout';
 import { unlessMissing } from '../shared/unless-missing.js';
-import { Draft, type DraftHost, type NewContent } from './draft.js';
+import { type DraftHost, FileDraft, type NewContent } from './draft.js';
 import type { Applied, Journal, PushState, PushStates } from './push-states.js';
 
 /** The new content of one file. */
@@ -152,7 +152,7 @@ export class ManagedFiles {
     const { staging } = this.state;
     if (staging === undefined) return;
     for (const path of staging.paths)
-      await Draft.discardLeftover(this.locate(path), this.#draftHost(''));
+      await FileDraft.discardLeftover(this.locate(path), this.#draftHost(''));
     await this.#removeDirs(staging.dirs);
     await this.#updateState({ staging: undefined });
   }
@@ -184,18 +184,18 @@ export class ManagedFiles {
   async #withDrafts(
     writes: readonly FileWrite[],
     purpose: string,
-    use: (drafts: ReadonlyMap<string, Draft>) => Promise<void>,
+    use: (drafts: ReadonlyMap<string, FileDraft>) => Promise<void>,
   ): Promise<void> {
     const host = this.#draftHost(purpose);
-    const drafts: Draft[] = [];
-    const differing = new Map<string, Draft>();
+    const drafts: FileDraft[] = [];
+    const differing = new Map<string, FileDraft>();
     try {
       for (const write of writes) {
         const { path, content, mode, owner, validate } = write;
         const file = await this.read(path);
         const isSame = file?.content.equals(content) && file.mode === (mode ?? file.mode);
         if (isSame && owner === undefined && validate === undefined) continue;
-        const draft = await Draft.write(this.locate(path), write, host);
+        const draft = await FileDraft.write(this.locate(path), write, host);
         drafts.push(draft);
         await validate?.(draft.path);
         const { uid, gid } = await stat(draft.path);
@@ -208,7 +208,7 @@ export class ManagedFiles {
     }
   }
 
-  async #commit(change: Change, drafts: ReadonlyMap<string, Draft>, createdDirs: string[]) {
+  async #commit(change: Change, drafts: ReadonlyMap<string, FileDraft>, createdDirs: string[]) {
     const { applied: old, journal: last } = this.state;
     const removals = this.removals(change.writes);
     // This change was already completed just before the agent crashed, so keep its journal.
@@ -293,7 +293,7 @@ export class ManagedFiles {
     await this.#createDirs(await this.#missingDirs([path]));
     const owner = isOwned ? undefined : `${uid}:${gid}`;
     const isSecret = journal.previous?.files[path]?.isSecret;
-    const draft = await Draft.write(
+    const draft = await FileDraft.write(
       this.locate(path),
       { content, mode, owner, isSecret },
       this.#draftHost(''),

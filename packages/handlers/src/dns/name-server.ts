@@ -10,7 +10,7 @@ import {
   TserfError,
 } from '@tserf/agent/plugin';
 import type { Options } from './options.js';
-import { RecordTable } from './record-table.js';
+import { DnsRecordTable } from './record-table.js';
 import { labelOf, recordsOf } from './records.js';
 import { respond } from './respond.js';
 import { listen } from './server.js';
@@ -28,7 +28,7 @@ export async function startNameServer(context: HandlerContext<Options>): Promise
   const { listen: host = '127.0.0.1', port = defaultPort, zone } = context.options;
   const address = joinHostPort(host, port);
   /** Invalidated on every membership change, and rebuilt for the next query. */
-  let table: RecordTable | undefined;
+  let table: DnsRecordTable | undefined;
   let reporting: Timer | undefined;
   const currentTable = () => {
     table ??= tableOf(context);
@@ -67,10 +67,10 @@ export async function startNameServer(context: HandlerContext<Options>): Promise
 }
 
 /** Builds the record table, and reports members and roles that have no DNS name. */
-function tableOf({ options, members, self, problem }: HandlerContext<Options>): RecordTable {
+function tableOf({ options, members, self, problem }: HandlerContext<Options>): DnsRecordTable {
   const { records, problems } = recordsOf(members(), options);
   problem(problemText(problems));
-  return new RecordTable(records, {
+  return new DnsRecordTable(records, {
     zones: [options.zone, ...options.reverse_zones],
     ttl: options.ttl,
     serverName: `${labelOf(self.name) || 'ns'}.node.${options.zone}`,

@@ -20,7 +20,7 @@ export interface Found {
 }
 
 /** The server's records. The whole table is replaced when membership changes. */
-export class RecordTable {
+export class DnsRecordTable {
   readonly #options: TableOptions;
   /** The records, keyed by name and then by type. */
   readonly #records = new Map<string, Map<string, Answer[]>>();

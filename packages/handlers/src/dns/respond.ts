@@ -9,7 +9,7 @@ import {
   RECURSION_DESIRED,
   TRUNCATED_RESPONSE,
 } from 'dns-packet';
-import type { RecordTable } from './record-table.js';
+import type { DnsRecordTable } from './record-table.js';
 import { headerBytes, recordBytes } from './wire.js';
 
 /**
@@ -48,7 +48,7 @@ interface Query {
  */
 export function respond(
   bytes: Buffer,
-  table: RecordTable,
+  table: DnsRecordTable,
   transport: 'udp' | 'tcp',
 ): Buffer | undefined {
   if (bytes.length < headerBytes || (bytes.readUInt8(2) & responseBit) !== 0) return undefined;

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import type * as fs from 'node:fs/promises';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { Draft } from '../../src/config-push/draft.js';
+import { FileDraft } from '../../src/config-push/draft.js';
 import { specFor, step, testNode } from './test-node.js';
 
 // These tests sync hundreds of files, which is slow while other suites use the disk.
@@ -137,9 +137,11 @@ test('after a crash at any write, an undo is completed', async () => {
 });
 
 test('a push leaves no trace of an earlier, interrupted one', async () => {
-  const { replaceTarget } = Draft.prototype;
+  const { replaceTarget } = FileDraft.prototype;
   const node = await nodeWithFirst();
-  vi.spyOn(Draft.prototype, 'replaceTarget').mockImplementation(async function (this: Draft) {
+  vi.spyOn(FileDraft.prototype, 'replaceTarget').mockImplementation(async function (
+    this: FileDraft,
+  ) {
     if (this.path.endsWith('added')) throw new Error('no space left');
     await replaceTarget.call(this);
   });

@@ -3,7 +3,7 @@ import * as files from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { Draft, type NewContent } from '../../src/config-push/draft.js';
+import { FileDraft, type NewContent } from '../../src/config-push/draft.js';
 
 vi.mock('node:fs/promises', async (original) => {
   const actual = await original<typeof files>();
@@ -18,7 +18,7 @@ afterEach(() => files.rm(dir, { recursive: true }));
 
 async function replace(path: string, attributes: Partial<NewContent> = {}): Promise<void> {
   const host = { dir, signal: new AbortController().signal };
-  const draft = await Draft.write(path, { content: Buffer.from('new'), ...attributes }, host);
+  const draft = await FileDraft.write(path, { content: Buffer.from('new'), ...attributes }, host);
   await draft.replaceTarget().finally(() => draft.discard());
 }
 

@@ -2,7 +2,7 @@ import { testMember } from '@tserf/agent/testing';
 import { type Answer, type DecodedPacket, decode, encode, type Question } from 'dns-packet';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { RecordTable } from '../../src/dns/record-table.js';
+import { DnsRecordTable } from '../../src/dns/record-table.js';
 import { recordsOf } from '../../src/dns/records.js';
 import { respond } from '../../src/dns/respond.js';
 
@@ -14,7 +14,7 @@ const members = Array.from({ length: 100 }, (_, index) =>
   }),
 );
 const { records } = recordsOf(members, { zone: 'cluster.test', port_tag: 'port', services: {} });
-const table = new RecordTable(records, {
+const table = new DnsRecordTable(records, {
   zones: ['cluster.test', '0.10.in-addr.arpa'],
   ttl: 5,
   serverName: 'web-0.node.cluster.test',
@@ -96,7 +96,7 @@ test('resolves member addresses outside the reverse zones', () => {
     services: {},
   }).records.filter(({ type }) => type === 'PTR');
   const options = { zones: ['cluster.test'], ttl: 5, serverName: 'a', serial: 1 };
-  const other = new RecordTable(record === undefined ? [] : [record], options);
+  const other = new DnsRecordTable(record === undefined ? [] : [record], options);
 
   expect(other.find('1.2.0.192.in-addr.arpa', 'PTR')?.answers).toHaveLength(1);
   expect(other.find('2.2.0.192.in-addr.arpa', 'PTR')).toBeUndefined();

@@ -8,7 +8,7 @@ import {
   memberSelector,
   TserfError,
 } from '@tserf/agent/plugin';
-import type { AntiEntropy } from '../desired-state/anti-entropy.js';
+import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
 import { migratedIn } from '../desired-state/migrations.js';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import { expectedNodes } from '../host/expected-nodes.js';
@@ -58,9 +58,9 @@ export interface Census extends Classification {
 export class CensusTaker {
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
-  readonly #antiEntropy: AntiEntropy;
+  readonly #antiEntropy: SpecAntiEntropy;
 
-  constructor(host: RolloutHost, store: SpecStore, antiEntropy: AntiEntropy) {
+  constructor(host: RolloutHost, store: SpecStore, antiEntropy: SpecAntiEntropy) {
     this.#host = host;
     this.#store = store;
     this.#antiEntropy = antiEntropy;

@@ -1,6 +1,6 @@
 import { type LeaseHolder, TserfError } from '@tserf/agent/plugin';
 import { commandLifetimeMs } from '@tserf/signing';
-import type { AntiEntropy } from '../desired-state/anti-entropy.js';
+import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { HistoryStore } from '../history/history-store.js';
 import { inBackground, liveNames, type RolloutHost, shuffled } from '../host/host.js';
@@ -29,7 +29,7 @@ const searchLimit = 200;
 export interface CoordinatorParts extends RolloutParts {
   readonly verifier: Verifier;
   readonly history: HistoryStore;
-  readonly antiEntropy: AntiEntropy;
+  readonly antiEntropy: SpecAntiEntropy;
 }
 
 /**

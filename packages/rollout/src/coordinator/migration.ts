@@ -8,7 +8,7 @@ import { type MigrationProgress, migrationSchema, versionKey } from '../protocol
 import type { NodeProgress } from '../protocol/progress.js';
 import { actionOf, type Spec } from '../protocol/spec.js';
 import type { Census } from './census.js';
-import type { Participant, RolloutContext } from './participant.js';
+import type { Participant, ParticipantContext } from './participant.js';
 import { chooseMigrator } from './plan.js';
 import { RolloutError } from './rollout-error.js';
 import type { Roster } from './roster.js';
@@ -26,7 +26,7 @@ export function isMigrationDue(spec: Spec, { canMigrate, migrated }: Census): bo
   return canMigrate && actionOf(spec) === 'update' && !migrated.includes(versionKey(spec));
 }
 
-export interface MigrationContext extends RolloutContext {
+export interface MigrationContext extends ParticipantContext {
   readonly roster: Roster;
   readonly migrations: Migrations;
   /** Saves the rollout's record. Rejects on failure. */

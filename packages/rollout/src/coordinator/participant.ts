@@ -69,7 +69,7 @@ export const participantSchema = z.object({
 export type ParticipantRecord = z.output<typeof participantSchema>;
 
 /** State shared by all participants of a rollout. */
-export interface RolloutContext {
+export interface ParticipantContext {
   readonly host: RolloutHost;
   readonly spec: Spec;
   readonly key: RolloutKey;
@@ -107,7 +107,7 @@ export class Participant implements PlanNode {
   wasGone: boolean;
   /** Why the node rejected the spec. */
   rejection: Rejection | undefined;
-  readonly #context: RolloutContext;
+  readonly #context: ParticipantContext;
   readonly #wakeup: Wakeup;
   #wasDown: boolean;
   #phase: string | undefined;
@@ -125,7 +125,7 @@ export class Participant implements PlanNode {
   #unreportedMs: number | undefined;
   readonly #stopping = new AbortController();
 
-  constructor(context: RolloutContext, record: ParticipantRecord) {
+  constructor(context: ParticipantContext, record: ParticipantRecord) {
     const { host, scope, holder } = context;
     this.name = record.name;
     this.state = record.state;

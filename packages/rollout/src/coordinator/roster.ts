@@ -5,9 +5,9 @@ import type { NodeState } from '../protocol/progress.js';
 import { absenceText, type Census } from './census.js';
 import {
   Participant,
+  type ParticipantContext,
   type ParticipantRecord,
   participantSchema,
-  type RolloutContext,
 } from './participant.js';
 import { LeaseHeldError } from './rollout-error.js';
 
@@ -42,7 +42,7 @@ const repeatMs = 4_000;
 export class Roster {
   readonly all: readonly Participant[];
   readonly targets: readonly Participant[];
-  readonly #context: RolloutContext;
+  readonly #context: ParticipantContext;
   readonly #host: RolloutHost;
 
   static recordsOf({ nodes }: Census): ParticipantRecord[] {
@@ -60,7 +60,7 @@ export class Roster {
     });
   }
 
-  constructor(context: RolloutContext, records: readonly ParticipantRecord[]) {
+  constructor(context: ParticipantContext, records: readonly ParticipantRecord[]) {
     this.all = records.map((record) => new Participant(context, record));
     this.targets = this.all.filter(({ state }) => state !== undefined);
     this.#context = context;

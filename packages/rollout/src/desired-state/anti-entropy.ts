@@ -46,7 +46,7 @@ const pullTimeoutMs = 5_000;
  * one member that runs the plugin (a peer), so the cost per node does not depend on the size of the
  * cluster.
  */
-export class AntiEntropy {
+export class SpecAntiEntropy {
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
   /**

@@ -1,7 +1,7 @@
 import { byCodePoint, reasonOf } from '@tserf/agent/plugin';
 import { Coordinator, type CoordinatorParts } from '../coordinator/coordinator.js';
 import { openSavedRollouts } from '../coordinator/saved-rollout.js';
-import { AntiEntropy } from '../desired-state/anti-entropy.js';
+import { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
 import { SpecStore } from '../desired-state/spec-store.js';
 import { Verifier } from '../desired-state/verifier.js';
 import { DryRuns } from '../dry-run/dry-runs.js';
@@ -41,7 +41,7 @@ export class Engine {
       verifier,
       history: await HistoryStore.open(host),
       savedRollouts: await openSavedRollouts(host),
-      antiEntropy: new AntiEntropy(host, store),
+      antiEntropy: new SpecAntiEntropy(host, store),
       executors: new Executors(host, store, verifier, await openExecutorFiles(host)),
     });
   }

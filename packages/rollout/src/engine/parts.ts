@@ -1,5 +1,5 @@
 import type { Coordinator } from '../coordinator/coordinator.js';
-import type { AntiEntropy } from '../desired-state/anti-entropy.js';
+import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { DryRuns } from '../dry-run/dry-runs.js';
@@ -14,7 +14,7 @@ export interface EngineParts {
   readonly store: SpecStore;
   readonly verifier: Verifier;
   readonly history: HistoryStore;
-  readonly antiEntropy: AntiEntropy;
+  readonly antiEntropy: SpecAntiEntropy;
   readonly executors: Executors;
   readonly target: Target;
   readonly coordinator: Coordinator;

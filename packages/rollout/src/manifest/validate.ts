@@ -44,7 +44,7 @@ export function validateManifest(
 ): ValidManifest {
   const entries: Entry[] = [];
   const directories = new Set(['']);
-  const budget = new Budget(limits);
+  const budget = new ManifestBudget(limits);
   let fileCount = 0;
   for (const value of values) {
     const entry = readEntry(value);
@@ -64,7 +64,7 @@ export function validateManifest(
 }
 
 /** Counts entries against a manifest's limits, so that a reader can stop early. */
-export class Budget {
+export class ManifestBudget {
   sizeBytes = 0;
   readonly #limits: ManifestLimits;
   #entries = 0;

@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "First releases".
 
-import type { AntiEntropy } from '../desired-state/anti-entropy.js';
+import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Executors } from '../executor/executors.js';
 import type { RolloutHost } from '../host/host.js';
@@ -10,7 +10,7 @@ interface Parts {
   readonly host: RolloutHost;
   readonly store: SpecStore;
   readonly executors: Executors;
-  readonly antiEntropy: AntiEntropy;
+  readonly antiEntropy: SpecAntiEntropy;
 }
 
 /**

@@ -1,7 +1,7 @@
 // See docs/internals/protocol/rollouts.md, "Reconciliation".
 
 import { reasonOf } from '@tserf/agent/plugin';
-import type { AntiEntropy } from '../desired-state/anti-entropy.js';
+import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
 import type { SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import { backoffMsAfter, shouldAlert } from '../executor/backoff.js';
@@ -43,7 +43,7 @@ export interface ReconcilerParts {
   readonly verifier: Verifier;
   readonly history: HistoryStore;
   readonly executors: Executors;
-  readonly antiEntropy: AntiEntropy;
+  readonly antiEntropy: SpecAntiEntropy;
 }
 
 /** This node's progress toward one spec. */

@@ -1,5 +1,5 @@
 import { TserfError } from '@tserf/agent/plugin';
-import type { AntiEntropy } from '../desired-state/anti-entropy.js';
+import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
 import type { Executor } from '../executor/executor.js';
 import type { Executors } from '../executor/executors.js';
 import type { RolloutHost } from '../host/host.js';
@@ -12,7 +12,7 @@ const pollMs = 250;
 interface UninstallParts {
   readonly host: RolloutHost;
   readonly executors: Executors;
-  readonly antiEntropy: AntiEntropy;
+  readonly antiEntropy: SpecAntiEntropy;
 }
 
 /** See `Rollouts.uninstall`. */

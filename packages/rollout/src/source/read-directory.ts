@@ -21,7 +21,7 @@ import {
   manifestMode,
   sha256Of,
 } from '../manifest/manifest.js';
-import { Budget } from '../manifest/validate.js';
+import { ManifestBudget } from '../manifest/validate.js';
 import { type ChunkSource, FileSet } from './file-set.js';
 
 const ignoreFile = '.tserfignore';
@@ -58,7 +58,7 @@ export function readDirectory(
   limits: ManifestLimits,
   onProgress?: (fraction: number) => void,
 ): FileSet {
-  const budget = new Budget(limits);
+  const budget = new ManifestBudget(limits);
   const found: Found[] = [];
   for (const each of walk(dir, '', [])) {
     budget.spend(each.path, each.stats.isFile() ? each.stats.size : 0);

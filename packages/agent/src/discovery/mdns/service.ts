@@ -12,7 +12,7 @@ export interface Service {
   readonly description: string;
 }
 
-export interface ServiceFacts {
+export interface MdnsServiceFacts {
   readonly cluster: string;
   readonly node: string;
   /** The host name of this machine. */
@@ -48,7 +48,7 @@ export function serviceName(cluster: string): string {
 }
 
 /** @throws {DiscoveryError} If the cluster name does not fit in a DNS name. */
-export function service({ cluster, node, machine, host, port }: ServiceFacts): Service {
+export function service({ cluster, node, machine, host, port }: MdnsServiceFacts): Service {
   const name = serviceName(cluster);
   return {
     name,

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { unescape as decode } from 'node:querystring';
 import type { HttpClient, HttpExchange, HttpHost } from '@tserf/agent/http';
-import { HttpError, sendJson } from '@tserf/agent/http';
+import { HttpStatusError, sendJson } from '@tserf/agent/http';
 import { createMutex } from '@tserf/core/internal';
 import type { Recorder } from '../timeline/recorder.js';
 import { Runs } from '../view/runs.js';
@@ -36,12 +36,12 @@ export class Api {
     this.#parts = { host, recorder, runs, viewers, withLock: createMutex() };
   }
 
-  /** @throws {HttpError} */
+  /** @throws {HttpStatusError} */
   async handle({ path, request, response }: HttpExchange, client: HttpClient): Promise<void> {
     const pattern = path.replace(/[^/]+$/, '{name}');
     const route = Object.values(routes).find((each) => [path, pattern].includes(each.path));
-    if (route === undefined) throw new HttpError(404, 'no such path; see /api/openapi.json');
-    if (request.method !== route.method) throw new HttpError(405, `use ${route.method}`);
+    if (route === undefined) throw new HttpStatusError(404, 'no such path; see /api/openapi.json');
+    if (request.method !== route.method) throw new HttpStatusError(405, `use ${route.method}`);
     if (route.method === 'GET') client.requirePermission('read');
     const input = await inputOf(route, path, request);
     const call = { ...this.#parts, client, by: this.#nameOf(client), response };
@@ -68,5 +68,5 @@ async function inputOf(route: Route, path: string, request: IncomingMessage): Pr
   const { data, error } = route.input?.safeParse(given) ?? {};
   if (error === undefined) return data;
   const problems = error.issues.map(({ path, message }) => [...path, message].join(': '));
-  throw new HttpError(400, problems.join('; '));
+  throw new HttpStatusError(400, problems.join('; '));
 }

@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { HttpError } from '@tserf/agent/http';
+import { HttpStatusError } from '@tserf/agent/http';
 
 const bodyLimitBytes = 64 * 1_024;
 
@@ -12,17 +12,17 @@ const unreadLimitBytes = 4 * 1_024 * 1_024;
 /** Requires the JSON content type, which forms on other websites cannot send. */
 export async function readBody(request: IncomingMessage): Promise<unknown> {
   if (!/^application\/json\s*(;|$)/i.test(request.headers['content-type'] ?? ''))
-    throw new HttpError(415, 'send the header "Content-Type: application/json"');
+    throw new HttpStatusError(415, 'send the header "Content-Type: application/json"');
   let body = Buffer.alloc(0);
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
     body = Buffer.concat([body, chunk]);
     if (body.length > bodyLimitBytes)
-      throw new HttpError(413, `the request body exceeds ${bodyLimitBytes} bytes`);
+      throw new HttpStatusError(413, `the request body exceeds ${bodyLimitBytes} bytes`);
   }
   try {
     return JSON.parse(body.toString());
   } catch {
-    throw new HttpError(400, 'the request is not valid JSON');
+    throw new HttpStatusError(400, 'the request is not valid JSON');
   }
 }
 

@@ -1,5 +1,5 @@
 import type { HttpClient } from '@tserf/agent/http';
-import { closed, HttpError } from '@tserf/agent/http';
+import { closed, HttpStatusError } from '@tserf/agent/http';
 import { readJson } from '@tserf/core/internal';
 import {
   changeSchema,
@@ -103,7 +103,7 @@ export const readRoutes = {
     output: serviceDetailSchema,
     async run({ viewers }, { name }) {
       const detail = (await viewers.completeView()).serviceDetail(name);
-      if (detail === undefined) throw new HttpError(404, `there is no service "${name}"`);
+      if (detail === undefined) throw new HttpStatusError(404, `there is no service "${name}"`);
       return detail;
     },
   }),
@@ -117,7 +117,7 @@ export const readRoutes = {
     output: detailSchema,
     async run({ host, client }, { name }) {
       const member = host.members().find((each) => each.name === name);
-      if (member === undefined) throw new HttpError(404, `there is no node "${name}"`);
+      if (member === undefined) throw new HttpStatusError(404, `there is no node "${name}"`);
       return nodeDetail(host, member, client.hasPermission('monitor'));
     },
   }),

@@ -1,4 +1,4 @@
-import { HttpError } from '@tserf/agent/http';
+import { HttpStatusError } from '@tserf/agent/http';
 import { errorCode, errorText } from '@tserf/core/internal';
 import {
   type Change,
@@ -133,7 +133,7 @@ function repeat(resource: string, { id, coordinator, version }: Rollout): Comman
 }
 
 const outdated = (resource: string) =>
-  new HttpError(409, `${resource} has changed in the meantime; review its new state first`);
+  new HttpStatusError(409, `${resource} has changed in the meantime; review its new state first`);
 
 /**
  * Refreshes a resource and issues the command that `decide` returns for it. No command means that
@@ -154,7 +154,7 @@ async function change(
         ({ kind, name }) => kind.plugin === target.kind && name === target.resource,
       );
       if (resource !== undefined) return resource;
-      throw new HttpError(
+      throw new HttpStatusError(
         404,
         `there is no resource "${target.resource}" of the kind "${target.kind}"`,
       );
@@ -169,7 +169,7 @@ async function change(
     );
     const hasChanged = await command(new Operator({ requests, by }), requests).catch((error) => {
       const remedy = errorCode(error) === 'NO_PLUGIN' ? ': use an agent that has this plugin' : '';
-      throw new HttpError(409, errorText(error) + remedy);
+      throw new HttpStatusError(409, errorText(error) + remedy);
     });
     await view.refresh(current());
     return { hasChanged };

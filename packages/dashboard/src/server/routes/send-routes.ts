@@ -1,4 +1,4 @@
-import { closed, HttpError } from '@tserf/agent/http';
+import { closed, HttpStatusError } from '@tserf/agent/http';
 import { errorText, within } from '@tserf/core/internal';
 import { type Run, runSchema, type SendRequest, sendRequestSchema } from '../../api/schemas.js';
 import { carrierOf } from '../view/runs.js';
@@ -20,7 +20,7 @@ export const sendRoutes = {
     input: sendRequestSchema,
     async run(call, request) {
       if (/^_t?serf_/.test(request.name))
-        throw new HttpError(400, 'names that start with _serf_ or _tserf_ are reserved');
+        throw new HttpStatusError(400, 'names that start with _serf_ or _tserf_ are reserved');
       await send(call, 'query', request);
     },
   }),
@@ -51,7 +51,7 @@ async function send(call: Call, kind: Run['kind'], request: SendRequest) {
   client.requireQueryPermission(carrier.name, carrier);
   const starting = client.withinBudget(() => runs.start(kind, request, by));
   const { run, over, stop } = await starting.catch((error) => {
-    throw new HttpError(400, errorText(error));
+    throw new HttpStatusError(400, errorText(error));
   });
   void closed(response).then(stop);
   for (let reported = -1; !run.isOver; await within(reportMs, over, undefined)) {

@@ -3,8 +3,8 @@ import { basename, posix } from 'node:path';
 import { systemErrorText, TserfError } from '@tserf/agent/plugin';
 import { CommandError } from '@tserf/command';
 import {
-  Budget,
   FileSet,
+  ManifestBudget,
   type ManifestLimits,
   readDirectory,
   sha256Of,
@@ -59,7 +59,7 @@ export async function readFiles(
   limits: ManifestLimits,
 ): Promise<LocalFile[]> {
   if (resource.endsWith('/')) return readTree(sources[0] ?? '', resource, limits);
-  const budget = new Budget(limits);
+  const budget = new ManifestBudget(limits);
   const files: LocalFile[] = [];
   for (const source of sources) {
     const { size, mode } = await statOf(source);

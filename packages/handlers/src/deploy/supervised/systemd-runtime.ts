@@ -16,7 +16,7 @@ import type { InstallStep, RunningSettings, Runtime, RuntimeContext } from '../a
 import { environmentOf, type Settings } from '../app/settings.js';
 import { failureOutput, type JournalEntry, readJournal } from './journal.js';
 import { ReleaseJobs } from './release-jobs.js';
-import { AppUnits, commandScript, type JobOptions, startScript } from './units.js';
+import { AppUnits, commandScript, startScript, type UnitJobOptions } from './units.js';
 
 /**
  * Without `health`, an app is healthy while its process is running. This placeholder check only
@@ -217,7 +217,7 @@ export class SystemdRuntime implements Runtime {
   async #run(
     command: string,
     settings: Settings,
-    job: Omit<JobOptions, 'timeoutMs'> & { readonly timeoutMs?: number },
+    job: Omit<UnitJobOptions, 'timeoutMs'> & { readonly timeoutMs?: number },
   ): Promise<void> {
     const { masking, options } = this.#context;
     const timeoutMs = job.timeoutMs ?? options.command_timeout;

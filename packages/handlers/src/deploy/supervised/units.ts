@@ -42,7 +42,7 @@ const systemd: AppSystem = { appsDir: '/var/lib/tserf-apps', request: requestCon
  */
 type Slot = 'job' | 'check';
 
-export interface JobOptions {
+export interface UnitJobOptions {
   /** The job's name in error messages, such as `'build'`. */
   readonly name: string;
   readonly slot?: Slot;
@@ -203,7 +203,7 @@ export class AppUnits {
    *
    * @throws {ShellCommandError} If it fails or times out.
    */
-  run(script: string, options: JobOptions): Promise<string> {
+  run(script: string, options: UnitJobOptions): Promise<string> {
     const { slot = 'job', signal } = options;
     const key = `${this.#app} ${slot}`;
     const serialize = queues.get(key) ?? createMutex();
@@ -236,7 +236,7 @@ export class AppUnits {
   }
 
   /** Resolves to the job's failure, or to undefined on success. */
-  async #runScript(slot: Slot, options: JobOptions): Promise<JobFailure | undefined> {
+  async #runScript(slot: Slot, options: UnitJobOptions): Promise<JobFailure | undefined> {
     const { signal, timeoutMs } = options;
     let busyUntilMs = 0;
     return withSignal([signal], timeoutMs, async (limited) => {

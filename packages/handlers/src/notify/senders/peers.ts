@@ -72,7 +72,7 @@ const secondChanceMs = 10_000;
 const startupMs = 30_000;
 
 /** The other nodes that send to one channel. */
-export class Peers {
+export class ChannelPeers {
   readonly #host: PeersHost;
   /** By member name. */
   readonly #contacts = new Map<string, Contact>();

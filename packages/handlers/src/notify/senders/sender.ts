@@ -17,7 +17,7 @@ import { Stopwatches } from '../alerts/stopwatches.js';
 import { keyOf } from '../alerts/subject.js';
 import { alertLines, recoveryLines } from '../alerts/wording.js';
 import { type Channel, type Report, sendLimitMs } from '../channels/channel.js';
-import { Peers, peerLimit } from './peers.js';
+import { ChannelPeers, peerLimit } from './peers.js';
 import { askReasons } from './reasons.js';
 import type { SavedLedger } from './saved-ledger.js';
 import { type Candidate, type Peer, takeoverMs, waitMsOf } from './turns.js';
@@ -70,7 +70,7 @@ export class Sender {
   readonly #forgotten = new ForgottenNodes();
   readonly #alerter: Alerter;
   readonly #notices: NoticeQueue;
-  readonly #peers: Peers;
+  readonly #peers: ChannelPeers;
   /** How long each part of the next message has been due. */
   readonly #due = new Stopwatches();
   /** Staggers nodes that are ranked too low to know about each other. */
@@ -89,7 +89,7 @@ export class Sender {
     this.#host = host;
     this.#alerter = new Alerter(host.periods);
     this.#notices = new NoticeQueue(host.periods);
-    this.#peers = new Peers({
+    this.#peers = new ChannelPeers({
       node: host.node,
       requestName: host.requestName,
       members: host.isShared ? host.context.members : () => [],

@@ -22,7 +22,7 @@ export const claimSchema = z.object({
     .readonly(),
 });
 
-export type Claim = z.output<typeof claimSchema>;
+export type KeyClaim = z.output<typeof claimSchema>;
 
 export const claimedKeysSchema = z.object({
   cluster: z.string(),
@@ -46,7 +46,7 @@ export async function askForKeys(
   ask: (options: {
     nodes: readonly string[];
     timeoutMs: number;
-  }) => AsyncIterable<Reply<Claim | null>>,
+  }) => AsyncIterable<Reply<KeyClaim | null>>,
 ): Promise<ClaimedKeys> {
   const isSelected = await memberSelector(to);
   const names = context

@@ -1,6 +1,6 @@
 import { dirname } from 'node:path';
 import type { HandlerContext } from '@tserf/agent/plugin';
-import type { Claim } from './claims.js';
+import type { KeyClaim } from './claims.js';
 import { hostProofIn, keyStatement } from './host-proof.js';
 import { ensureNodeKey, type NodeKey, nodeKeyIn } from './node-key.js';
 
@@ -8,7 +8,7 @@ import { ensureNodeKey, type NodeKey, nodeKeyIn } from './node-key.js';
 export interface NodeRecipient {
   key(): Promise<NodeKey>;
   /** Returns the public key, signed with the SSH host keys in `/etc/ssh` under `root`. */
-  claim(root: string): Promise<Claim>;
+  claim(root: string): Promise<KeyClaim>;
 }
 
 /**

@@ -1,5 +1,10 @@
 import { TserfError } from '@tserf/agent/plugin';
-import { Budget, type Entry, type ManifestLimits, manifestMode } from '@tserf/rollout/commands';
+import {
+  type Entry,
+  ManifestBudget,
+  type ManifestLimits,
+  manifestMode,
+} from '@tserf/rollout/commands';
 import type { FileContent } from './spool.js';
 
 /**
@@ -14,12 +19,12 @@ const macMetadata = /(^|\/)\._[^/]+$|^__MACOSX(\/|$)/;
  */
 export class ArchiveEntries {
   readonly #byPath = new Map<string, Entry>();
-  readonly #budget: Budget;
+  readonly #budget: ManifestBudget;
   /** Whether the archive has an entry for `.`, such as the one that `tar -C build .` creates. */
   #hasRoot = false;
 
   constructor(limits: ManifestLimits) {
-    this.#budget = new Budget(limits);
+    this.#budget = new ManifestBudget(limits);
   }
 
   /** Call this before reading an entry, so that a decompression bomb is rejected early. */
