@@ -6,10 +6,8 @@
  */
 
 export {
-  BusyError,
   NoReleaseError,
   Operator,
-  OperatorError,
   type OperatorOptions,
   type SubmitOptions,
 } from './client/operator.js';

@@ -72,7 +72,7 @@ export class FileDraft {
    * name also keeps the target's extension, which tools use to detect the format. If the target is
    * a symbolic link, the link is kept and the file it points to is replaced.
    *
-   * @throws {Error} If the target is not a regular file, or is a dangling link.
+   * @throws {TserfError} If the target is not a regular file, or is a dangling link.
    */
   static async write(target: string, content: NewContent, host: DraftHost): Promise<FileDraft> {
     const file = await realpath(target).catch(() => refuseBrokenLink(target));

@@ -71,7 +71,7 @@ export default defineRolloutPlugin({
 /**
  * Validates an update and returns its settings.
  *
- * @throws {Error} If the update is invalid, or would accidentally replace a secret with a plain
+ * @throws {TserfError} If the update is invalid, or would accidentally replace a secret with a plain
  *   file.
  */
 function checkedSettings({ resource, content, params }: ProposedUpdate, rollouts: Rollouts) {

@@ -16,7 +16,7 @@ const syntax = /[\p{Cc}\u2028\u2029"'`;{}<>$&|#\\]/u;
  * Renders a Liquid template in a worker thread. In the template, `members` lists the live members
  * sorted by name, and `self` is this node. Each member has `name`, `host` and `tags`.
  *
- * @throws {Error} If the template is invalid. The message gives the file, line and column.
+ * @throws {TserfError} If the template is invalid. The message gives the file, line and column.
  */
 export async function renderTemplate(
   path: string,

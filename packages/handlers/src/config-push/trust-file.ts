@@ -77,7 +77,7 @@ export async function checkTrustFile(spec: Spec, draft: string, context: Context
  * invitation, for example) records how recent it is.
  *
  * @param file The file's location on this node.
- * @throws {Error} If the push would undo a later change. This protects new nodes, which have no
+ * @throws {TserfError} If the push would undo a later change. This protects new nodes, which have no
  *   specs yet and would otherwise accept an old spec replayed by a member.
  */
 export async function stampTrustFile(

@@ -2,7 +2,7 @@
 // simulation.
 
 import { randomBytes } from 'node:crypto';
-import { formatGoDuration, type LeaseHolder, pause } from '@tserf/agent/plugin';
+import { formatGoDuration, type LeaseHolder, pause, TserfError } from '@tserf/agent/plugin';
 import { commandLifetimeMs, splitSignedText } from '@tserf/signing';
 import type { ControlVerb } from '../protocol/control.js';
 import type { DryRun } from '../protocol/dry-run.js';
@@ -61,7 +61,7 @@ export type CommandFields = Pick<SpecFields, 'resource' | 'to' | 'atMs'> &
 export interface SubmitOptions {
   /**
    * Whether to queue behind other rollouts of the same service. Otherwise, `submit` rejects with a
-   * `BusyError`.
+   * `TserfError` with the code `BUSY`.
    */
   readonly waits: boolean;
   /** Called about once a second while another rollout is ahead. */
@@ -80,28 +80,15 @@ export interface SubmitOptions {
   onClockSkew?(explanation: string): void;
 }
 
-/** Thrown when a command cannot be signed or sent. The message gives the reason. */
-export class OperatorError extends Error {
-  override readonly name: string = 'OperatorError';
-}
-
-/** Thrown when another rollout holds the service's lease and the caller chose not to wait. */
-export class BusyError extends OperatorError {
-  override readonly name = 'BusyError';
-  readonly behind: LeaseHolder;
-
-  constructor(behind: LeaseHolder) {
-    super(`${behind.description} is ahead in the queue, coordinated by ${behind.coordinator}`);
-    this.behind = behind;
-  }
-}
-
 /** Thrown before signing a restart if no live target has a version installed. */
-export class NoReleaseError extends OperatorError {
+export class NoReleaseError extends TserfError {
   override readonly name = 'NoReleaseError';
 
   constructor(resource: string) {
-    super(`no live target has a release of ${resource}, so there is nothing to restart`);
+    super(
+      'NOT_FOUND',
+      `no live target has a release of ${resource}, so there is nothing to restart`,
+    );
   }
 }
 
@@ -124,7 +111,7 @@ export class Operator {
    * Waits for its turn, signs a spec and starts the rollout. If the same update or rollback is
    * already running, attaches to that rollout instead.
    *
-   * @throws {BusyError} If another rollout is ahead and `waits` is false.
+   * @throws {TserfError} `BUSY` if another rollout is ahead and `waits` is false.
    * @throws {NoReleaseError} If there is nothing to restart.
    * @throws {Error} If the agent refuses the change, in which case nothing has changed.
    */
@@ -147,7 +134,7 @@ export class Operator {
           : turn;
       if (reply.status === 'outdated') redrafts += 1;
       else if (reply.status === 'waiting') {
-        if (!options.waits) throw new BusyError(reply.behind);
+        if (!options.waits) throw busyError(reply.behind);
         options.onWait?.(reply.behind);
         await this.#environment.pause(turnMs);
       } else {
@@ -155,7 +142,7 @@ export class Operator {
         return { rollout, coordinator, isAttached: reply.status === 'running' };
       }
     }
-    throw new OperatorError(`${change.resource} keeps changing: run the command again`);
+    throw new TserfError('CONFLICT', `${change.resource} keeps changing: run the command again`);
   }
 
   /**
@@ -272,7 +259,7 @@ export class Operator {
       return Math.max(earliestMs, Math.floor(environment.clockMs()));
     const ahead = formatGoDuration(Math.ceil(aheadMs / 1_000) * 1_000);
     const problem = `the latest spec is dated ${ahead} in the future (check the clocks of this machine and of the signer)`;
-    if (aheadMs > commandLifetimeMs) throw new OperatorError(problem);
+    if (aheadMs > commandLifetimeMs) throw new TserfError('MISCONFIGURED', problem);
     if (aheadMs > 1_000) options.onClockSkew?.(problem);
     while (environment.clockMs() < earliestMs)
       await environment.pause(earliestMs - environment.clockMs());
@@ -297,10 +284,20 @@ function subjectOf(change: Change, draft: Draft) {
       // the envelope contains evidence for them.
       const { version, content, to, migrated } = draft;
       if (version !== (change.version ?? version))
-        throw new OperatorError(`the agent proposed ${version} instead of ${change.version}`);
+        throw new TserfError(
+          'CONFLICT',
+          `the agent proposed ${version} instead of ${change.version}`,
+        );
       return { version, content, to, migrated, isKept: true, isRollback: true };
     }
     case 'restart':
       return { ...currentVersion, to: change.to, isRestart: true };
   }
+}
+
+function busyError({ description, coordinator }: LeaseHolder): TserfError {
+  return new TserfError(
+    'BUSY',
+    `${description} is ahead in the queue, coordinated by ${coordinator}`,
+  );
 }

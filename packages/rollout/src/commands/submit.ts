@@ -1,5 +1,5 @@
 import { hostname, userInfo } from 'node:os';
-import type { LeaseHolder } from '@tserf/agent/plugin';
+import { type LeaseHolder, TserfError } from '@tserf/agent/plugin';
 import {
   CommandError,
   type Patterns,
@@ -11,11 +11,9 @@ import {
 import { findSigner, NoKeyError } from '@tserf/command/signing';
 import { progressBar } from '@tserf/command/terminal';
 import {
-  BusyError,
   type CommandFields,
   NoReleaseError,
   Operator,
-  OperatorError,
   type OperatorOptions,
 } from '../client/operator.js';
 import { requestsOf } from '../client/requests.js';
@@ -211,10 +209,9 @@ function expiryNote({ kind, resource }: SubmitterOptions, expiresMs: number): st
 }
 
 function asCommandError(error: unknown): never {
-  if (error instanceof BusyError)
-    throw new CommandError(`${error.message} (omit -no-wait to wait for it)`);
-  const isFinal = error instanceof OperatorError && !(error instanceof NoReleaseError);
-  throw isFinal ? new CommandError(error.message) : error;
+  if (!(error instanceof TserfError) || error instanceof NoReleaseError) throw error;
+  const hint = error.code === 'BUSY' ? ' (omit -no-wait to wait for it)' : '';
+  throw new CommandError(`${error.message}${hint}`);
 }
 
 function report({ io }: SignerContext, text: string): void {

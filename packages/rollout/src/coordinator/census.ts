@@ -69,7 +69,7 @@ export class CensusTaker {
   /**
    * Takes the census, and fetches any specs that the targets have and this node lacks.
    *
-   * @throws {Error} If no live member is a target.
+   * @throws {TserfError} If no live member is a target.
    */
   async take({
     resource,

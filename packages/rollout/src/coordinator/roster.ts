@@ -90,7 +90,7 @@ export class Roster {
    * Acquires a lease on every reachable node. On failure, releases them all.
    *
    * @throws {LeaseHeldError} If another rollout holds one of them.
-   * @throws {Error} Unless a majority of the live targets respond.
+   * @throws {TserfError} Unless a majority of the live targets respond.
    */
   async acquire(): Promise<void> {
     try {

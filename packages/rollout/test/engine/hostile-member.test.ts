@@ -273,7 +273,7 @@ describe('a member that replays the spec of a repeated command', () => {
   test('cannot make a command attach to a committed rollout', async () => {
     const { repeat } = await replaying('2');
 
-    await expect(repeat()).rejects.toThrow('is ahead in the queue');
+    await expect(repeat()).rejects.toMatchObject({ code: 'BUSY' });
   });
 
   test('cannot turn a failed rollout into a success', async () => {

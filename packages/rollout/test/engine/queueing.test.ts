@@ -1,5 +1,4 @@
 import { expect, test, vi } from 'vitest';
-import { BusyError } from '../../src/client/operator.js';
 import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
 import { runningCluster } from './world/cluster.js';
@@ -26,7 +25,7 @@ test('exactly one of several concurrent deploys runs if none of them waits', asy
       `race ${race}`,
     ).toEqual(['succeeded']);
     for (const result of results)
-      if (result.status === 'rejected') expect(result.reason).toBeInstanceOf(BusyError);
+      if (result.status === 'rejected') expect(result.reason).toMatchObject({ code: 'BUSY' });
   }
 });
 
@@ -125,7 +124,7 @@ test('a deploy that finds all leases taken gives up immediately, whichever ID is
 
     const loser = late.update('shop', `second-${round}`, { waits: false });
 
-    await expect(world.finish(loser)).rejects.toThrow(BusyError);
+    await expect(world.finish(loser)).rejects.toMatchObject({ code: 'BUSY' });
     expect(startMs).toBeLessThan(3_000);
     await clock.run(minute);
   }

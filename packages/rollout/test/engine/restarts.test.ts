@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { BusyError, NoReleaseError } from '../../src/client/operator.js';
+import { NoReleaseError } from '../../src/client/operator.js';
 import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
 import { emptyCluster, runningCluster, statesOf } from './world/cluster.js';
@@ -89,7 +89,7 @@ describe('a restart', () => {
 
     const { resources } = await world.finish(client.requests.status({ resource: 'shop' }));
     expect(resources[0]?.nodes[0]).toMatchObject({ action: 'restart', isCurrent: true });
-    await expect(restart({ waits: false })).rejects.toThrow(BusyError);
+    await expect(restart({ waits: false })).rejects.toMatchObject({ code: 'BUSY' });
     await restart();
 
     expect(startsOf(web)).toEqual(['1,1,1', '1,1,1']);

@@ -48,7 +48,7 @@ export class TagLookups {
  * Asks one of these nodes to resolve a version's tag. Resolves to the spec's content, or to
  * undefined if the app is not a container.
  *
- * @throws {Error} If no node can pull the image.
+ * @throws {TserfError} If no node can pull the image.
  */
 export async function lookUpTag(
   context: HandlerContext,

@@ -40,7 +40,7 @@ export class DnsConnection {
    * Assigns an ID to a message, sends it, and resolves to the answers in a `NOERROR` or `NXDOMAIN`
    * response.
    *
-   * @throws {Error} If the server refuses the message or does not respond.
+   * @throws {TserfError} If the server refuses the message or does not respond.
    */
   async ask(message: Buffer): Promise<Answer[]> {
     const id = this.#nextId;
@@ -57,7 +57,9 @@ export class DnsConnection {
     } catch (cause) {
       const isTruncated = cause instanceof RangeError;
       const reason = isTruncated ? 'the server sent a malformed response' : systemErrorText(cause);
-      throw new TserfError('FAILED', `${this.#server}: ${reason}`, { cause });
+      const otherCode = this.#socket.destroyed ? 'UNREACHABLE' : 'FAILED';
+      const code = cause instanceof TserfError ? cause.code : otherCode;
+      throw new TserfError(code, `${this.#server}: ${reason}`, { cause });
     }
   }
 

@@ -52,7 +52,7 @@ export class ZoneUpdater {
    * Replaces the cluster's records in the zone with `records`. Until the first `refresh`, only
    * records from the previous update are deleted.
    *
-   * @throws {Error} If the server refuses a request or does not respond.
+   * @throws {TserfError} If the server refuses a request or does not respond.
    */
   async update(connection: DnsConnection, records: readonly ZoneRecord[]): Promise<UpdateReport> {
     const desired = new Set(records.map(recordText));

@@ -11,7 +11,7 @@ const responseLimitCharacters = 16 * 1024 * 1024;
 /**
  * Sends `;`-separated commands to HAProxy's stats socket, and resolves to the response.
  *
- * @throws {Error} If HAProxy is unreachable or does not respond.
+ * @throws {TserfError} If HAProxy is unreachable or does not respond.
  */
 export async function askHaproxy(
   socketPath: string,

@@ -30,7 +30,7 @@ const checksEnabled = 0x04;
  * Parses the output of `show servers state BACKEND`, keeping only the servers from this plugin's
  * template.
  *
- * @throws {Error} If the output is not a table, or contains no such servers.
+ * @throws {TserfError} If the output is not a table, or contains no such servers.
  */
 export function parseServers(response: string, backend: string): HaproxyServer[] {
   const [, header = '', ...rows] = response.split('\n');

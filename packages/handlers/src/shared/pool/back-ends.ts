@@ -65,7 +65,7 @@ const maxWeight = 256;
 /**
  * Returns a member's server, or `undefined` if its weight is 0, which removes it from the pool.
  *
- * @throws {Error} If the port or weight tag is invalid.
+ * @throws {TserfError} If the port or weight tag is invalid.
  */
 export function backEndOf(member: SerfMember, options: BackEndOptions): BackEnd | undefined {
   const { name, address } = member;

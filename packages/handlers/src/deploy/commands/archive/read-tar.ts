@@ -25,7 +25,7 @@ export interface ArchiveOutput {
   onProgress(fraction: number): void;
 }
 
-/** @throws {Error} If the archive is damaged or truncated, or contains a special file. */
+/** @throws {TserfError} If the archive is damaged or truncated, or contains a special file. */
 export async function readTar(
   path: string,
   { isGzip, ...output }: ArchiveOutput & { readonly isGzip: boolean },

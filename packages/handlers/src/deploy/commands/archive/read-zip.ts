@@ -23,7 +23,7 @@ const listEntrySignature = '504b0102';
 /** Longer than any link target that a manifest accepts. */
 const linkLimitBytes = 4_096;
 
-/** @throws {Error} If the archive is damaged or encrypted, or contains a special file. */
+/** @throws {TserfError} If the archive is damaged or encrypted, or contains a special file. */
 export async function readZip(path: string, output: ArchiveOutput): Promise<void> {
   const file = await open(path);
   try {
