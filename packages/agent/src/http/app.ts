@@ -18,7 +18,8 @@ export type StartHttpApp = (host: HttpHost) => HttpApp | Promise<HttpApp>;
  *
  * The agent sets the security headers, limits connections, rejects requests from other websites,
  * authenticates the client and enforces its rate limit. The app checks permissions. If one of its
- * functions throws an `HttpStatusError`, the client gets that status; any other error becomes status 503.
+ * functions throws an `HttpStatusError`, the client gets that status; any other error becomes
+ * status 503.
  */
 export interface HttpApp {
   /**
@@ -54,8 +55,8 @@ export interface HttpClient {
   /** @throws {HttpStatusError} With status 403 if the client lacks the permission. */
   requirePermission(permission: Action): void;
   /**
-   * @throws {HttpStatusError} With status 403 if an RPC client with the same token could not send this
-   *   query.
+   * @throws {HttpStatusError} With status 403 if an RPC client with the same token could not send
+   *   this query.
    */
   requireQueryPermission(name: string, options: Pick<QueryOptions, 'filterTags'>): void;
   /**

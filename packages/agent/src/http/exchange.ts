@@ -18,8 +18,8 @@ export class HttpStatusError extends Error {
  * because an app may have its own copy of `HttpStatusError`.
  */
 export function statusOf(error: unknown): number {
-  const isHttpError = error instanceof Error && error.name === 'HttpStatusError';
-  return isHttpError ? (error as HttpStatusError).status : 503;
+  const isStatusError = error instanceof Error && error.name === 'HttpStatusError';
+  return isStatusError ? (error as HttpStatusError).status : 503;
 }
 
 /** Sends `value` as a JSON body and ends the response. */

@@ -71,8 +71,8 @@ export default defineRolloutPlugin({
 /**
  * Validates an update and returns its settings.
  *
- * @throws {TserfError} If the update is invalid, or would accidentally replace a secret with a plain
- *   file.
+ * @throws {TserfError} If the update is invalid, or would accidentally replace a secret with a
+ *   plain file.
  */
 function checkedSettings({ resource, content, params }: ProposedUpdate, rollouts: Rollouts) {
   const { data, error } = fileContentSchema.safeParse(content);

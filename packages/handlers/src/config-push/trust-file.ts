@@ -77,8 +77,8 @@ export async function checkTrustFile(spec: Spec, draft: string, context: Context
  * invitation, for example) records how recent it is.
  *
  * @param file The file's location on this node.
- * @throws {TserfError} If the push would undo a later change. This protects new nodes, which have no
- *   specs yet and would otherwise accept an old spec replayed by a member.
+ * @throws {TserfError} If the push would undo a later change. This protects new nodes, which have
+ *   no specs yet and would otherwise accept an old spec replayed by a member.
  */
 export async function stampTrustFile(
   file: string,
