@@ -190,8 +190,8 @@ async function startNode(operators: Operators, signed: readonly Sealed[]) {
     if (input === undefined) return false;
     if (name === 'start') {
       const spec = await engine.parts.coordinator.verified(input.envelope).catch((error) => {
-        // Refusals are thrown as a plain `Error`. Any other error type is a bug.
-        if (error.name !== 'Error') throw error;
+        // Refusals are thrown as a `TserfError`. Any other error type is a bug.
+        if (error.name !== 'TserfError') throw error;
       });
       if (spec) check(spec.envelope);
     } else {
