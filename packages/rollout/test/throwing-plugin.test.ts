@@ -30,7 +30,7 @@ test('a resource that cannot be created is refused, and does not stop the others
   expect(await update('intact')).toMatchObject({ code: 0 });
 });
 
-test('reconciliation reports an exception, and goes on afterward', {
+test('a resource that throws is reported, does not hold up the others, and recovers', {
   tags: ['slow'],
   timeout: 90_000,
 }, async () => {
@@ -39,12 +39,12 @@ test('reconciliation reports an exception, and goes on afterward', {
   const plugin = defineRolloutPlugin({
     kind,
     resourceNames: () => ['dark'],
-    resource: () => ({
+    resource: (name) => ({
       activate(spec) {
         isBroken ||= spec?.version === '1';
       },
       get service() {
-        if (isBroken) throw new Error('no service today');
+        if (isBroken && name === 'dark') throw new Error('no service today');
         return undefined;
       },
     }),
@@ -52,16 +52,14 @@ test('reconciliation reports an exception, and goes on afterward', {
   const ada = new TestOperator('ada', { roles: ['flags.*@tserf'] });
   await using cluster = await TestCluster.start(plugin, { nodes: ['a'], operators: [ada] });
   const node = cluster.node('a');
-  const update = (version: string) =>
-    invokeCommand(defineRolloutCommand(kind), ['dark', version], { env: node.env(ada) });
+  const update = (version: string, name = 'dark') =>
+    invokeCommand(defineRolloutCommand(kind), [name, version], { env: node.env(ada) });
   const problem = async () => (await node.client.handlers())[0]?.problem ?? '';
 
   const interrupted = update('1');
-  await waitFor(
-    async () => expect(await problem()).toContain('reconciliation failed: no service today'),
-    20_000,
-  );
+  await waitFor(async () => expect(await problem()).toContain('dark: no service today'), 20_000);
   expect(node.log.join('\n')).toContain('throwing-plugin.test.ts');
+  expect(await update('2', 'light')).toMatchObject({ code: 0 });
   isBroken = false;
   await interrupted;
 

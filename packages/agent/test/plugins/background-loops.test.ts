@@ -1,6 +1,8 @@
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { defineHandler } from '../../src/plugin.js';
 import { TestHandler } from '../../src/testing/index.js';
+import { HandlerCluster } from '../handlers/handler-cluster.js';
+import { FakeCluster } from './fake-cluster.js';
 
 test("a failing loop is shown next to the plugin's own problem, and ends with the plugin", async () => {
   let loop: Promise<void> | undefined;
@@ -18,4 +20,35 @@ test("a failing loop is shown next to the plugin's own problem, and ends with th
   );
   await handler.stop();
   await loop;
+});
+
+test('the loops of a plugin end when its setup fails', async () => {
+  const cluster = new FakeCluster();
+  onTestFinished(() => cluster.end());
+
+  await cluster.configure(
+    'mirror.mjs',
+    `setup({ supervise, log }) {
+      supervise('the download', () => {}).then(() => log.info('the loop has ended'));
+      throw new Error('no rsync');
+    }`,
+  );
+
+  await vi.waitFor(() => expect(cluster.log.join('\n')).toContain('the loop has ended'), 4_000);
+});
+
+test("a failing loop of the agent's own raises the warning `agent` until it recovers", {
+  timeout: 60_000,
+}, async () => {
+  await using cluster = new HandlerCluster();
+  const agent = await cluster.start('web-1');
+  let isBroken = true;
+
+  void agent.supervise('counting', () => {
+    if (isBroken) throw new Error('oops');
+  });
+
+  await vi.waitFor(() => expect(agent.local.tags['warn']).toBe('agent'), 15_000);
+  isBroken = false;
+  await vi.waitFor(() => expect(agent.local.tags['warn']).toBeUndefined(), 30_000);
 });

@@ -1,4 +1,4 @@
-import { reasonOf } from '@tserf/agent/plugin';
+import { type ManagedService, reasonOf } from '@tserf/agent/plugin';
 import type { ExpiredSpec, SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
@@ -18,8 +18,12 @@ import { type ExecutorFiles, savedResources } from './executor-files.js';
 export class Executors {
   readonly #host: RolloutHost;
   readonly #store: SpecStore;
-  readonly #parts: ExecutorParts;
+  readonly #parts: Omit<ExecutorParts, 'publish'>;
   readonly #byName = new Map<string, Executor>();
+  /** What each resource last declared. */
+  readonly #services = new Map<string, ManagedService | undefined>();
+  /** The result of the last `publish`, so that a lasting error is logged once. */
+  #errors: ReadonlyMap<string, unknown> = new Map();
 
   constructor(host: RolloutHost, store: SpecStore, verifier: Verifier, files: ExecutorFiles) {
     this.#host = host;
@@ -34,7 +38,6 @@ export class Executors {
       expiredAuxiliary: (owner) =>
         this.waitForExpired((name) => ownerOf(host.kind, name) === owner),
       open: (resource) => this.open(resource),
-      publish: () => this.publish(),
     };
   }
 
@@ -47,12 +50,22 @@ export class Executors {
     for (const journal of this.#parts.files.journals.files) journal.assertReadable();
   }
 
+  /** Whether a resource's service was last declared as drained. */
+  isDrained(resource: string): boolean {
+    return this.#services.get(resource)?.isDrained ?? false;
+  }
+
   find(resource: string): Executor | undefined {
     return this.#byName.get(resource);
   }
 
   open(resource: string): Executor {
-    const executor = this.find(resource) ?? new Executor(resource, this.#parts);
+    const publish = async () => {
+      const errors = await this.publish();
+      // A change must not go on if its service could not be drained.
+      if (errors.has(resource)) throw errors.get(resource);
+    };
+    const executor = this.find(resource) ?? new Executor(resource, { ...this.#parts, publish });
     this.#byName.set(resource, executor);
     return executor;
   }
@@ -84,12 +97,28 @@ export class Executors {
     return [...new Set([...others, ...desired])].map((name) => this.open(name));
   }
 
-  /** Declares this plugin's services to the agent. Never rejects. */
-  async publish(): Promise<void> {
-    const services = mergeServices(this.all.flatMap(({ condition }) => condition.service ?? []));
+  /**
+   * Declares this plugin's services to the agent. A resource whose getters throw keeps its last
+   * declaration. Resolves to those errors by resource, and never rejects.
+   */
+  async publish(): Promise<ReadonlyMap<string, unknown>> {
+    const errors = new Map<string, unknown>();
+    for (const { name, condition } of this.all) {
+      try {
+        this.#services.set(name, condition.service);
+      } catch (error) {
+        errors.set(name, error);
+        if (this.#errors.has(name)) continue;
+        const text = (error instanceof Error && error.stack) || reasonOf(error);
+        for (const line of `${name}: ${text}`.split('\n')) this.#host.log.error(line);
+      }
+    }
+    this.#errors = errors;
+    const services = mergeServices([...this.#services.values()].flatMap((each) => each ?? []));
     await this.#host
       .declare(services)
       .catch((error) => this.#host.log.error(`cannot declare services: ${reasonOf(error)}`));
+    return errors;
   }
 
   /**

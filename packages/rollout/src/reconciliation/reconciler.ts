@@ -103,13 +103,13 @@ export class Reconciler {
     const isDue = host.nowMs() - this.#inspectedMs > inspectMs;
     if (isDue) this.#inspectedMs = host.nowMs();
     const inspected = executors.all.filter(
-      (each) => !each.isRunning && (isDue || each.condition.service?.isDrained),
+      (each) => !each.isRunning && (isDue || executors.isDrained(each.name)),
     );
     for (const { condition } of inspected) inBackground(host, condition.update());
     await Promise.all(opened.map(({ condition }) => condition.update()));
-    await executors.publish();
-    for (const executor of executors.all) this.#compare(executor);
-    this.#reportFailures();
+    const errors = await executors.publish();
+    for (const executor of executors.all) if (!errors.has(executor.name)) this.#compare(executor);
+    this.#reportFailures(errors);
   }
 
   /** Triggers an immediate comparison after the desired state or the configuration has changed. */
@@ -320,10 +320,11 @@ export class Reconciler {
     await this.#parts.history.add(entry);
   }
 
-  #reportFailures(): void {
+  #reportFailures(errors: ReadonlyMap<string, unknown>): void {
     const problems = this.#parts.executors.all.flatMap(({ name, failureText }) =>
       failureText === undefined ? [] : `${name}: ${failureText}`,
     );
+    for (const [name, error] of errors) problems.push(`${name}: ${reasonOf(error)}`);
     this.#host.report(problems);
   }
 }
