@@ -1,4 +1,4 @@
-import { appendFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type SerfMember, UserEvent } from '@tserf/core';
 import { readJson } from '@tserf/core/internal';
@@ -11,7 +11,8 @@ import { temporaryDir } from './served-agent.js';
 const member = (name: string, status = 'alive', tags = {}) =>
   ({ name, status, tags, address: '10.0.0.1', port: 1 }) as SerfMember;
 
-const open = (dir = temporaryDir(), log = () => {}) => new Recorder(dir, member('self'), log);
+const open = (dir = temporaryDir(), log = () => {}) =>
+  new Recorder(dir, member('self'), { log, warnUnreadable() {} });
 
 /**
  * An entry's ID consists of its time and a counter, so a restart within the same millisecond would
@@ -127,4 +128,19 @@ test('frequent tag changes do not displace the failure of a node', async () => {
   }
 
   expect(await entriesOf(recorder)).toContainEqual(expect.objectContaining({ type: 'failed' }));
+});
+
+test('an unreadable file is reported, and rotation does not replace it', async () => {
+  const dir = temporaryDir();
+  const path = join(dir, 'node-timeline.jsonl');
+  mkdirSync(`${path}.old`);
+  writeFileSync(path, '\n'.repeat(600_000));
+  const warnUnreadable = vi.fn();
+  const recorder = new Recorder(dir, member('self'), { log() {}, warnUnreadable });
+
+  expect(await entriesOf(recorder)).toHaveLength(1);
+  expect(warnUnreadable).toHaveBeenCalledWith(`${path}.old`, expect.stringMatching(/^cannot read/));
+
+  await recorder.stop();
+  expect(readdirSync(dir)).toContainEqual(expect.stringContaining('.old.unreadable-'));
 });

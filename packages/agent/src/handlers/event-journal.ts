@@ -1,4 +1,4 @@
-import { appendFileSync, readFileSync, renameSync } from 'node:fs';
+import { appendFileSync, existsSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { systemErrorText } from '@tserf/core/internal';
 import { createDir } from '../system/create-dir.js';
@@ -14,25 +14,35 @@ const defaultFileLimit = 10_000;
 /** Length of the keys from `eventKeyOf`. */
 const keyLength = 22;
 
+export interface JournalHost {
+  readonly log: Log;
+  /** Logs that a file is unreadable, and shows it in `tserf status`. */
+  warnUnreadable(path: string, message: string): void;
+}
+
 /**
  * Persists which events a handler has processed, one per line in an append-only file. When the file
  * is full, it is rotated and replaces the previous one. A crash can corrupt at most the last line,
  * and corrupt lines are ignored.
  *
- * On a disk error, the agent logs a warning and continues with its in-memory state.
+ * On a disk error, the agent logs a warning and continues with its in-memory state. A file that
+ * it could not read is moved aside before the next write.
  */
 export class EventJournal {
   readonly #file: string;
   readonly #fileLimit: number;
+  readonly #host: JournalHost;
   readonly #rareLog: RareLog;
+  readonly #unreadable = new Set<string>();
   readonly #inProgress = new Set<string>();
   #keys: Set<string>;
   #olderKeys: ReadonlySet<string>;
 
-  constructor(dir: string, log: Log, fileLimit = defaultFileLimit) {
+  constructor(dir: string, host: JournalHost, fileLimit = defaultFileLimit) {
     this.#file = join(dir, '.handled');
     this.#fileLimit = fileLimit;
-    this.#rareLog = new RareLog(log);
+    this.#host = host;
+    this.#rareLog = new RareLog(host.log);
     this.#olderKeys = this.#read(this.#olderFile);
     this.#keys = this.#read(this.#file);
   }
@@ -61,11 +71,16 @@ export class EventJournal {
     this.#keys.add(key);
     try {
       createDir(dirname(this.#file), 0o700);
+      for (const file of this.#unreadable) {
+        if (existsSync(file)) renameSync(file, `${file}.unreadable-${Date.now()}`);
+        this.#unreadable.delete(file);
+      }
       // Write the newline first, to terminate any partial line left by a crash.
       appendFileSync(this.#file, `\n${key}`, { mode: 0o600 });
       if (this.#keys.size >= this.#fileLimit) renameSync(this.#file, this.#olderFile);
     } catch (error) {
-      this.#warn('write', this.#file, error);
+      const text = `agent: Cannot write ${this.#file}, so events may be handled again after a restart`;
+      this.#rareLog.write('WARN', `${text}: ${systemErrorText(error)}`);
     }
     if (this.#keys.size < this.#fileLimit) return;
     this.#olderKeys = this.#keys;
@@ -77,19 +92,18 @@ export class EventJournal {
   }
 
   #read(file: string): Set<string> {
+    if (!existsSync(file)) return new Set();
     try {
       // A power failure can leave NUL bytes in place of a line and its newline.
       const lines = readFileSync(file, 'latin1').split(/[\n\0]+/);
       return new Set(lines.filter((line) => line.length === keyLength).slice(-this.#fileLimit));
     } catch (error) {
-      const isNew = error instanceof Error && 'code' in error && error.code === 'ENOENT';
-      if (!isNew) this.#warn('read', file, error);
+      this.#unreadable.add(file);
+      this.#host.warnUnreadable(
+        file,
+        `cannot read ${file}: ${systemErrorText(error)} (the file is kept, but events may be handled again; restart the agent to clear this warning)`,
+      );
       return new Set();
     }
-  }
-
-  #warn(what: string, file: string, error: unknown): void {
-    const text = `agent: Cannot ${what} ${file}, so events may be handled again after a restart`;
-    this.#rareLog.write('WARN', `${text}: ${systemErrorText(error)}`);
   }
 }

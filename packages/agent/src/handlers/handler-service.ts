@@ -62,6 +62,7 @@ export async function startHandlers(
     },
   });
   const handlers = new Handlers({
+    warnUnreadable: agent.stateFiles.warn,
     supervise: agent.supervise,
     status: () => status.read(),
     inventory: (options) => status.nodes(options),

@@ -16,7 +16,7 @@ import type { PreparedPlugin } from '../plugins/prepare-plugin.js';
 import type { Supervise } from '../system/supervisor.js';
 import { EventGate } from './event-gate.js';
 import { parseEventHandler } from './event-handler.js';
-import { EventJournal } from './event-journal.js';
+import { EventJournal, type JournalHost } from './event-journal.js';
 import { EventResults } from './event-results.js';
 import { type HandlerConfig, handlerConfig, isPlugin } from './handler-config.js';
 import { HandlerQueue, type QueueOptions, type RunHandler } from './handler-queue.js';
@@ -67,7 +67,7 @@ const stopLimits = { reloadMs: 10_000, shutdownMs: 2_000 };
 /** How long a replaced plugin's service declarations are kept if the new plugin's `setup` hangs. */
 const handoverLimitMs = 60_000;
 
-interface HandlersHost extends HandlerHost, PluginHost {
+interface HandlersHost extends HandlerHost, PluginHost, Pick<JournalHost, 'warnUnreadable'> {
   readonly supervise: Supervise;
   /** Reports the duration of a handler run. */
   ran?(handler: string, ms: number): void;
@@ -324,8 +324,8 @@ export class Handlers {
   }
 
   #journal(name: string): EventJournal {
-    const { dir, log } = this.#host;
-    const journal = this.#journals.get(name) ?? new EventJournal(dir(name), log);
+    const host = this.#host;
+    const journal = this.#journals.get(name) ?? new EventJournal(host.dir(name), host);
     this.#journals.set(name, journal);
     return journal;
   }

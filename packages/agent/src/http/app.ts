@@ -78,6 +78,8 @@ export interface HttpHost {
   readonly log: Log;
   /** Runs a background loop. While it fails, this node has a warning. */
   readonly supervise: Supervise;
+  /** Logs that a file is unreadable, and shows it in `tserf status` until `message` is undefined. */
+  warnUnreadable(path: string, message: string | undefined): void;
   /** The last 100 lines of the agent's log at level INFO and above, oldest first. */
   recentLog(): string[];
   /** All members of any status, this node included. */

@@ -107,6 +107,7 @@ function hostOf(agent: Agent): HttpHost {
     leaving: agent.leaving,
     log: agent.log,
     supervise: agent.supervise,
+    warnUnreadable: agent.stateFiles.warn,
     recentLog: () => agent.logs.recentLines(),
     members: () => agent.members(),
     async status() {

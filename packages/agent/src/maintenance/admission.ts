@@ -22,7 +22,7 @@ export async function admit(
 ): Promise<string | undefined> {
   const command = parseNodeCommand(text);
   if (command === undefined) return unreadableCommand;
-  const refusal = retirementRefusal(host, command) ?? (await putIfNew(host, command));
+  const refusal = retirementRefusal(host, command) ?? (await putIfNew(host, command, isReplaced));
   if (refusal !== undefined) return refusal;
   const stored = host.store.table.get(actionOf(command), command.node);
   if (stored?.command.id !== command.id) return `a newer command for ${command.node} is in effect`;
@@ -48,7 +48,11 @@ export function titleOf(command: NodeCommand): string {
   return `Maintenance of ${command.node} until ${shortTime(command.untilMs)}${reason}`;
 }
 
-async function putIfNew(host: MaintenanceHost, command: NodeCommand): Promise<string | undefined> {
+async function putIfNew(
+  host: MaintenanceHost,
+  command: NodeCommand,
+  isReplaced: boolean,
+): Promise<string | undefined> {
   const isNew = () => host.store.table.standingOf(command, host.clock.clockMs()) === 'new';
   if (!isNew()) return undefined;
   const operators = host.operators();
@@ -57,7 +61,8 @@ async function putIfNew(host: MaintenanceHost, command: NodeCommand): Promise<st
   if (!isNew()) return undefined;
   if (judgment.result !== 'refused') {
     const record = recordOf(command, judgment);
-    host.store.put(record);
+    // The retirement of an earlier machine must not take effect even briefly.
+    host.store.put(isReplaced && command.verb === 'retire' ? { ...record, isReplaced } : record);
     host.log('INFO', `agent: ${printable(`${titleOf(command)} (${record.by})`)}`);
   }
   await operators?.record(auditEntry(command, judgment));

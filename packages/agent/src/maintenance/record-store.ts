@@ -4,7 +4,7 @@ import { type AgentClock, realClock } from '../system/clock.js';
 import { reasonOf } from '../system/reason-of.js';
 import { parseNodeCommand } from './command.js';
 import { RecordTable, type StoredRecord } from './record-table.js';
-import type { SavedRecords } from './saved-records.js';
+import { type SavedRecords, unknownStartMs } from './saved-records.js';
 
 type RecordFile = Pick<StateFile<SavedRecords | undefined>, 'path' | 'value' | 'write'>;
 
@@ -57,12 +57,14 @@ export class RecordStore {
   /**
    * Stores a record, which takes effect immediately. For this node's own retirement, `isReplaced`
    * is computed locally instead of being taken from other members, because only this node knows
-   * whether the retirement refers to this machine.
+   * whether the retirement refers to this machine. If it no longer knows, it relies on what it told
+   * the other members earlier.
    */
   put(record: StoredRecord): void {
     const { verb, node, atMs } = record.command;
     const isOwnRetirement = verb === 'retire' && node === this.#self;
-    this.table.put(isOwnRetirement ? { ...record, isReplaced: atMs < this.#firstStartMs } : record);
+    const canDecide = isOwnRetirement && this.#firstStartMs !== unknownStartMs;
+    this.table.put(canDecide ? { ...record, isReplaced: atMs < this.#firstStartMs } : record);
   }
 
   /** Writes the file if anything has changed. Resolves to the reason if that fails. */

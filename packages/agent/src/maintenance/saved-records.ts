@@ -11,12 +11,16 @@ export interface SavedRecords {
   readonly records: readonly SavedRecord[];
 }
 
+/** The first start of a machine whose file was unreadable. It precedes every retirement. */
+export const unknownStartMs = 0;
+
 /** A cache, because other members restore lost records. */
 export const recordsFormat: StateFormat<SavedRecords | undefined> = {
   version: 1,
   kind: 'cache',
   schema: { parse: parseRecords },
   empty: undefined,
+  fallback: { firstStartMs: unknownStartMs, records: [] },
   salvage(data) {
     const { firstStartMs, records } = Object(data);
     return parseRecords({ firstStartMs, records: validEntries({ parse: parseRecord }, records) });

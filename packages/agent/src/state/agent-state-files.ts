@@ -15,6 +15,7 @@ const storage: StateStorage = {
 /** The agent's own state files. The first is opened before the node can publish a warning. */
 export class AgentStateFiles {
   readonly open: StateFiles['open'];
+  readonly warn: StateFiles['warn'];
   #warning: string | undefined;
   #publish: StateReporter['warn'] | undefined;
 
@@ -28,6 +29,7 @@ export class AgentStateFiles {
       storage,
     );
     this.open = (path, format) => files.open(path, format);
+    this.warn = (path, message) => files.warn(path, message);
   }
 
   /** Passes the current warning, and all later ones, to `publish`. */

@@ -15,6 +15,8 @@ export interface StateFormat<Value> {
   readonly schema: Parser<Value>;
   /** The value while the file doesn't exist. */
   readonly empty: NoInfer<Value>;
+  /** The value if no part of the file is usable. Default: `empty`. */
+  readonly fallback?: NoInfer<Value>;
   /** Returns the usable part of data that `schema` rejects. It may throw if there is none. */
   salvage?(data: unknown): NoInfer<Value>;
   /** Replaces the default advice on what to do about an unreadable record. */
@@ -59,20 +61,20 @@ export function decode<Value>(
   format: StateFormat<Value>,
   text: string | undefined,
 ): Decoded<Value> {
-  const { empty } = format;
+  const { empty, fallback = empty } = format;
   if (text === undefined) return { value: empty };
   const content: unknown = attempt(() => JSON.parse(text));
-  if (content === undefined) return { value: empty, damage: 'it is not valid JSON' };
+  if (content === undefined) return { value: fallback, damage: 'it is not valid JSON' };
   const { version, data } = Object(content);
-  if (!Number.isInteger(version)) return { value: empty, damage: 'it has no format version' };
+  if (!Number.isInteger(version)) return { value: fallback, damage: 'it has no format version' };
   if (version !== format.version) {
     const writer = version > format.version ? 'a newer' : 'an older';
     const damage = `${writer} version wrote it in format ${version}, and this one reads format ${format.version}`;
-    return { value: empty, damage };
+    return { value: fallback, damage };
   }
   return (
     attempt(() => ({ value: format.schema.parse(data) })) ?? {
-      value: attempt(() => format.salvage?.(data)) ?? empty,
+      value: attempt(() => format.salvage?.(data)) ?? fallback,
       damage: 'it contains invalid data',
     }
   );

@@ -1,12 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { StateFile } from './state-file.js';
 
-interface DirectoryHost<Value> {
-  /** Returns the instance for a file that doesn't exist yet. */
-  create(name: string): StateFile<Value>;
-  close(name: string): void;
-}
-
 /**
  * State files of one format, one per key, so that damage to one doesn't affect the others. A key
  * can be any string.
@@ -14,12 +8,13 @@ interface DirectoryHost<Value> {
 export class StateDirectory<Value> {
   /** By file name. */
   readonly #files: Map<string, StateFile<Value>>;
-  readonly #host: DirectoryHost<Value>;
+  /** Returns the instance for a file that doesn't exist yet. */
+  readonly #create: (name: string) => StateFile<Value>;
 
   /** Plugins get their directories from `context.stateDirectory`. */
-  constructor(files: Map<string, StateFile<Value>>, host: DirectoryHost<Value>) {
+  constructor(files: Map<string, StateFile<Value>>, create: (name: string) => StateFile<Value>) {
     this.#files = files;
-    this.#host = host;
+    this.#create = create;
   }
 
   get files(): readonly StateFile<Value>[] {
@@ -34,7 +29,7 @@ export class StateDirectory<Value> {
   /** Returns the file for a key. It stays in memory until `delete`. */
   file(key: string): StateFile<Value> {
     const name = fileNameOf(key);
-    const file = this.#files.get(name) ?? this.#host.create(name);
+    const file = this.#files.get(name) ?? this.#create(name);
     this.#files.set(name, file);
     return file;
   }
@@ -42,9 +37,10 @@ export class StateDirectory<Value> {
   /** Deletes the file for a key. Don't use the key until this has settled. */
   async delete(key: string): Promise<void> {
     const name = fileNameOf(key);
-    await this.#files.get(name)?.delete();
+    const file = this.#files.get(name);
+    await file?.delete();
     this.#files.delete(name);
-    this.#host.close(name);
+    file?.close();
   }
 }
 

@@ -27,6 +27,7 @@ interface StateFileHost {
   /** Raises or resolves the warning that the file is unreadable. */
   warn(message: string | undefined): void;
   logError(text: string): void;
+  close(): void;
 }
 
 interface QueuedSave<Value> {
@@ -175,12 +176,19 @@ export class StateFile<Value> {
     if (this.#isDamagedCache) void this.save(this.#value);
   }
 
+  /** Frees a file that is no longer needed, and resolves its warning. Don't use it afterward. */
+  close(): void {
+    this.#host.close();
+    this.#host.warn(undefined);
+  }
+
   get #isDamagedCache(): boolean {
     return this.#damage !== undefined && this.#format.kind === 'cache';
   }
 
   #failedRead(error: unknown): Decoded<Value> {
-    return { value: this.#format.empty, damage: systemErrorText(error) };
+    const { empty, fallback = empty } = this.#format;
+    return { value: fallback, damage: systemErrorText(error) };
   }
 
   #accept({ value, damage }: Decoded<Value>): Value {

@@ -53,10 +53,7 @@ export class StateFiles {
     const files = new Map<string, StateFile<Value>>();
     for (const name of await this.#storage.list(dir))
       if (name.endsWith('.json')) files.set(name, await this.open(join(dir, name), format));
-    return new StateDirectory(files, {
-      create: (name) => this.#fileAt(join(dir, name), format),
-      close: (name) => this.#files.delete(join(dir, name)),
-    });
+    return new StateDirectory(files, (name) => this.#fileAt(join(dir, name), format));
   }
 
   #fileAt<Value>(path: string, format: StateFormat<Value>): StateFile<Value> {
@@ -64,14 +61,16 @@ export class StateFiles {
       this.#files.get(path) ??
       new StateFile<unknown>(path, format, {
         storage: this.#storage,
-        warn: (message) => this.#warn(path, message),
+        warn: (message) => this.warn(path, message),
+        close: () => this.#files.delete(path),
         logError: (text) => this.#reporter.logError(text),
       });
     this.#files.set(path, file);
     return file as StateFile<Value>;
   }
 
-  #warn(path: string, message: string | undefined): void {
+  /** Raises or resolves the warning about one file, which may also be an append-only log. */
+  warn(path: string, message: string | undefined): void {
     if (message !== undefined) {
       if (message !== this.#warnings.get(path)) this.#reporter.logError(message);
       this.#warnings.set(path, message);

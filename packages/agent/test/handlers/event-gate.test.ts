@@ -184,7 +184,7 @@ describe('once', () => {
     const options = { name, kind: 'script' as const, concurrency: 2, queueLimit: 1, retry };
     const host = { log, ending: ending.signal };
     const queue = new HandlerQueue({ ...options, timeoutMs: undefined }, run, host);
-    const journal = new EventJournal(join(dir, name), log);
+    const journal = new EventJournal(join(dir, name), { log, warnUnreadable() {} });
     const runs: Promise<boolean>[] = [];
     const next = (event: ClusterEvent) => {
       const run = queue.add(event);

@@ -1,5 +1,6 @@
 import {
   appendFileSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -20,7 +21,14 @@ beforeEach(() => {
 afterEach(() => rmSync(dir, { recursive: true }));
 
 const open = (path = dir, fileLimit?: number) =>
-  new EventJournal(path, (level, text) => log.push(`[${level}] ${text}`), fileLimit);
+  new EventJournal(
+    path,
+    {
+      log: (level, text) => log.push(`[${level}] ${text}`),
+      warnUnreadable: (_, message) => log.push(message),
+    },
+    fileLimit,
+  );
 
 /** Pads a name to the key length of 22 characters. */
 const keyOf = (name: string) => name.padEnd(22, '+');
@@ -98,4 +106,14 @@ test('works in memory when the disk fails, and warns once', () => {
     expect.stringMatching(/^\[WARN\] agent: Cannot write .*not a directory$/),
   );
   expect(log.length).toBeLessThan(5);
+});
+
+test('an unreadable file is reported and kept, and the journal goes on', () => {
+  mkdirSync(join(dir, '.handled'));
+
+  handle(open(), 'a');
+
+  expect(handle(open(), 'a')).toEqual([false]);
+  expect(log).toEqual([expect.stringMatching(/^cannot read .*\.handled: /)]);
+  expect(readdirSync(dir)).toContainEqual(expect.stringContaining('.handled.unreadable-'));
 });

@@ -46,6 +46,7 @@ export class Started {
   constructor() {
     this.handlers = new Handlers({
       supervise,
+      warnUnreadable() {},
       localNode: () => ({ name: 'nodeA', tags: this.tags }),
       rpc: () => ({ host: '0.0.0.0', port: 7373, authKey: 'secret' }),
       log: (level: LogLevel, text: string) =>

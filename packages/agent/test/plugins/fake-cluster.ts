@@ -21,6 +21,7 @@ export class FakeCluster {
   members: readonly SerfMember[] = [testMember({ name: 'web-1', tags: { role: 'web' } })];
   readonly host: ConstructorParameters<typeof Handlers>[0] = {
     supervise,
+    warnUnreadable() {},
     localNode: () => this.#self(),
     rpc: () => ({ host: '127.0.0.1', port: 7373, authKey: '' }),
     self: () => this.#self(),

@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Payload, QueryEvent, UserEvent } from '@tserf/core';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -191,5 +191,34 @@ test('a background loop in a thread reports its error, and goes on', async () =>
   await vi.waitFor(
     () => expect(cluster.log.join('\n')).toContain('resolved: counting failed: oops'),
     120_000,
+  );
+});
+
+test('a plugin in a thread saves its state, and reports an unreadable record', async () => {
+  const dir = cluster.host.dir('state');
+  mkdirSync(dir, { recursive: true });
+  writeFileSync(join(dir, 'good.json'), '{"version":1,"data":41}');
+  writeFileSync(join(dir, 'bad.json'), '{"version":');
+
+  await configure({
+    state: `async setup({ stateFile, log }) {
+      const format = { version: 1, kind: 'record', schema: { parse: Number }, empty: 0 };
+      for (const name of ['good.json', 'bad.json']) {
+        const file = await stateFile(name, format);
+        await file.update((count) => count + 1).catch(({ code }) => log.info(code));
+      }
+      return { onUser() {} };
+    }`,
+  });
+
+  await vi.waitFor(() => expect(cluster.log.join('\n')).toContain('STATE_UNREADABLE'), 120_000);
+  expect(readFileSync(join(dir, 'good.json'), 'utf8')).toBe('{"version":1,"data":42}\n');
+  expect(readFileSync(join(dir, 'bad.json'), 'utf8')).toBe('{"version":');
+  await vi.waitFor(
+    () =>
+      expect(cluster.host.services.warnings()).toMatchObject([
+        { name: 'state-file', message: expect.stringContaining('bad.json') },
+      ]),
+    10_000,
   );
 });

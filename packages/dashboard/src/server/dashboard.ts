@@ -15,7 +15,7 @@ import { Recorder } from './timeline/recorder.js';
  * ```
  */
 export function startDashboard(host: HttpHost): HttpApp {
-  const recorder = new Recorder(host.dataDir, host.local, host.log);
+  const recorder = new Recorder(host.dataDir, host.local, host);
   host.subscribe((event) => recorder.record(event));
   let api: Promise<Api> | undefined;
   return {

@@ -93,13 +93,19 @@ export class PushStates {
     return this.#states.find(resource)?.problem;
   }
 
-  /** Returns the resource other than `except` that manages this file, if any. */
+  /**
+   * Returns the resource other than `except` that manages this file, if any.
+   *
+   * @throws {StateFileError} If an unreadable state might be that of the owner.
+   */
   ownerOf(path: string, except: string): string | undefined {
     const states = this.#states.files.flatMap(({ salvaged }) => salvaged ?? []);
     for (const { resource, applied, journal } of states) {
       const isChanging = journal?.isComplete === false && path in journal.backups;
       if (resource !== except && (isChanging || applied?.files[path])) return resource;
     }
+    if (this.get(except).applied?.files[path] === undefined)
+      for (const file of this.#states.files) file.assertReadable();
     return undefined;
   }
 

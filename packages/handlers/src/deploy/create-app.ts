@@ -19,6 +19,8 @@ export async function openAppFiles(context: Pick<HandlerContext, 'stateFile'>, a
     releases: await context.stateFile(`releases-${app}.json`, releasesFormat),
     settings: await context.stateFile(`settings-${app}.json`, settingsFormat),
     lookedUp: await context.stateFile(`lookup-${app}.json`, lookupFormat),
+    /** Opens the files that are kept with a release. */
+    open: context.stateFile,
   };
 }
 
@@ -35,7 +37,7 @@ export function createApp(context: AppContext, options: AppOptions, files: AppFi
       case 'systemd':
         return new SystemdRuntime(runtimeContext);
       case 'hooks':
-        return new HooksRuntime(runtimeContext, location.dir);
+        return new HooksRuntime(runtimeContext, location.dir, files.open);
       case 'container':
         return new ContainerRuntime(runtimeContext, { list, lookedUp: files.lookedUp });
     }

@@ -161,6 +161,19 @@ test('a file belongs to one push until that push is forgotten', async () => {
   expect(node.files()).toEqual(oldPair);
 });
 
+test('while the state of a push is unreadable, others keep their files but claim no more', async () => {
+  const node = await testNode([everything]);
+  await node.push(specFor('/etc/tls.key', { 'tls.key': 'single' }));
+  await node.push(specFor('/etc/motd', { motd: 'old' }));
+  node.truncateState('etc-tls-key');
+  await node.restart();
+
+  await expect(node.push(specFor(pair, oldPair))).rejects.toThrow(/cannot read .*etc-tls-key/);
+  await node.push(specFor('/etc/motd', { motd: 'new' }));
+
+  expect(node.files()).toEqual({ 'tls.key': 'single', motd: 'new' });
+});
+
 test('if two pushes claim a file concurrently, one fails', async () => {
   const node = await testNode([everything]);
   const specs = [specFor('/etc/a', { a: 'single' }), specFor('/etc/', { a: 'directory' })];

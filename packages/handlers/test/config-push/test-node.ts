@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { StateFiles, testMember } from '@tserf/agent/testing';
 import type { Spec } from '@tserf/rollout';
@@ -68,6 +68,10 @@ export async function testNode(
     open,
     files: () => readTree(etc),
     log: () => readFileSync(join(root, 'log'), 'utf8').split('\n').slice(0, -1),
+    truncateState(prefix: string) {
+      for (const name of readdirSync(join(dir, 'managed')))
+        if (name.startsWith(prefix)) truncateSync(join(dir, 'managed', name));
+    },
     async restart() {
       states = await openStates(dir);
     },

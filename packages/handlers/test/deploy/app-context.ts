@@ -21,7 +21,7 @@ export function appContext(
 }
 
 /** Reads the state files of `shop` from a directory, as a freshly started agent would. */
-export function appFiles(dir: string): Promise<AppFiles> {
-  const files = new StateFiles({ warn() {}, logError() {} });
+export function appFiles(dir: string, warn = () => {}): Promise<AppFiles> {
+  const files = new StateFiles({ warn, logError() {} });
   return openAppFiles({ stateFile: (name, format) => files.open(join(dir, name), format) }, 'shop');
 }

@@ -316,6 +316,8 @@ describe('a damaged release', () => {
   });
 
   test('is not repaired if the list of what its build changed is unreadable', async () => {
+    const warn = vi.fn();
+    state = await appFiles(root, warn);
     const spec = specFor('1');
     await open({ build: 'printf built > app.js' }).deploy(spec);
     fs.truncateSync(join(dir, '.tserf/1/changed-by-commands.json'));
@@ -323,6 +325,10 @@ describe('a damaged release', () => {
     await expect(open().deploy(spec)).rejects.toThrow('under a new version');
 
     expect(readTree(current())['app.js']).toBe('built');
+    expect(warn).toHaveBeenLastCalledWith(expect.stringContaining('changed-by-commands.json'));
+
+    for (const version of ['2', '3', '4']) await open({ keep: 2 }).deploy(specFor(version));
+    expect(warn).toHaveBeenLastCalledWith(undefined);
   });
 
   test('left by a failed `before` is restored before it runs again', async () => {
@@ -399,4 +405,20 @@ describe('an old release', () => {
     expect(releases()).toEqual(['1', '3', '4']);
     expect(await app.warning?.()).toContain(`left over: ${stuck}`);
   });
+});
+
+test('masking a log does not read the settings file for each line', async () => {
+  const options = { log: 'echo hunter2; echo hunter2' };
+  await open(options, { TOKEN: 'hunter2' }).deploy(specFor('1'));
+  const { shop } = optionsSchema.parse({ apps: { shop: { dir, ...options } } }).apps;
+  const app = createApp(appContext(), shop as AppOptions, state);
+  const lines: string[] = [];
+
+  for await (const { text } of app.logs({ lines: 2, follows: false, signal })) {
+    lines.push(text);
+    fs.truncateSync(state.settings.path);
+  }
+
+  expect(lines).toEqual(['***', '***']);
+  expect(state.settings.problem).toBeUndefined();
 });

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
-import { downServices, downTag, type HttpHost, warningNames, warnTag } from '@tserf/agent/http';
+import { downServices, downTag, warningNames, warnTag } from '@tserf/agent/http';
 import type { MemberEvent, QueryEvent, SerfMember, Tags, UserEvent } from '@tserf/core';
 import { after, joinHostPort, type Timer, within } from '@tserf/core/internal';
 import type { Entry } from '../../api/schemas.js';
-import { entryId, TimelineFile } from './timeline-file.js';
+import { entryId, TimelineFile, type TimelineHost } from './timeline-file.js';
 
 type Fields = Pick<Entry, 'kind' | 'type'> & Partial<Omit<Entry, 'id'>>;
 
@@ -42,8 +42,8 @@ export class Recorder {
   #count = 0;
   #period: { messages: number; readonly timer: Timer } | undefined;
 
-  constructor(dir: string, self: SerfMember, log: HttpHost['log']) {
-    const open = (name: string) => new TimelineFile(join(dir, `${name}.jsonl`), log);
+  constructor(dir: string, self: SerfMember, host: TimelineHost) {
+    const open = (name: string) => new TimelineFile(join(dir, `${name}.jsonl`), host);
     this.#files = {
       nodes: open('node-timeline'),
       tags: open('tag-timeline'),

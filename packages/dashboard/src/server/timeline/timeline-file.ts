@@ -1,7 +1,8 @@
+import { existsSync } from 'node:fs';
 import { appendFile, mkdir, readFile, rename, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { HttpHost } from '@tserf/agent/http';
-import { after, systemErrorText, type Timer } from '@tserf/core/internal';
+import { after, errorCode, systemErrorText, type Timer } from '@tserf/core/internal';
 import type { Entry } from '../../api/schemas.js';
 
 /** A file is rotated when it reaches this size, replacing the previously rotated one. */
@@ -12,6 +13,8 @@ const pendingLimitCharacters = 128 * 1_024;
 
 const writeMs = 1_000;
 
+export type TimelineHost = Pick<HttpHost, 'log' | 'warnUnreadable'>;
+
 /** IDs sort chronologically as text. */
 export function entryId(at: number, unique: string): string {
   return `${String(Math.round(at)).padStart(13, '0')}-${unique}`;
@@ -20,15 +23,15 @@ export function entryId(at: number, unique: string): string {
 /** The newest entries of the timeline, as JSON lines in a file and its rotated predecessor. */
 export class TimelineFile {
   readonly #path: string;
-  readonly #log: HttpHost['log'];
+  readonly #host: TimelineHost;
   #pending = '';
   #timer: Timer | undefined;
   #writing: Promise<void> = Promise.resolve();
   #hasFailed = false;
 
-  constructor(path: string, log: HttpHost['log']) {
+  constructor(path: string, host: TimelineHost) {
     this.#path = path;
-    this.#log = log;
+    this.#host = host;
   }
 
   add(entry: Entry): void {
@@ -42,7 +45,7 @@ export class TimelineFile {
     await this.#writing;
     const texts = [this.#pending];
     for (const path of [this.#path, `${this.#path}.old`])
-      texts.push(await readFile(path, 'utf8').catch(() => ''));
+      texts.push((await this.#read(path)) ?? '');
     // A power failure can leave NUL bytes in place of a line and its newline.
     return texts.flatMap((text) => text.split(/[\n\0]+/)).filter((line) => line !== '');
   }
@@ -54,6 +57,29 @@ export class TimelineFile {
     return this.#writing;
   }
 
+  /** Resolves to undefined if the file is unreadable. */
+  async #read(path: string): Promise<string | undefined> {
+    try {
+      const text = await readFile(path, 'utf8').catch((error) => {
+        if (errorCode(error) !== 'ENOENT' && existsSync(path)) throw error;
+        return '';
+      });
+      this.#host.warnUnreadable(path, undefined);
+      return text;
+    } catch (error) {
+      const remedy = 'the timeline is incomplete until you repair the file or move it away';
+      this.#host.warnUnreadable(path, `cannot read ${path}: ${systemErrorText(error)} (${remedy})`);
+      return undefined;
+    }
+  }
+
+  async #rotate(): Promise<void> {
+    const older = `${this.#path}.old`;
+    if ((await this.#read(older)) === undefined)
+      await rename(older, `${older}.unreadable-${Date.now()}`);
+    await rename(this.#path, older);
+  }
+
   async #write(): Promise<void> {
     this.#timer = undefined;
     const path = this.#path;
@@ -63,12 +89,12 @@ export class TimelineFile {
     try {
       await mkdir(dirname(path), { recursive: true, mode: 0o700 });
       await appendFile(path, text, { mode: 0o600 });
-      if ((await stat(path)).size > fileLimitBytes) await rename(path, `${path}.old`);
+      if ((await stat(path)).size > fileLimitBytes) await this.#rotate();
       this.#hasFailed = false;
     } catch (error) {
       this.#pending = (text + this.#pending).slice(-pendingLimitCharacters);
       const problem = `Cannot save the timeline in ${path}: ${systemErrorText(error)}`;
-      if (!this.#hasFailed) this.#log('WARN', `agent: ${problem} (see data_dir)`);
+      if (!this.#hasFailed) this.#host.log('WARN', `agent: ${problem} (see data_dir)`);
       this.#hasFailed = true;
     }
   }

@@ -22,6 +22,7 @@ import {
   acceptDifferences,
   describeDrift,
   findDrift,
+  forgetDifferences,
   type InstalledRelease,
 } from './release-drift.js';
 import { checkLinks, checkLinksWithShared } from './release-links.js';
@@ -38,13 +39,15 @@ interface Hook {
 export class HooksRuntime implements Runtime {
   readonly #context: RuntimeContext;
   readonly #dir: string;
+  readonly #stateFile: InstalledRelease['stateFile'];
   readonly #dirs: ReleaseDirs;
   /** The output of `after`, which often explains why a service fails to become healthy. */
   #lastOutput = '';
 
-  constructor(context: RuntimeContext, dir: string) {
+  constructor(context: RuntimeContext, dir: string, stateFile: InstalledRelease['stateFile']) {
     this.#context = context;
     this.#dir = dir;
+    this.#stateFile = stateFile;
     this.#dirs = new ReleaseDirs(dir);
   }
 
@@ -123,7 +126,7 @@ export class HooksRuntime implements Runtime {
     await this.#checkLinks(settings, await step.fetchFiles({ isListOnly: true }));
     await dirs.create();
     await dirs.sweep();
-    await dirs.remove(version);
+    await this.#remove(version);
     // If the running release's directory was deleted, remove the `current` link first, so that
     // reinstalling doesn't put the release into service before its hooks have run.
     if ((await this.current())?.is(settings) && (await dirs.isEmpty())) await dirs.link(null);
@@ -217,7 +220,7 @@ export class HooksRuntime implements Runtime {
   }
 
   async delete(release: Release): Promise<void> {
-    if (await this.#owns(release)) await this.#dirs.remove(release.version);
+    if (await this.#owns(release)) await this.#remove(release.version);
   }
 
   /** Does not stop the app, because it is run by something other than tserf. */
@@ -260,9 +263,20 @@ export class HooksRuntime implements Runtime {
     return resolve(this.#dir, (await this.#dirs.target()) ?? 'current');
   }
 
+  async #remove(version: string): Promise<void> {
+    await this.#dirs.remove(version);
+    await forgetDifferences(this.#stateFile, this.#dirs.notesOf(version));
+  }
+
   #installed({ version, shared }: Settings, files: Files): InstalledRelease {
     const dirs = this.#dirs;
-    return { files, releaseDir: dirs.pathOf(version), notesDir: dirs.notesOf(version), shared };
+    return {
+      files,
+      releaseDir: dirs.pathOf(version),
+      notesDir: dirs.notesOf(version),
+      shared,
+      stateFile: this.#stateFile,
+    };
   }
 
   #missing({ version }: Release): string {

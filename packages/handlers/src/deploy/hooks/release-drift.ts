@@ -1,8 +1,6 @@
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createPublicDir, readJson, replaceFile, z } from '@tserf/agent/plugin';
-import { type Difference, type Files, StepError } from '@tserf/rollout';
-import { unlessMissing } from '../../shared/unless-missing.js';
+import { createPublicDir, type HandlerContext, listFormat, z } from '@tserf/agent/plugin';
+import type { Difference, Files } from '@tserf/rollout';
 import { describeDamage } from '../app/file-release.js';
 import { isShared } from '../app/shared-dirs.js';
 
@@ -12,7 +10,14 @@ import { isShared } from '../app/shared-dirs.js';
  */
 const bytecodeCache = /(^|\/)__pycache__(\/|$)/;
 
-const expectedSchema = z.array(z.object({ path: z.string(), kind: z.string() }));
+/** A record, because without this list a repair would undo the build. */
+const expectedFormat = listFormat({
+  version: 1,
+  kind: 'record',
+  entry: z.object({ path: z.string(), kind: z.string() }),
+  remedy: 'deploy the release under a new version; this warning ends when the old one is pruned',
+  mode: 0o644,
+});
 
 const words: Readonly<Record<Difference['kind'], string>> = {
   missing: 'is missing',
@@ -26,6 +31,7 @@ export interface InstalledRelease {
   readonly files: Files;
   readonly releaseDir: string;
   readonly notesDir: string;
+  readonly stateFile: HandlerContext['stateFile'];
   /** The paths that were replaced by links. */
   readonly shared: readonly string[];
 }
@@ -35,17 +41,11 @@ export interface InstalledRelease {
  * `shared`.
  */
 export async function findDrift(
-  { files, releaseDir, notesDir, shared }: InstalledRelease,
+  { files, releaseDir, notesDir, shared, stateFile }: InstalledRelease,
   signal: AbortSignal,
 ): Promise<Difference[]> {
-  const text = await unlessMissing(readFile(expectedPath(notesDir), 'utf8'));
-  const accepted = readJson(expectedSchema, text ?? '[]');
-  // Without this list, a repair would undo the build.
-  if (accepted === undefined)
-    throw new StepError(
-      `${expectedPath(notesDir)} is damaged: deploy the release under a new version`,
-    );
-  const expected = new Set(accepted.map(keyOf));
+  const accepted = await openExpected(stateFile, notesDir);
+  const expected = new Set(accepted.value.map(keyOf));
   const differences = await files.verify(releaseDir, signal);
   return differences.filter(
     (each) =>
@@ -58,13 +58,22 @@ export async function findDrift(
  * or replace a directory with a link.
  */
 export async function acceptDifferences(
-  { files, releaseDir, notesDir }: InstalledRelease,
+  { files, releaseDir, notesDir, stateFile }: InstalledRelease,
   signal: AbortSignal,
 ): Promise<void> {
   const differences = await files.verify(releaseDir, signal);
   if (differences.length === 0) return;
   await createPublicDir(notesDir);
-  await replaceFile(expectedPath(notesDir), JSON.stringify(differences), 0o644);
+  const accepted = await openExpected(stateFile, notesDir);
+  await accepted.write(differences);
+}
+
+/** Closes the state file of a release that has been removed. */
+export async function forgetDifferences(
+  stateFile: HandlerContext['stateFile'],
+  notesDir: string,
+): Promise<void> {
+  (await openExpected(stateFile, notesDir)).close();
 }
 
 /**
@@ -79,6 +88,6 @@ function keyOf({ path, kind }: { readonly path: string; readonly kind: string })
   return `${kind} ${path}`;
 }
 
-function expectedPath(notesDir: string): string {
-  return join(notesDir, 'changed-by-commands.json');
+function openExpected(stateFile: HandlerContext['stateFile'], notesDir: string) {
+  return stateFile(join(notesDir, 'changed-by-commands.json'), expectedFormat);
 }
