@@ -118,10 +118,14 @@ async function readUnreadableState(
  */
 async function readRollouts(client: RpcClient, status: ClusterStatus) {
   const live = status.nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name);
-  const nodes = live.length <= directLimit ? live : undefined;
-  const ask = () => client.ask(leasesQuery, {}, { nodes, timeoutMs: queryTimeoutMs });
-  const inOneQuery = { tries: 1, batchSize: live.length, concurrency: live.length };
-  const { outputs, unknown } = outputsOf(await askMembers(live, ask, inOneQuery));
+  const isBroadcast = live.length > directLimit;
+  const ask = (nodes: readonly string[]) =>
+    client.ask(
+      leasesQuery,
+      {},
+      { nodes: isBroadcast ? undefined : nodes, timeoutMs: queryTimeoutMs },
+    );
+  const { outputs, unknown } = outputsOf(await askMembers(live, ask, { tries: 1, isBroadcast }));
   const byId = new Map<string, RunningRollout>();
   for (const { holder, services } of [...outputs.values()].flat()) {
     // A preemptible lease belongs to a single reconciling node, not to a rollout.

@@ -14,6 +14,11 @@ export interface AskMembersOptions {
    * be dropped. Default: 256.
    */
   readonly concurrency?: number;
+  /**
+   * Set this if `ask` ignores its names and reaches the whole cluster by gossip. All members are
+   * then in one batch.
+   */
+  readonly isBroadcast?: boolean;
 }
 
 /** The result of {@link askMembers}. Each member is in one of the two, in the order of the names. */
@@ -41,7 +46,7 @@ export interface MemberReplies<Value> {
 export async function askMembers<Value extends { readonly from: string }>(
   names: Iterable<string>,
   ask: (nodes: readonly string[]) => AsyncIterable<Value>,
-  { tries, batchSize = 64, concurrency = 256 }: AskMembersOptions,
+  { tries, batchSize = 64, concurrency = 256, isBroadcast = false }: AskMembersOptions,
 ): Promise<MemberReplies<Value>> {
   const members = [...new Set(names)];
   const triesOf = typeof tries === 'number' ? () => tries : tries;
@@ -71,7 +76,7 @@ export async function askMembers<Value extends { readonly from: string }>(
   }
 
   const batches: Promise<void>[] = [];
-  const size = Math.max(1, Math.min(batchSize, concurrency));
+  const size = isBroadcast ? members.length : Math.max(1, Math.min(batchSize, concurrency));
   for (let start = 0; start < members.length; start += size) {
     while (awaited.size > 0 && awaited.size + size > concurrency)
       await new Promise<void>((resolve) => {

@@ -1,9 +1,11 @@
 import {
+  askMembers,
   CallError,
   type Check,
   type CheckResult,
   checkResultOf,
   type HandlerContext,
+  outputsOf,
   reasonOf,
   runCheck,
   type z,
@@ -53,7 +55,7 @@ export class OutsideChecks {
     const request = requestFor(check);
     if (this.#helpers.length < from) await this.#search(signal);
     const asked = this.#helpers.slice(0, from);
-    const results = await this.#ask(request, asked, signal);
+    const results = await this.#ask(request, asked, { signal });
     this.#helpers = this.#helpers.filter((name) => !asked.includes(name) || results.has(name));
     const all = [...results.values()];
     const passed = all.filter(({ problem }) => problem === undefined);
@@ -99,32 +101,36 @@ export class OutsideChecks {
 
   async #search(signal: AbortSignal): Promise<void> {
     const atMs = performance.now();
-    const members = this.#context.members().filter(({ status }) => status === 'alive').length;
+    const live = this.#context.members().filter(({ status }) => status === 'alive');
+    const members = live.length;
     if (atMs - this.#searched.atMs < searchMs && members === this.#searched.members) return;
     this.#searched = { atMs, members };
-    const found = await this.#ask({ timeout: travelMs }, undefined, signal);
-    found.delete(this.#context.self.name);
+    const others = live.map(({ name }) => name).filter((name) => name !== this.#context.self.name);
+    const found = await this.#ask({ timeout: travelMs }, others, { signal, isBroadcast: true });
     const ranked = [...found.keys()].map((name) => ({ name, rank: Math.random() }));
     this.#helpers = ranked.sort((one, other) => one.rank - other.rank).map(({ name }) => name);
   }
 
-  /** Asks these members, or all members if `names` is undefined. */
+  /** Resolves to the results of the members that ran the check. */
   async #ask(
     request: z.input<typeof checkQuery.input>,
-    names: readonly string[] | undefined,
-    signal: AbortSignal,
-  ): Promise<Map<string, CheckResult>> {
-    const results = new Map<string, CheckResult>();
-    const options = { nodes: names, timeoutMs: request.timeout + travelMs, signal };
+    names: readonly string[],
+    {
+      signal,
+      isBroadcast = false,
+    }: { readonly signal: AbortSignal; readonly isBroadcast?: boolean },
+  ): Promise<ReadonlyMap<string, CheckResult>> {
+    const options = { timeoutMs: request.timeout + travelMs, signal };
+    const ask = (nodes: readonly string[]) =>
+      this.#context.ask(checkQuery, request, isBroadcast ? options : { ...options, nodes });
     try {
-      for await (const reply of this.#context.ask(checkQuery, request, options))
-        if (reply.status === 'ok') results.set(reply.from, reply.output);
+      return outputsOf(await askMembers(names, ask, { tries: 1, isBroadcast })).outputs;
     } catch (error) {
       // Only log the error, because failing to send the query doesn't mean that the service is
       // down.
       this.#context.log.debug(`cannot ask other members for a check: ${reasonOf(error)}`);
+      return new Map();
     }
-    return results;
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { freeBytes, leaseTtlMs, pause, TserfError } from '@tserf/agent/plugin';
 import type { Batch } from '../manifest/batches.js';
-import type { BatchReply, BatchRequest } from '../protocol/content.js';
+import { type BatchReply, type BatchRequest, unknownText } from '../protocol/content.js';
 import type { FetchOptions } from '../resource/files.js';
 import { ContentUnavailableError } from '../resource/resource.js';
 import { findHolders, type LocateHost } from './locate.js';
@@ -114,18 +114,23 @@ export class Fetch {
       if (this.#queue.length > 0) this.#exhausted.add(name);
     }
     while (this.#queue.length > 0) {
-      const holders = await findHolders(host, manifest, { except: this.#damaged });
-      if (holders.length === 0 && !this.#maySourceReturn) throw this.#unavailable();
+      const { holders, unknown } = await findHolders(host, manifest, { except: this.#damaged });
+      const mayAppear = this.#maySourceReturn || (unknown.length > 0 && !this.#isStalled);
+      if (holders.length === 0 && !mayAppear) throw this.#unavailable(unknown);
       for (const name of holders) await this.#askOne(name, { mayWait: false });
       if (this.#queue.length === 0) return;
       if (holders.length > 0 && holders.every((name) => this.#damaged.has(name))) continue;
-      if (holders.length > 0 && performance.now() - this.#progressAtMs > stallTimeoutMs)
+      if (holders.length > 0 && this.#isStalled)
         throw new ContentUnavailableError(
           `no member has sent the content for ${stallTimeoutMs / 1_000} s (asked: ${holders.join(', ')})`,
         );
       await pause(pollMs.longest, signal);
       signal.throwIfAborted();
     }
+  }
+
+  get #isStalled(): boolean {
+    return performance.now() - this.#progressAtMs > stallTimeoutMs;
   }
 
   get #maySourceReturn(): boolean {
@@ -137,7 +142,11 @@ export class Fetch {
     if (name === this.#parts.from[0]) this.#sourceLostMs ??= performance.now();
   }
 
-  #unavailable(): ContentUnavailableError {
+  #unavailable(unknown: readonly string[]): ContentUnavailableError {
+    if (unknown.length > 0)
+      return new ContentUnavailableError(
+        `cannot find the content, because ${unknownText(unknown)}`,
+      );
     const damaged = [...this.#damaged].slice(0, 3).join(', ');
     return new ContentUnavailableError(
       damaged === ''

@@ -1,15 +1,17 @@
-import type { HandlerContext } from '@tserf/agent/plugin';
-import type { ContentState } from '../protocol/content.js';
+import { askMembers, type HandlerContext } from '@tserf/agent/plugin';
+import type { ContentState, HolderSearch } from '../protocol/content.js';
 
 export interface LocateHost extends Pick<HandlerContext, 'members' | 'self'> {
+  /** The nodes that the inventory lists with the plugin. Any other member may run Serf. */
+  peers(): Promise<readonly string[]>;
   /**
-   * Asks members whether they have a manifest's files. Resolves to the replies that arrived in
-   * time, keyed by member name. A member without the plugin counts as `missing`.
+   * Asks members whether they have a manifest's files, and yields the replies that arrive in time.
+   * A member without the plugin counts as `missing`.
    */
   askHolders(
     members: readonly string[],
     manifest: string,
-  ): Promise<ReadonlyMap<string, ContentState>>;
+  ): AsyncIterable<{ readonly from: string; readonly state: ContentState }>;
 }
 
 export interface LocateOptions {
@@ -35,7 +37,7 @@ export async function findHolders(
   host: LocateHost,
   manifest: string,
   { except, includesRestricted = false }: LocateOptions = {},
-): Promise<string[]> {
+): Promise<HolderSearch> {
   const candidates = host
     .members()
     .filter(({ name, status }) => status === 'alive' && name !== host.self.name)
@@ -43,22 +45,25 @@ export async function findHolders(
     .map(({ name }) => ({ name, rank: Math.random() }))
     .sort((one, other) => one.rank - other.rank)
     .map(({ name }) => name);
-  const isHolder = (state: ContentState | undefined) =>
-    state === 'complete' || (state === 'restricted' && includesRestricted);
-  const retried = new Set<string>();
+  const holders = new Set<string>();
+  async function* ask(nodes: readonly string[]) {
+    // Once there is a holder, silent members aren't worth another try.
+    if (holders.size > 0) return;
+    for await (const reply of host.askHolders(nodes, manifest)) {
+      const { from, state } = reply;
+      if (state === 'complete' || (state === 'restricted' && includesRestricted)) holders.add(from);
+      yield reply;
+    }
+  }
+  const silent: string[] = [];
   let width = widths.first;
   while (candidates.length > 0) {
     const asked = candidates.splice(0, width);
-    const states = await host.askHolders(asked, manifest);
-    const holders = asked.filter((name) => isHolder(states.get(name)));
-    if (holders.length > 0) return holders.slice(0, holdersLimit);
-    // Retry each unresponsive member once. The rollout fails if no holder is found, and a single
-    // lost reply should not be enough to cause that.
-    for (const name of asked.filter((each) => !states.has(each) && !retried.has(each))) {
-      retried.add(name);
-      candidates.push(name);
-    }
+    silent.push(...(await askMembers(asked, ask, { tries: 2 })).silent);
+    const found = asked.filter((name) => holders.has(name));
+    if (found.length > 0) return { holders: found.slice(0, holdersLimit), unknown: [] };
     width = Math.min(widths.largest, 2 * width);
   }
-  return [];
+  const peers = new Set(await host.peers());
+  return { holders: [], unknown: silent.filter((name) => peers.has(name)).sort() };
 }

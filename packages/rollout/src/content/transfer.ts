@@ -5,7 +5,7 @@ import {
   withDiskFullContext,
 } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
-import type { BatchReply, BatchRequest, ContentState } from '../protocol/content.js';
+import type { BatchReply, BatchRequest, ContentState, HolderSearch } from '../protocol/content.js';
 import type { FetchOptions } from '../resource/files.js';
 import { Fetch, type FetchHost } from './fetch.js';
 import { findHolders } from './locate.js';
@@ -88,8 +88,8 @@ export class Transfer {
   }
 
   /** Returns some members that have a manifest's files, or just this node if it has them. */
-  async locate(manifest: string): Promise<readonly string[]> {
-    if (await this.has(manifest)) return [this.#host.self.name];
+  async locate(manifest: string): Promise<HolderSearch> {
+    if (await this.has(manifest)) return { holders: [this.#host.self.name], unknown: [] };
     return findHolders(this.#host, manifest, { includesRestricted: true });
   }
 

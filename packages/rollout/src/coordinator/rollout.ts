@@ -5,6 +5,7 @@ import { Wakeup } from '../host/wakeup.js';
 import { scopeOf } from '../leases/keys.js';
 import { rejected } from '../protocol/authorize.js';
 import { auxiliaryTitle } from '../protocol/auxiliary.js';
+import { noHolderText } from '../protocol/content.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { type Acknowledgment, sourcesLimit } from '../protocol/messages.js';
 import type { Outcome, Progress } from '../protocol/progress.js';
@@ -243,13 +244,13 @@ export class Rollout {
   async #locateContent(): Promise<void> {
     const fetching = this.#roster.inState('queued').map(({ name }) => name);
     const needsContent = fetching.length > 0 && !this.spec.isRestart;
-    const holders = needsContent ? await this.#host.locate(this.spec) : undefined;
-    if (holders?.length === 0) {
-      const reason = `no live member has the content of ${this.spec.version}: upload it again`;
+    const search = needsContent ? await this.#host.locate(this.spec) : undefined;
+    if (search === undefined) return;
+    if (search.holders.length === 0) {
+      const reason = noHolderText(search, this.spec.version);
       throw new RolloutError('failed', 'content-unavailable', reason);
     }
-    if (holders !== undefined)
-      this.#state.sources = [...new Set([...holders, ...fetching])].slice(0, sourcesLimit);
+    this.#state.sources = [...new Set([...search.holders, ...fetching])].slice(0, sourcesLimit);
   }
 
   /** Resolves when the spec can be committed. */

@@ -1,5 +1,5 @@
 import { leaseTtlMs, TserfError } from '@tserf/agent/plugin';
-import type { Answer, RolloutHost } from '../host/host.js';
+import { type Answer, askEach, type RolloutHost } from '../host/host.js';
 import type { Acknowledgment } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';
 import { absenceText, type Census } from './census.js';
@@ -169,12 +169,13 @@ export class Roster {
     let left = expected;
     let acknowledged = 0;
     for (;;) {
-      const answers = await Promise.all(left.map(({ name }) => send(name)));
-      acknowledged += answers.filter(({ reply }) => reply?.status === 'ok').length;
+      const names = left.map(({ name }) => name);
+      const { replies } = await askEach(names, send, { tries: 1 });
+      acknowledged += [...replies.values()].filter(({ reply }) => reply?.status === 'ok').length;
       // Retry a bystander only if it timed out, since it may not be running the plugin at all.
-      left = left.filter(({ state }, index) => {
-        const failure = answers[index]?.failure;
-        return state === undefined ? failure === 'silent' : failure !== undefined;
+      left = left.filter(({ name, state }) => {
+        const answer = replies.get(name);
+        return answer === undefined || (state !== undefined && answer.failure !== undefined);
       });
       const hasQuorum = acknowledged > 0 && 2 * acknowledged >= expected.length;
       const limitMs = needsQuorum && !hasQuorum ? leaseTtlMs : repeatMs;

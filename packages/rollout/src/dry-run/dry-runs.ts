@@ -6,6 +6,7 @@ import { absenceText, type Census, type CensusTaker } from '../coordinator/censu
 import { isMigrationDue } from '../coordinator/migration.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
+import { noHolderText } from '../protocol/content.js';
 import { bareResult, type DryRun, dryRunLimits, type NodePreview } from '../protocol/dry-run.js';
 import { clipReason, sampleOf, takeFitting } from '../protocol/limits.js';
 import type { NodeState } from '../protocol/progress.js';
@@ -76,12 +77,8 @@ export class DryRuns {
   }
 
   async #previewAll(spec: Spec, key: RolloutKey, { nodes }: Census) {
-    const sources = await this.#host.locate(spec);
-    if (sources?.length === 0)
-      throw new TserfError(
-        'NOT_FOUND',
-        `no live member has the content of ${spec.version}: upload it again`,
-      );
+    const search = await this.#host.locate(spec);
+    if (search?.holders.length === 0) throw new TserfError('NOT_FOUND', noHolderText(search, spec.version));
     const previewOf = async ({
       name,
       role,
@@ -89,7 +86,7 @@ export class DryRuns {
       isInMaintenance,
       hasLeft,
     }: Census['nodes'][number]) => {
-      if (role === 'target') return this.#preview(name, spec, key, sources ?? []);
+      if (role === 'target') return this.#preview(name, spec, key, search?.holders ?? []);
       if (isInMaintenance) return bareResult('skipped', 'it is in maintenance');
       return silence
         ? bareResult('unreachable', silence)

@@ -2,6 +2,7 @@ import { byCodePoint } from '@tserf/agent/plugin';
 import { type ExpectedNode, expectedNodes, possibleHolders } from '../host/expected-nodes.js';
 import {
   type Answer,
+  askEach,
   isInMaintenance,
   liveNames,
   type Member,
@@ -65,9 +66,8 @@ export async function clusterStatus(
     1,
     Math.min(pageSizes.states, Math.floor(linesLimit / host.members().length)),
   );
-  const ask = async (name: string) =>
-    [name, await host.ask(name, 'status', { ...selection, limit })] as const;
-  const answers = new Map(await Promise.all(liveNames(host).map(ask)));
+  const ask = (name: string) => host.ask(name, 'status', { ...selection, limit });
+  const { replies: answers } = await askEach(liveNames(host), ask, { tries: 1 });
   const replies = [...answers].flatMap(([name, { reply }]) => (reply ? { name, ...reply } : []));
   await antiEntropy.syncWith(new Map(replies.map(({ name, digest }) => [name, digest])));
 
@@ -137,7 +137,7 @@ function lineOf(
   const line = { name, desired, isCurrent: false };
   if (answer?.failure === 'incompatible')
     return { ...line, problem: 'it uses a different protocol version' };
-  if (answer !== undefined && answer.failure !== 'silent') return undefined;
+  if (answer !== undefined) return undefined;
   // Without patterns, a spec selects all members, including Serf agents, which have no entry.
   const isExplicit = Object.keys(spec.to).length > 0;
   const mayHaveIt = member.plugins === undefined ? isExplicit : holders.has(name);

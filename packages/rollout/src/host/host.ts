@@ -18,6 +18,7 @@ import {
 import type { SerfMember } from '@tserf/core';
 import type { Operators } from '@tserf/signing';
 import type { Auxiliaries } from '../protocol/auxiliary.js';
+import type { HolderSearch } from '../protocol/content.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import type { MessageInput, MessageName, MessageReply } from '../protocol/messages.js';
 import type { Version } from '../protocol/spec.js';
@@ -98,7 +99,7 @@ export interface RolloutHost {
    * Returns some live members that have a version's files, or just this node if it has them.
    * Undefined if the version has no manifest.
    */
-  locate(version: Version): Promise<readonly string[] | undefined>;
+  locate(version: Version): Promise<HolderSearch | undefined>;
   /** Fetches the files of a version, if it has a manifest and this node lacks them. */
   prefetch(version: Version): Promise<void>;
   /** Announces the result of a rollout or reconciliation to operators. */

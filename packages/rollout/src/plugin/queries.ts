@@ -1,7 +1,11 @@
-import { type CallFunctions, type HandlerContext, reasonOf } from '@tserf/agent/plugin';
+import {
+  type CallFunctions,
+  type HandlerContext,
+  nodesWithPlugin,
+  reasonOf,
+} from '@tserf/agent/plugin';
 import type { Transfer, TransferHost } from '../content/transfer.js';
 import type { Engine } from '../engine/engine.js';
-import type { ContentState } from '../protocol/content.js';
 import type { RolloutKind, RolloutProtocol } from '../protocol/kind.js';
 import { protocolVersion } from '../protocol/messages.js';
 import { viewOf } from './view.js';
@@ -28,22 +32,24 @@ export function queryFunctions(
 }
 
 /** Implements the host that `Transfer` uses to fetch files from other members. */
-export function transferHost(context: HandlerContext, { protocol }: RolloutKind): TransferHost {
+export function transferHost(
+  context: HandlerContext,
+  { plugin, protocol }: RolloutKind,
+): TransferHost {
   return {
     get self() {
       return context.self;
     },
     members: () => context.members(),
     count: (counter, by) => context.count(counter, by),
-    async askHolders(nodes, manifest) {
+    peers: async () => nodesWithPlugin(await context.inventory(), plugin).map(({ name }) => name),
+    async *askHolders(nodes, manifest) {
       const message = { manifest, protocol: protocolVersion } as const;
-      const holders = new Map<string, ContentState>();
       const options = { nodes, timeoutMs: locateLimitMs, signal: context.signal };
       for await (const reply of context.ask(protocol.queries.locate, message, options)) {
-        if (reply.status === 'ok') holders.set(reply.from, reply.output);
-        else if (reply.code === 'NO_PLUGIN') holders.set(reply.from, 'missing');
+        if (reply.status === 'ok') yield { from: reply.from, state: reply.output };
+        else if (reply.code === 'NO_PLUGIN') yield { from: reply.from, state: 'missing' };
       }
-      return holders;
     },
     async askBatch(member, request, { timeoutMs, signal }) {
       const message = { ...request, protocol: protocolVersion } as const;

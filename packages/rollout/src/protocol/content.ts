@@ -44,3 +44,21 @@ export const manifestLimitsSchema = z.object({
 const count = z.int().nonnegative();
 
 export const changeCountsSchema = z.object({ added: count, changed: count, removed: count });
+
+/** The result of a search for content. */
+export interface HolderSearch {
+  readonly holders: readonly string[];
+  /** If no holder was found, the members that run the plugin and did not respond. */
+  readonly unknown: readonly string[];
+}
+
+/** Explains a search that found no holder of a version. */
+export function noHolderText({ unknown }: HolderSearch, version: string): string {
+  if (unknown.length === 0) return `no live member has the content of ${version}: upload it again`;
+  return `cannot find the content of ${version}, because ${unknownText(unknown)}: try again, or upload it again`;
+}
+
+export function unknownText(unknown: readonly string[]): string {
+  const more = unknown.length > 3 ? ` and ${unknown.length - 3} more` : '';
+  return `${unknown.slice(0, 3).join(', ')}${more} did not respond`;
+}

@@ -6,7 +6,7 @@ import { onTestFinished } from 'vitest';
 import { ContentStore, type ContentStoreOptions } from '../../src/content/content-store.js';
 import { StoreJobs } from '../../src/content/store-jobs.js';
 import type { TransferHost } from '../../src/content/transfer.js';
-import type { BatchReply, BatchRequest, ContentState } from '../../src/protocol/content.js';
+import type { BatchReply, BatchRequest } from '../../src/protocol/content.js';
 import { limits, runInline, tempDir } from './test-store.js';
 
 type Responder = (request: BatchRequest, from: string) => Promise<BatchReply | undefined>;
@@ -27,6 +27,8 @@ export class FakeNetwork {
   readonly asked: (BatchRequest & { readonly to: string })[] = [];
   /** Members whose next reply to a `locate` query is lost. */
   readonly losesReply = new Set<string>();
+  /** Members that reply to no `locate` query. */
+  readonly silent = new Set<string>();
   /** The number of `locate` queries that have finished. */
   searches = 0;
   readonly #dir = tempDir();
@@ -70,6 +72,14 @@ export class FakeNetwork {
     this.#dead.add(name);
   }
 
+  async *#askHolders(self: string, members: readonly string[], manifest: string) {
+    for (const from of members.filter((name) => !this.silent.has(name))) {
+      const state = await this.#stores.get(from)?.transfer.stateFor(manifest, self);
+      if (state !== undefined && !this.losesReply.delete(from)) yield { from, state };
+    }
+    this.searches += 1;
+  }
+
   #host(self: string): TransferHost {
     const member = (name: string) =>
       testMember({ name, status: this.#dead.has(name) ? 'failed' : 'alive' });
@@ -77,15 +87,8 @@ export class FakeNetwork {
       count: (_, bytes = 0) => void this.#sentBytes.set(self, this.sentBytes(self) + bytes),
       self: member(self),
       members: () => [...this.#responders.keys()].map(member),
-      askHolders: async (members, manifest) => {
-        const states = new Map<string, ContentState>();
-        for (const name of members) {
-          const state = await this.#stores.get(name)?.transfer.stateFor(manifest, self);
-          if (state !== undefined && !this.losesReply.delete(name)) states.set(name, state);
-        }
-        this.searches += 1;
-        return states;
-      },
+      peers: async () => [...this.#stores.keys()],
+      askHolders: (members, manifest) => this.#askHolders(self, members, manifest),
       askBatch: async (to, request) => {
         this.asked.push({ ...request, to });
         if (this.#dead.has(to)) return undefined;

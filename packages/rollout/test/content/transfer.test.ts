@@ -119,7 +119,7 @@ test('a coordinator that may not read files finds their holders, but cannot fetc
   const balancer = await network.start('balancer');
   const manifest = await add(web, randomBytes(1));
 
-  expect(await balancer.transfer.locate(manifest)).toEqual(['web']);
+  expect(await balancer.transfer.locate(manifest)).toMatchObject({ holders: ['web'] });
   await expect(fetch(balancer, manifest, { from: [] })).rejects.toThrow('no live member has');
 });
 
@@ -132,6 +132,21 @@ test('finds files on any member, even if its first reply is lost', async () => {
   expect(await fetch(await network.start('cache'), manifest, { from: [] })).toEqual(content);
 });
 
+test('a silent member is named and waited for, unless it does not run the plugin', async () => {
+  const content = randomBytes(9);
+  const manifest = await add(await network.start('web'), content);
+  const db = await network.start('db');
+  network.answer('serf', async () => undefined);
+  network.silent.add('web');
+
+  expect(await db.transfer.locate(manifest)).toEqual({ holders: [], unknown: ['web'] });
+
+  const fetching = fetch(db, manifest, { from: [] });
+  await vi.waitFor(() => expect(network.searches).toBeGreaterThanOrEqual(4), 10_000);
+  network.silent.clear();
+  expect(await fetching).toEqual(content);
+});
+
 test('a member whose threads are busy still reports that it has the files', async () => {
   let isBusy = false;
   const run: typeof runJob = (...args) => (isBusy ? new Promise(() => {}) : runInline(...args));
@@ -140,7 +155,7 @@ test('a member whose threads are busy still reports that it has the files', asyn
 
   isBusy = true;
 
-  expect(await db.transfer.locate(manifest)).toEqual(['web']);
+  expect(await db.transfer.locate(manifest)).toMatchObject({ holders: ['web'] });
 });
 
 test('a fetch without a source fails immediately if only dead members have the files', async () => {
@@ -148,7 +163,7 @@ test('a fetch without a source fails immediately if only dead members have the f
   const db = await network.start('db');
   network.kill('web');
 
-  expect(await db.transfer.locate(manifest)).toEqual([]);
+  expect(await db.transfer.locate(manifest)).toEqual({ holders: [], unknown: [] });
   await expect(fetch(db, manifest, { from: [] })).rejects.toThrow('no live member has the content');
 });
 

@@ -1,5 +1,5 @@
 import type { HttpHost } from '@tserf/agent/http';
-import type { InputOf, OutputOf, TwoWayQuery } from '@tserf/client';
+import { askMembers, type InputOf, type OutputOf, type TwoWayQuery } from '@tserf/client';
 import { errorText } from '@tserf/core/internal';
 
 /** Timeout for querying a node directly. */
@@ -57,11 +57,13 @@ export class Survey<Query extends TwoWayQuery> {
 
   /**
    * Queries the given nodes directly, or all nodes by gossip. Replies are stored as they arrive.
-   * Never rejects.
+   * A silent node keeps its last reply, which ages. Never rejects.
    */
   async ask(nodes?: readonly string[]): Promise<void> {
-    for await (const { from, output } of replies(this.#host, this.#query, this.#input, nodes))
-      this.#store(from, output);
+    const names = nodes ?? this.#host.members().map(({ name }) => name);
+    const isBroadcast = nodes === undefined;
+    const ask = (batch: readonly string[]) => this.#collect(isBroadcast ? undefined : batch);
+    await askMembers(names, ask, { tries: 1, isBroadcast });
   }
 
   forgetOlderThan(ageMs: number): void {
@@ -69,6 +71,14 @@ export class Survey<Query extends TwoWayQuery> {
       if (performance.now() - receivedMs <= ageMs) continue;
       this.#replies.delete(node);
       this.#characters -= characters;
+    }
+  }
+
+  /** Yields only who replied, so that no output is held outside of the size limit. */
+  async *#collect(nodes: readonly string[] | undefined) {
+    for await (const { from, output } of replies(this.#host, this.#query, this.#input, nodes)) {
+      this.#store(from, output);
+      yield { from };
     }
   }
 
@@ -104,7 +114,7 @@ async function* replies<Query extends TwoWayQuery>(
   input: InputOf<Query>,
   nodes: readonly string[] | undefined,
 ): AsyncGenerator<{ readonly from: string; readonly output: OutputOf<Query> }> {
-  if (nodes?.length === 0 || host.leaving.aborted) return;
+  if (host.leaving.aborted) return;
   const queried = new Set(nodes ?? host.members().map(({ name }) => name));
   try {
     for await (const reply of host.ask(

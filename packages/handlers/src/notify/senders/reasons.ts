@@ -1,6 +1,8 @@
 import {
+  askMembers,
   type ClusterStatus,
   type HandlerContext,
+  outputsOf,
   printable,
   servicesQuery,
   warningsQuery,
@@ -35,14 +37,18 @@ export async function askReasons(
     if (reason) reasons.set(keyOf(subject), printable(reason.slice(0, reasonLimit)));
   };
   async function askServices(): Promise<void> {
-    for await (const reply of ask(servicesQuery, {}, { nodes: nodesWith('service'), timeoutMs }))
-      for (const { name, reason } of reply.status === 'ok' ? reply.output : [])
-        add({ type: 'service', service: name, node: reply.from }, reason);
+    const send = (nodes: readonly string[]) => ask(servicesQuery, {}, { nodes, timeoutMs });
+    const { outputs } = outputsOf(await askMembers(nodesWith('service'), send, { tries: 1 }));
+    for (const [node, services] of outputs)
+      for (const { name, reason } of services)
+        add({ type: 'service', service: name, node }, reason);
   }
   async function askWarnings(): Promise<void> {
-    for await (const reply of ask(warningsQuery, {}, { nodes: nodesWith('warning'), timeoutMs }))
-      for (const { name, message } of reply.status === 'ok' ? reply.output : [])
-        add({ type: 'warning', warning: name, node: reply.from }, message);
+    const send = (nodes: readonly string[]) => ask(warningsQuery, {}, { nodes, timeoutMs });
+    const { outputs } = outputsOf(await askMembers(nodesWith('warning'), send, { tries: 1 }));
+    for (const [node, warnings] of outputs)
+      for (const { name, message } of warnings)
+        add({ type: 'warning', warning: name, node }, message);
   }
   await Promise.allSettled([askServices(), askWarnings()]);
   return reasons;

@@ -172,7 +172,10 @@ export class Agent {
       declare: async (services) => {
         if (machine.agent === this) this.services.declare(plugin, services);
       },
-      locate: async (version) => content.holders(version, { includesRestricted: true }),
+      locate: async (version) => ({
+        holders: content.holders(version, { includesRestricted: true }),
+        unknown: [],
+      }),
       prefetch: (version) => content.fetch(version),
       announce: (entry) => world.monitor.announced(machine, entry),
       report() {},
