@@ -59,6 +59,7 @@ export {
   type SigningPolicy,
 } from './verifier/operators.js';
 export {
+  noOperatorsResponse,
   type OperatorsReport,
   operatorsQuery,
   parseOperatorsReport,

@@ -5,8 +5,9 @@ import {
   handlersQuery,
 } from '@tserf/client/protocol';
 import type { Payload } from '@tserf/core';
-import type { Operators } from '@tserf/signing';
+import { noOperatorsResponse, operatorsQuery } from '@tserf/signing';
 import { pluginAction } from '../auth/actions.js';
+import type { OpenedOperators } from '../auth/operators/open-operators.js';
 import type { OperatorConfig } from '../auth/operators/settings.js';
 import { scriptTokens } from '../auth/script-tokens.js';
 import { NodeServices } from '../health/node-services.js';
@@ -31,7 +32,7 @@ export async function startHandlers(
   records: RecordStore,
 ): Promise<Service> {
   const dir = dataDirOf(agent.config);
-  let operators: Operators | undefined;
+  let signing: OpenedOperators | undefined;
   const tokenFor = scriptTokens(agent.access);
   const services = new NodeServices({
     setTag: (owner, name, value) => agent.setPluginTag(owner, name, value),
@@ -57,8 +58,8 @@ export async function startHandlers(
     operators() {
       if (!agent.config.operators) return undefined;
       // Throw instead of returning undefined, which would mean that commands need no signature.
-      if (operators === undefined) throw new Error('the agent cannot verify signed commands yet');
-      return operators;
+      if (signing === undefined) throw new Error('the agent cannot verify signed commands yet');
+      return signing.operators;
     },
   });
   const handlers = new Handlers({
@@ -85,7 +86,7 @@ export async function startHandlers(
     log: agent.log,
     setPrivileged: (isPrivileged) => agent.access.setPrivileged(isPrivileged),
     dir: (handler) => dataDirOf(agent.config, handler),
-    operators: () => (agent.config.operators ? operators : undefined),
+    operators: () => (agent.config.operators ? signing?.operators : undefined),
     ran: (handler, ms) => agent.telemetry.metrics.add('agent.invoke', ms, handler),
   });
   agent.onQuery(eventResultsQuery, (query) => handlers.results.answer(query));
@@ -108,11 +109,14 @@ export async function startHandlers(
     });
     return undefined;
   });
+  agent.onQuery(operatorsQuery, () =>
+    agent.config.operators ? signing?.report() : noOperatorsResponse,
+  );
   agent.subscribe((event) => handlers.take(event));
   const configure = async (config: HandlersConfig) => {
     if (agent.config.operators) {
       const { openOperators } = await import('../auth/operators/open-operators.js');
-      operators ??= await openOperators(agent, dir, () => handlers.plugins.roles());
+      signing ??= await openOperators(agent, dir, () => handlers.plugins.roles());
     }
     await handlers.configure(config);
     if (config.handlers.some(({ runs }) => isPlugin(runs))) void status.inventory();

@@ -1,3 +1,4 @@
+import { readInventory } from '@tserf/agent/plugin';
 import {
   type Command,
   CommandError,
@@ -45,7 +46,7 @@ const listCommand = defineAgentCommand({
   explainExtra: (_, word) =>
     `unknown command "operators ${word}" (use add, remove, revoke or sign, or no subcommand to list the operators)`,
   async run(_context, client) {
-    const summary = summarize((await askAllOperators(client)).map(read));
+    const summary = summarize((await askAllOperators(client, readInventory)).map(read));
     const exitCode = summary.problems.length > 0 ? 1 : 0;
     return { text: textOf(summary), json: toJson(summary), exitCode };
   },

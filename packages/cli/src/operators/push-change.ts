@@ -1,6 +1,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { readInventory } from '@tserf/agent/plugin';
 import {
   type AgentContext,
   bool,
@@ -79,7 +80,7 @@ export async function askFiles({ flags }: Context, client: RpcClient): Promise<C
   const problem = problemOf(own.texts, own.files);
   if (problem !== undefined) throw new CommandError(problem);
   const { names } = await findTargets(client, flags.to);
-  const nodes = (await askAllOperators(client)).flatMap(({ node, report }) =>
+  const nodes = (await askAllOperators(client, readInventory)).flatMap(({ node, report }) =>
     report?.texts && names.includes(node) && problemOf(report.texts) === undefined
       ? { node, texts: report.texts }
       : [],

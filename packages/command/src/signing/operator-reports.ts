@@ -1,6 +1,6 @@
-import type { Received } from '@tserf/client';
+import { askMembers, type Received } from '@tserf/client';
 import type { OperatorsReport } from '@tserf/signing';
-import { operatorsQuery, parseOperatorsReport } from '@tserf/signing';
+import { noOperatorsResponse, operatorsQuery, parseOperatorsReport } from '@tserf/signing';
 import type { RpcClient } from '../connection/rpc-client.js';
 import { sortedByName } from '../output/order.js';
 
@@ -17,21 +17,45 @@ export interface NodeReport {
   readonly problem?: string;
 }
 
-/** Queries all alive and failed members for their operators. The result is sorted by name. */
-export async function askAllOperators(client: RpcClient): Promise<readonly NodeReport[]> {
-  const members = sortedByName(await client.members());
-  const answers = new Map<string, Omit<NodeReport, 'node'>>();
-  const options = { early: true, requestAck: true, timeoutMs: 5_000 };
-  for await (const update of await client.query(operatorsQuery, undefined, options)) {
-    if (update.type === 'response') answers.set(update.from, read(update));
-    else if (!answers.has(update.from)) answers.set(update.from, {});
-  }
-  return members
+/** A node of the inventory. Only tserf agents have `plugins`. */
+interface ListedNode {
+  readonly name: string;
+  readonly plugins?: readonly string[] | undefined;
+}
+
+/**
+ * Queries all alive and failed members for their operators. The result is sorted by name.
+ *
+ * @param readInventory Tells a hung agent from a Serf agent or an embedded member, which have no
+ *   operators. All of them ack the query without responding.
+ */
+export async function askAllOperators(
+  client: RpcClient,
+  readInventory: (client: RpcClient) => Promise<readonly ListedNode[]>,
+): Promise<readonly NodeReport[]> {
+  const names = sortedByName(await client.members())
     .filter(({ status }) => status === 'alive' || status === 'failed')
-    .map(({ name: node }) => ({ node, ...(answers.get(node) ?? { problem: 'no response' }) }));
+    .map(({ name }) => name);
+  const acked = new Set<string>();
+  async function* ask() {
+    const options = { early: true, requestAck: true, timeoutMs: 5_000 };
+    for await (const update of await client.query(operatorsQuery, undefined, options)) {
+      if (update.type === 'response') yield update;
+      else acked.add(update.from);
+    }
+  }
+  const { replies, silent } = await askMembers(names, ask, { tries: 1, isBroadcast: true });
+  const listed = silent.some((name) => acked.has(name)) ? await readInventory(client) : [];
+  const agents = new Set(listed.flatMap(({ name, plugins }) => (plugins ? name : [])));
+  return names.map((node) => {
+    const reply = replies.get(node);
+    if (reply !== undefined) return { node, ...read(reply) };
+    return acked.has(node) && !agents.has(node) ? { node } : { node, problem: 'no response' };
+  });
 }
 
 function read({ text }: Received): Omit<NodeReport, 'node'> {
+  if (text === noOperatorsResponse) return {};
   const report = parseOperatorsReport(text);
   return report === undefined ? { problem: unreadableReport } : { report };
 }

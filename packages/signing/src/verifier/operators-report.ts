@@ -8,6 +8,9 @@ import type { SigningPolicy } from './operators.js';
  */
 export const operatorsQuery = '_serf_tserf_operators';
 
+/** The response of an agent that has no `operators` setting. */
+export const noOperatorsResponse = 'null';
+
 /** A node's response to {@link operatorsQuery}. */
 export interface OperatorsReport extends SigningPolicy {
   /** The roles that the node's plugins check; see `roleProblems`. */

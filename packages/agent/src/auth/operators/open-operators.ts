@@ -1,11 +1,10 @@
 import { join, resolve } from 'node:path';
 import type { Stats } from '@tserf/client';
-import type { QueryResponder, SerfMember } from '@tserf/core';
+import type { SerfMember } from '@tserf/core';
 import { errorText } from '@tserf/core/internal';
 import {
   Operators,
   type OperatorsReport,
-  operatorsQuery,
   readTrustFiles,
   type SigningPolicy,
 } from '@tserf/signing';
@@ -22,8 +21,13 @@ interface OperatorsHost {
   readonly config: OperatorConfig & { readonly node: string; readonly cluster: string };
   readonly local: SerfMember;
   readonly log: Log;
-  onQuery(name: string, responder: QueryResponder): void;
   addService(service: { stop(): void | Promise<void>; stats(): Stats }): void;
+}
+
+export interface OpenedOperators {
+  readonly operators: Operators;
+  /** Returns the response to `operatorsQuery`. */
+  report(): Promise<string>;
 }
 
 /**
@@ -35,7 +39,7 @@ export async function openOperators(
   agent: OperatorsHost,
   dir: string,
   pluginRoles: () => readonly string[],
-): Promise<Operators> {
+): Promise<OpenedOperators> {
   const { log, config } = agent;
   const used = await openReplayLog(dir);
   // Ignore a failure to open syslog: containers often have no syslog daemon, and the audit file
@@ -57,10 +61,7 @@ export async function openOperators(
     },
   });
   const operators = new Operators({ policy, self: () => agent.local, used, audit });
-  agent.onQuery(operatorsQuery, async () =>
-    agent.config.operators ? JSON.stringify(await reportOf(policy(), pluginRoles())) : undefined,
-  );
-  return operators;
+  return { operators, report: async () => JSON.stringify(await reportOf(policy(), pluginRoles())) };
 }
 
 async function openReplayLog(dir: string): Promise<ReplayLog> {

@@ -1,4 +1,4 @@
-import { memberSelector } from '@tserf/agent/plugin';
+import { memberSelector, readInventory } from '@tserf/agent/plugin';
 import type { RpcClient } from '@tserf/command';
 import { askAllOperators } from '@tserf/command/signing';
 import type { Progress } from '@tserf/rollout/protocol';
@@ -22,7 +22,7 @@ export async function withMissedNodes(progress: Progress, client: RpcClient): Pr
   for (const node of nodes.values())
     if (node.state === 'failed') nodes.set(node.name, { ...node, state: 'rejected' });
   const isDone = (name: string) => ['done', 'unchanged'].includes(nodes.get(name)?.state ?? '');
-  const reports = await askAllOperators(client);
+  const reports = await askAllOperators(client, readInventory);
   const pushed = reports.find(({ node, report }) => isDone(node) && report?.texts)?.report;
   const file = pushed?.files.revokedKeys?.endsWith(resource) ? 'revokedKeys' : 'operators';
   for (const { node: name, report, problem } of reports) {
