@@ -216,7 +216,7 @@ test('a plugin in a thread saves its state, and reports an unreadable record', a
   expect(readFileSync(join(dir, 'bad.json'), 'utf8')).toBe('{"version":');
   await vi.waitFor(
     () =>
-      expect(cluster.host.services.warnings()).toMatchObject([
+      expect(cluster.handlers.plugins.warnings()).toMatchObject([
         { name: 'state-file', message: expect.stringContaining('bad.json') },
       ]),
     10_000,

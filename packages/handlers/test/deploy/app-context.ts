@@ -1,4 +1,4 @@
-import { join } from 'node:path';
+import { resolve } from 'node:path';
 import { StateFiles } from '@tserf/agent/testing';
 import type { AppContext } from '../../src/deploy/app/app.js';
 import { type AppFiles, openAppFiles } from '../../src/deploy/create-app.js';
@@ -23,5 +23,5 @@ export function appContext(
 /** Reads the state files of `shop` from a directory, as a freshly started agent would. */
 export function appFiles(dir: string, warn = () => {}): Promise<AppFiles> {
   const files = new StateFiles({ warn, logError() {} });
-  return openAppFiles({ stateFile: (name, format) => files.open(join(dir, name), format) }, 'shop');
+  return openAppFiles({ stateFile: (name, format) => files.open(resolve(dir, name), format) }, 'shop');
 }

@@ -78,7 +78,11 @@ export class DryRuns {
 
   async #previewAll(spec: Spec, key: RolloutKey, { nodes }: Census) {
     const search = await this.#host.locate(spec);
-    if (search?.holders.length === 0) throw new TserfError('NOT_FOUND', noHolderText(search, spec.version));
+    if (search?.holders.length === 0)
+      throw new TserfError(
+        search.unknown.length > 0 ? 'UNREACHABLE' : 'NOT_FOUND',
+        noHolderText(search, spec.version),
+      );
     const previewOf = async ({
       name,
       role,

@@ -1,7 +1,7 @@
-import { type ManagedService, reasonOf } from '@tserf/agent/plugin';
+import { reasonOf } from '@tserf/agent/plugin';
 import type { ExpiredSpec, SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
-import type { RolloutHost } from '../host/host.js';
+import type { ManagedService, RolloutHost } from '../host/host.js';
 import { resourceKey } from '../leases/keys.js';
 import { ownerOf } from '../protocol/auxiliary.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
