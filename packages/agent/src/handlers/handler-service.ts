@@ -48,6 +48,7 @@ export async function startHandlers(
     records: () => records.table.inEffect(Date.now()),
     services: () => services.list(),
     plugins: () => handlers.plugins.names(),
+    isExpected: (service) => services.isExpected(service),
     arePluginsRunning: () => handlers.plugins.areRunning(),
   });
   const maintenance = new MaintenanceService(agent, {

@@ -138,6 +138,11 @@ export class NodeServices {
     });
   }
 
+  /** See `ServiceDeclaration.isExpected`. */
+  isExpected(name: string): boolean {
+    return [...this.#declarations.values()].some((each) => each.get(name)?.isExpected);
+  }
+
   add(plugin: ServiceChecks): void {
     this.#plugins.add(plugin);
   }

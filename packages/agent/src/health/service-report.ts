@@ -12,6 +12,11 @@ export interface ServiceDeclaration {
   /** Whether to list the service in this node's `drain` tag. */
   readonly isDrained: boolean;
   /**
+   * Whether an `empty` service is still meant to run in the cluster. Otherwise, when its last live
+   * node becomes empty, it counts as removed from the absent nodes as well.
+   */
+  readonly isExpected?: boolean | undefined;
+  /**
    * The version that this node runs, shown by `tserf status` and the dashboard. Truncated to 100
    * characters.
    */

@@ -295,7 +295,7 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
   if (services.length > serviceLimit)
     throw new RangeError(`a plugin can have at most ${serviceLimit} services`);
   const names = new Set<string>();
-  return services.map(({ name, condition, isDrained, version }) => {
+  return services.map(({ name, condition, isDrained, isExpected, version }) => {
     checkName(name);
     if (names.has(name)) throw new TypeError(`the service "${name}" is declared twice`);
     names.add(name);
@@ -307,6 +307,7 @@ export function checkedDeclarations(services: readonly ServiceDeclaration[]): Se
       name,
       condition,
       isDrained: Boolean(isDrained),
+      ...(isExpected && { isExpected: true }),
       ...(version !== undefined && { version: printable(String(version)).slice(0, versionLimit) }),
     };
   });

@@ -17,7 +17,7 @@ import type { StatusConfig } from './settings.js';
 /** What the status needs from the other parts of an agent. */
 export type StatusSources = Pick<
   InventoryHost,
-  'records' | 'services' | 'plugins' | 'arePluginsRunning'
+  'records' | 'services' | 'isExpected' | 'plugins' | 'arePluginsRunning'
 >;
 
 /**

@@ -56,6 +56,7 @@ class Network {
         plugins: () => ['deploy'],
         records: () => [],
         services: () => own.services,
+        isExpected: () => false,
         arePluginsRunning: () => own.arePluginsRunning,
       },
       (table) => new InventoryFile(file, table),

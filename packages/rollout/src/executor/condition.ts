@@ -19,6 +19,8 @@ export type Activity = 'idle' | 'changing' | 'switching';
 
 export interface ConditionParts {
   readonly host: RolloutHost;
+  /** Whether the newest committed spec of a resource, for any node, has content. */
+  isManaged(resource: string): boolean;
   /** Describes an auxiliary resource that this node lacks because its signer has expired. */
   expiredAuxiliary(owner: string): Promise<string | undefined>;
 }
@@ -82,6 +84,7 @@ export class Condition {
       name: resource.service,
       condition: this.activity === 'idle' ? idle : 'changing',
       isDrained: this.isEmpty || isSwitching || isBroken,
+      isExpected: this.isEmpty && this.#parts.isManaged(this.#name),
       // Only a release sets the service's version. Files that the service merely reads are
       // versioned separately.
       version: resource.isEmpty && !this.isEmpty ? this.#changer.actual?.version : undefined,
@@ -186,6 +189,7 @@ export function mergeServices(parts: readonly ManagedService[]): ManagedService[
       condition:
         (['changing', 'empty'] as const).find((each) => conditions.includes(each)) ?? 'ready',
       isDrained: known.isDrained || part.isDrained,
+      isExpected: known.isExpected || part.isExpected,
       version: known.version ?? part.version,
       checks: [...known.checks, ...part.checks.filter(isNew)],
     });

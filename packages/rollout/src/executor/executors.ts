@@ -35,6 +35,7 @@ export class Executors {
       files,
       specsProblem: () => store.problem,
       desired: (resource) => store.desiredFor(host.self, resource),
+      isManaged: (resource) => store.newest(resource)?.content !== undefined,
       expiredAuxiliary: (owner) =>
         this.waitForExpired((name) => ownerOf(host.kind, name) === owner),
       open: (resource) => this.open(resource),

@@ -41,10 +41,11 @@ export class DeclaredServices {
     this.#watched = watched;
     this.#assumesUp = true;
     return this.#services.declare(
-      services.map(({ name, condition, isDrained, version }) => ({
+      services.map(({ name, condition, isDrained, isExpected, version }) => ({
         name,
         condition,
         isDrained,
+        isExpected,
         version,
       })),
     );

@@ -166,3 +166,16 @@ test('status lists a crashed ephemeral node only if it had the plugin, and only 
   await clock.run(graceMs);
   expect(await listed()).toEqual(['web-1', 'web-2']);
 });
+
+test('a dead server keeps its release in the inventory when a first release is undone elsewhere', async () => {
+  const { clock, web, ops, deploy } = await runningCluster(2);
+  web[1].crash();
+  ops.disk.content.clear();
+  web[0].recreate(second);
+  await clock.run(minute);
+
+  expect((await deploy('bad')).end).toMatchObject({ result: 'failed' });
+  await clock.run(minute);
+
+  expect(ops.agent?.inventory.status().services).toMatchObject([{ state: 'outage' }]);
+});

@@ -24,6 +24,8 @@ export interface InventoryHost extends Omit<ReplicatorHost, 'merged'> {
   /** The names of the plugins that are active on this node. */
   plugins(): readonly string[];
   services(): readonly LocalService[];
+  /** Whether a service that is empty on this node is still meant to run in the cluster. */
+  isExpected(service: string): boolean;
   /**
    * Whether every plugin is running. If not, a service that is missing from `services` may belong
    * to a plugin that is starting or has crashed.
@@ -185,7 +187,7 @@ export class Inventory {
     for (const { node } of table.missing()) if (records.get(node) === 'retired') table.remove(node);
     table.removeEphemeral(nowMs - host.config().shutdownGraceMs, (node) => records.has(node));
     for (const [service, droppedMs] of this.#dropped)
-      if (nowMs - droppedMs > removalMs) this.#dropped.delete(service);
+      if (nowMs - droppedMs > removalMs || host.isExpected(service)) this.#dropped.delete(service);
       else this.replicator.announce(table.removeService(service, droppedMs));
   }
 

@@ -119,7 +119,9 @@ export class InventoryTable {
 
   /** Returns the nodes that are absent but have not been removed. */
   missing(): KnownNode[] {
-    return this.nodes.filter(({ absence, isRemoved }) => absence !== undefined && !isRemoved);
+    return [...this.#rows.values()]
+      .filter(({ entry, absence }) => absence !== undefined && !entry.isRemoved)
+      .map(({ entry, absence }) => ({ ...entry, absence }));
   }
 
   /** Records which nodes have disappeared or returned, and drops old tombstones. */

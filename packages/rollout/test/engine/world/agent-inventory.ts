@@ -39,6 +39,7 @@ export class AgentInventory {
         records: () => this.#records(),
         plugins: () => machine.plugins,
         services: () => agent.services.list(),
+        isExpected: (service) => agent.services.isExpected(service),
         arePluginsRunning: () => agent.isStarted,
         warn() {},
       },

@@ -68,6 +68,10 @@ export class AgentServices {
     });
   }
 
+  isExpected(name: string): boolean {
+    return this.#entries.get(name)?.declared.get('deploy')?.isExpected ?? false;
+  }
+
   isWatched(name: string): boolean {
     return this.#entries.get(name)?.state !== undefined;
   }
