@@ -63,6 +63,7 @@ export const participantSchema = z.object({
   /** Whether the node's service was already down before this rollout changed it. */
   wasDown: z.boolean().default(false),
   wasGone: z.boolean().default(false),
+  hasReported: z.boolean().default(false),
   token: z.string().optional(),
 });
 
@@ -120,7 +121,7 @@ export class Participant implements PlanNode {
    */
   #wasSeenAlive = false;
   /** Whether this target's agent has ever reported its service. */
-  #hasReported = false;
+  #hasReported: boolean;
   /** When the agent stopped reporting the service. */
   #unreportedMs: number | undefined;
   readonly #stopping = new AbortController();
@@ -138,13 +139,19 @@ export class Participant implements PlanNode {
     this.#context = context;
     this.#wakeup = new Wakeup(host);
     this.#wasDown = record.wasDown;
+    this.#hasReported = record.hasReported;
     this.#reason = record.reason;
     this.#lastHeardMs = host.nowMs();
   }
 
   get record(): ParticipantRecord {
     const { name, state, service, isCanary, isConfirmed, wasGone } = this;
-    const own = { reason: this.#reason, wasDown: this.#wasDown, token: this.lease.token };
+    const own = {
+      reason: this.#reason,
+      wasDown: this.#wasDown,
+      hasReported: this.#hasReported,
+      token: this.lease.token,
+    };
     return { name, state, service, isCanary, isConfirmed, wasGone, ...own };
   }
 

@@ -169,3 +169,15 @@ test('a rollout does not succeed if no member accepts its commit', async () => {
     reason: 'the commit was rejected: the key of ada is revoked',
   });
 });
+
+test('a restarted coordinator does not rely on a target that has dropped the app', async () => {
+  const { world, web, ops, begin } = await runningCluster(2, { migrateMs: 40 * second });
+  const ended = begin('shop', '2');
+  await world.until(() => world.database.runs.length === 2);
+
+  ops.shutDown(3 * second);
+  web[1].reconfigure([]);
+  await world.finish(ended);
+
+  expect(web[0].service().started).toEqual(['1']);
+});
