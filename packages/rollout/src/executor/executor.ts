@@ -272,6 +272,16 @@ export class Executor {
     return error;
   }
 
+  /** Records that a committed spec has the installed version. The executor must be idle. */
+  markCommitted(spec: Spec): Promise<void> {
+    return this.#changer.markCommitted(spec);
+  }
+
+  /** Undoes an installed version that was never committed. The executor must be idle. */
+  discard(): Promise<boolean> {
+    return this.#run({}, (change) => this.#changer.discard(change));
+  }
+
   /**
    * Stops managing the resource, leaving the installed version in place. The executor must be idle.
    */

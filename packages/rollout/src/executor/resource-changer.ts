@@ -168,6 +168,18 @@ export class ResourceChanger {
     await this.#change(firstTry(this.#before, true), change);
   }
 
+  /** Records that the installed version has been committed, by this spec. */
+  async markCommitted(spec: Spec): Promise<void> {
+    this.#actual = spec;
+    await this.#save();
+  }
+
+  /** Returns to the previous version if that was committed, and to no version otherwise. */
+  async discard(change: ChangeContext): Promise<void> {
+    const committed = this.#before?.envelope.commit === undefined ? undefined : this.#before;
+    await this.#change(firstTry(committed, true), change);
+  }
+
   /** Rejects if the service is unhealthy. Changes nothing. */
   checkHealth(change: ChangeContext): Promise<void> {
     return this.#awaitHealth(change, {});

@@ -10,7 +10,7 @@ import type { Executors } from '../executor/executors.js';
 import type { HistoryStore } from '../history/history-store.js';
 import { inBackground, type RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
-import { auxiliaryTitle } from '../protocol/auxiliary.js';
+import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
 import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
 import { compare, type Spec } from '../protocol/spec.js';
@@ -132,6 +132,14 @@ export class Reconciler {
     }
     if (executor.isRunning || this.#active.has(executor)) return;
     if (executor.stateProblem !== undefined) return;
+    const uncommitted = this.#uncommittedAuxiliary(executor);
+    if (uncommitted !== undefined && isOrphaned(uncommitted, desired)) {
+      this.#start(executor, this.#discard(executor, uncommitted));
+      return;
+    }
+    // The journal remembers the commit, so that losing the specs never discards a committed version.
+    if (uncommitted !== undefined && desired !== undefined && executor.has(desired))
+      inBackground(this.#host, executor.markCommitted(desired));
     if (desired !== undefined && desired.content === undefined) {
       const isConfigured = this.#host.resource(executor.name) !== undefined;
       if (actual !== undefined && isConfigured) void executor.forget(desired);
@@ -157,6 +165,25 @@ export class Reconciler {
       this.#maybeStale.delete(executor)
     )
       this.#start(executor, this.#refresh(executor, actual, progress));
+  }
+
+  /** Returns the installed spec of an auxiliary resource, unless its commit has been recorded. */
+  #uncommittedAuxiliary({ name, actual }: Executor): Spec | undefined {
+    const host = this.#host;
+    if (actual?.envelope.commit !== undefined || ownerOf(host.kind, name) === undefined)
+      return undefined;
+    return host.resource(name) && actual;
+  }
+
+  /** Undoes an interrupted first rollout, unless this node has merely missed its commit. */
+  async #discard(executor: Executor, spec: Spec): Promise<void> {
+    const { antiEntropy, store } = this.#parts;
+    const progress = this.#progressFor(executor, spec);
+    if (this.#host.nowMs() < progress.notBeforeMs) return;
+    progress.notBeforeMs = this.#host.nowMs() + waitMs.longest;
+    if (!(await antiEntropy.catchUp()) || (await store.expiredFor(executor.name))) return;
+    if (executor.actual === spec && isOrphaned(spec, executor.desired) && isFree(executor))
+      await executor.discard();
   }
 
   #start(executor: Executor, work: Promise<void>): void {
@@ -231,6 +258,7 @@ export class Reconciler {
       if (error === undefined || isLocal || this.#host.signal.aborted) return;
       progress.refreshAtMs = this.#host.nowMs() + backoffMsAfter(progress.refreshFailures);
       progress.refreshFailures += 1;
+      this.#maybeStale.add(executor);
       await this.#record(actual, 'failed', beganMs, error.message);
     });
   }
@@ -327,6 +355,11 @@ export class Reconciler {
     for (const [name, error] of errors) problems.push(`${name}: ${reasonOf(error)}`);
     this.#host.report(problems);
   }
+}
+
+/** Whether the desired state neither replaces an uncommitted spec nor forgets it. */
+function isOrphaned(spec: Spec, desired: Spec | undefined): boolean {
+  return desired === undefined || (desired.content === undefined && compare(spec, desired) > 0);
 }
 
 /** Whether neither a task nor a rollout is using the resource. */

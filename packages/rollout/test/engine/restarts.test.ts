@@ -221,6 +221,18 @@ describe('a node that refreshes an app automatically', () => {
     });
   });
 
+  test('tries again after the backoff', async () => {
+    const { clock, web } = await runningCluster(2);
+    web[0].disk.isFull = true;
+    changeSettings(web[0], 'new');
+    await clock.run(30 * second);
+
+    web[0].disk.isFull = false;
+    await clock.run(2 * minute);
+
+    expect(web[0].service().appliedSettings).toBe('new');
+  });
+
   test('waits while it refuses its version', async () => {
     const { world, web } = await runningCluster(2);
     web[0].refusal = 'it lacks a secret';
