@@ -2,12 +2,14 @@ import { reasonOf } from '@tserf/agent/plugin';
 import { controlVerbs } from '../../src/protocol/control.js';
 import type { RolloutRef } from '../../src/protocol/status.js';
 import { StepError } from '../../src/resource/resource.js';
+import { Churn } from './world/churn.js';
 import { Client, type UpdateOptions } from './world/client.js';
 import { Clock, minute, second } from './world/clock.js';
 import { Convergence } from './world/convergence.js';
 import { Faults } from './world/faults.js';
 import { type MachineOptions, type PluginName, pluginNames } from './world/machine.js';
 import { type MaintenanceIntent, submitMaintenance } from './world/maintenance-client.js';
+import { secretsOf } from './world/secrets.js';
 import { pluginOf, resourceOf } from './world/service.js';
 import { World } from './world/world.js';
 
@@ -27,7 +29,8 @@ export interface SimulationResult {
 
 /**
  * Runs operators against a random cluster while injecting faults. Once the faults stop, all nodes
- * must converge, and one more deploy must succeed. The run is deterministic for a given seed.
+ * must converge, and one more deploy must succeed. A last deploy finds only one server running. The
+ * run is deterministic for a given seed.
  *
  * @param tell Called with each line of the trace.
  */
@@ -39,6 +42,8 @@ class Simulation {
   readonly #world: World;
   readonly #convergence: Convergence;
   readonly #services: readonly string[];
+  /** These follow from the seed itself, so that any range of seeds has its share of each. */
+  readonly #features: Readonly<Record<'autoscaling' | 'moves' | 'secrets', boolean>>;
   #versions = 0;
   #isTroubled = true;
 
@@ -46,6 +51,14 @@ class Simulation {
     const dice = new Clock(-seed);
     this.#services = dice.chance(0.5) ? ['shop'] : ['shop', 'blog'];
     const machines = randomMachines(dice, this.#services);
+    this.#features = { autoscaling: seed % 5 < 2, moves: seed % 7 < 3, secrets: seed % 11 < 7 };
+    if (this.#features.moves)
+      machines.push({
+        name: 'web-spare',
+        tags: { role: 'web', zone: 'b' },
+        services: [],
+        plugins: pluginNames,
+      });
     const isSigned = seed % 4 !== 0;
     const undrained = this.#services.filter(() => dice.chance(0.3));
     const migrateMs = seed % 3 === 0 ? undefined : dice.pick([2, 10, 40]) * second;
@@ -66,6 +79,9 @@ class Simulation {
 
     const faults = new Faults(world);
     faults.onDataLoss = (machine) => this.#convergence.losingData(machine);
+    const churn = new Churn(world, faults.onDataLoss);
+    if (this.#features.autoscaling) churn.autoscale(this.#services);
+    if (this.#features.moves) churn.moveApps(this.#otherServers());
     this.#keepOperating();
     // Maintenance needs clocks that agree within five minutes, even without signatures.
     if (world.machines.every(({ clockErrorMs }) => Math.abs(clockErrorMs) <= 2 * minute))
@@ -81,7 +97,64 @@ class Simulation {
     await this.#replaceLostFile('shop');
     await this.#deployWithoutFaults(['shop']);
     await this.#settle();
+    await this.#checkRolloutStatus();
+    await this.#deployToLastServer();
     return { violations: Object.fromEntries(world.violations), counts: world.counts };
+  }
+
+  /** The permanent servers except `web-1`, which always has all apps and plugins. */
+  #otherServers() {
+    return this.#world.machines.filter(({ name }) => name.startsWith('web-') && name !== 'web-1');
+  }
+
+  /** The status of a plugin must not wait for a node that is gone or no longer has the app. */
+  async #checkRolloutStatus(): Promise<void> {
+    const world = this.#world;
+    for (const plugin of pluginNames) {
+      const { requests } = new Client(world.machine('ops'), plugin);
+      const { resources } = await world.finish(
+        requests.status({ resource: resourceOf(plugin, 'shop') }),
+      );
+      for (const { name, isCurrent } of resources[0]?.nodes ?? []) {
+        const { isTerminated, services } = world.machine(name);
+        if (isTerminated || !services.has('shop') || (plugin === 'deploy' && !isCurrent))
+          world.violate('the status of a plugin is not in sync', `${plugin} on ${name}`);
+      }
+    }
+  }
+
+  /**
+   * Crashes all servers but one, in half of the runs after taking the app off them. Whatever has come
+   * and gone before, a rollout must be refused exactly if a crashed server still has the app.
+   */
+  async #deployToLastServer(): Promise<void> {
+    const world = this.#world;
+    const others = this.#otherServers();
+    if (world.clock.chance(0.5)) {
+      for (const machine of others) if (machine.services.has('shop')) machine.reconfigure([]);
+      await this.#watch(15 * second);
+    }
+    for (const machine of others) {
+      // A restart that an earlier fault has scheduled must not bring it back.
+      machine.isTerminated = true;
+      machine.crash();
+    }
+    await this.#watch(30 * second);
+    const isExpectedBack = others.some(({ services }) => services.has('shop'));
+    const client = new Client(world.machine('ops'));
+    const started =
+      this.#features.secrets && world.clock.chance(0.3)
+        ? client.setSecrets('shop', this.#newVersion())
+        : client.update('shop', this.#newVersion(), {
+            to: world.clock.pick([{}, { role: 'web' }]),
+          });
+    const { end } = await world.finish(client.follow(started));
+    const detail = `${end?.result}: ${end?.reason}`;
+    world.count(isExpectedBack ? 'last server kept' : 'only server restarted');
+    if (isExpectedBack && end?.code !== 'last-serving-node')
+      world.violate('a server that is expected back is ignored', detail);
+    if (!isExpectedBack && end?.result !== 'succeeded')
+      world.violate('a node without the app prevents a rollout', detail);
   }
 
   async #watch(ms: number): Promise<void> {
@@ -157,11 +230,11 @@ class Simulation {
 
   /** Keeps putting nodes into maintenance, often several at once. Some are brought back early. */
   #keepMaintaining(): void {
-    const { clock, machines } = this.#world;
+    const { clock } = this.#world;
     clock.after(clock.between(10, 150) * second, () => {
       if (!this.#isTroubled) return;
       do {
-        const node = clock.pick(machines).name;
+        const node = clock.pick(this.#world.remaining).name;
         const forMs = clock.pick([20, 60, 150]) * second;
         void this.#maintain({ verb: 'start', node, forMs, allowDowntime: clock.chance(0.05) });
         if (clock.chance(0.5))
@@ -174,7 +247,7 @@ class Simulation {
   /** Retries like the CLI, so that commands race with queued rollouts for the leases. */
   async #maintain(intent: MaintenanceIntent): Promise<void> {
     const world = this.#world;
-    const via = world.clock.pick(world.machines);
+    const via = world.clock.pick(world.remaining);
     let previous: string | undefined;
     for (let tries = 0; tries < 30 && this.#isTroubled; tries += 1) {
       const reply = await submitMaintenance(via, intent);
@@ -195,12 +268,14 @@ class Simulation {
     const world = this.#world;
     const { clock } = world;
     const plugin: PluginName = clock.chance(0.65) ? 'deploy' : 'files';
-    const resource = resourceOf(plugin, clock.pick(this.#services));
-    const machine = clock.pick(world.machines.filter(({ plugins }) => plugins.includes(plugin)));
+    const service = clock.pick(this.#services);
+    const isSecrets = this.#features.secrets && plugin === 'deploy' && clock.chance(0.35);
+    const resource = isSecrets ? secretsOf(service) : resourceOf(plugin, service);
+    const machine = clock.pick(world.remaining.filter(({ plugins }) => plugins.includes(plugin)));
     const client = new Client(machine, plugin);
     if (clock.chance(0.2)) client.clockErrorMs = clock.between(-20, 20) * second;
     try {
-      const rollout = await this.#submit(client, resource);
+      const rollout = await this.#submit(client, service, resource);
       world.tell(`${machine.name} has started ${rollout.rollout.slice(0, 6)} for ${resource}`);
       this.#intervene(client, resource, rollout);
       this.#convergence.reported(await client.follow(rollout));
@@ -212,11 +287,12 @@ class Simulation {
     }
   }
 
-  #submit(client: Client, resource: string): Promise<RolloutRef> {
+  #submit(client: Client, service: string, resource: string): Promise<RolloutRef> {
     const world = this.#world;
     const { clock } = world;
-    if (clock.chance(0.15)) return client.rollback(resource);
-    const isRestart = pluginOf(resource) === 'deploy' && clock.chance(0.2);
+    const isSecrets = resource === secretsOf(service);
+    if (!isSecrets && clock.chance(0.15)) return client.rollback(resource);
+    const isRestart = resource === service && clock.chance(0.2);
     const version = isRestart ? 'restart' : this.#someVersion(resource);
     const plan = {
       batch: clock.pick(['1', '25%', '50%', '100%']),
@@ -233,6 +309,7 @@ class Simulation {
       if (!this.#isTroubled) throw new Error('the operator has given up');
     };
     const options = { to, plan, waits: clock.chance(0.85), onWait };
+    if (isSecrets) return client.setSecrets(service, version, options);
     return isRestart
       ? client.restart(resource, options)
       : client.update(resource, version, options);

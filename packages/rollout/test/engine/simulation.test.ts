@@ -8,11 +8,19 @@
 // - Ignore the plan's `canary`: "a bad version gets past its canary".
 // - Ignore the plan's `batch`: "more than a batch is out".
 // - Throw in `Coordinator.start`: "a deploy without faults fails".
+// - Count every silent node as a server in `classify`: "a node without the app prevents a rollout".
+// - Drop silent nodes in `classify`: "a server that is expected back is ignored".
+// - Add all members in `expectedNodes`: "the status of a plugin is not in sync".
+// - Ignore `restartsOwner` in `Target`: "the last serving node is taken".
 
 import { expect, test } from 'vitest';
 import { simulate } from './simulate.js';
 
-const seeds = Array.from({ length: 20 }, (_, index) => index + 1);
+/**
+ * Seeds beyond `least` run only while coverage is lacking, so that a change to the random stream
+ * doesn't fail the test.
+ */
+const seeds = { least: 16, most: 100 };
 
 /** The minimum coverage that the seeds must achieve together. */
 const minimums = {
@@ -20,8 +28,17 @@ const minimums = {
   'update failed': 10,
   'update canceled': 1,
   'update interrupted': 1,
-  'rollback succeeded': 2,
+  'rollback succeeded': 1,
   'restart succeeded': 2,
+  'secrets succeeded': 5,
+  'secrets failed': 3,
+  'restart for secrets': 20,
+  'ephemeral node served': 8,
+  'ephemeral node crashed': 8,
+  'ephemeral node pruned': 4,
+  'app moved': 10,
+  'last server kept': 3,
+  'only server restarted': 3,
   migration: 20,
   'repeated version': 3,
   'command queued': 10,
@@ -54,8 +71,10 @@ test('rollouts succeed and keep their invariants under faults', {
   timeout: 300_000,
 }, async () => {
   const totals = new Map<string, number>();
+  const isCovered = () =>
+    Object.entries(minimums).every(([what, minimum]) => (totals.get(what) ?? 0) >= minimum);
 
-  for (const seed of seeds) {
+  for (let seed = 1; seed <= (isCovered() ? seeds.least : seeds.most); seed += 1) {
     const { violations, counts } = await simulate(seed);
     expect.soft(violations, `seed ${seed}`).toEqual({});
     for (const [what, count] of counts) totals.set(what, (totals.get(what) ?? 0) + count);

@@ -12,6 +12,7 @@ import type { Clock } from './clock.js';
 import { Content } from './content.js';
 import type { Machine, PluginName } from './machine.js';
 import type { Query } from './network.js';
+import { secretsOf } from './secrets.js';
 import { resourceOf } from './service.js';
 import { trustDomain } from './trust.js';
 
@@ -76,6 +77,7 @@ export class Agent {
           this.#stopping.signal,
         );
       await engine.start();
+      if (plugin === 'deploy') engine.refresh();
     }
     this.isStarted = true;
   }
@@ -141,16 +143,28 @@ export class Agent {
         service.resource(this, plugin),
       ]),
     );
+    const configured = [...resources.keys()];
+    if (plugin === 'deploy')
+      for (const service of machine.services.values())
+        resources.set(
+          secretsOf(service.name),
+          service.secrets.resource(this, (version) =>
+            world.monitor.storedSecrets(service, version),
+          ),
+        );
+    const auxiliaries = { command: 'secret', describe: () => 'set' };
     const log = (text: string) => world.tell(`${machine.name} ${plugin}: ${text}`);
     return {
-      kind: { plugin, command: plugin, action: plugin },
+      kind: { plugin, command: plugin, action: plugin, auxiliaries },
       log: {
         debug: log,
         info: log,
         warn: log,
         error(text) {
           const isExpected =
-            text.startsWith('cannot save') || resources.has(text.split(':')[0] ?? '');
+            text.startsWith('cannot save') ||
+            text.endsWith('is not configured here') ||
+            resources.has(text.split(':')[0] ?? '');
           if (isExpected) log(text);
           else world.violate('an unexpected error', `${machine.name}: ${text}`);
         },
@@ -163,7 +177,7 @@ export class Agent {
       members: () => machine.members(),
       member: (name) => machine.member(name),
       inventory: (options) => this.inventory.read(options),
-      resources: () => [...resources.keys()],
+      resources: () => configured,
       resource: (name) => resources.get(name),
       whyMissing: (name) => `${name} is not configured here`,
       ask: this.asker(plugin),

@@ -11,6 +11,7 @@ import type { RolloutRef } from '../../../src/protocol/status.js';
 import { epochMs, second } from './clock.js';
 import type { Machine, PluginName } from './machine.js';
 import { decode } from './network.js';
+import { secretsOf } from './secrets.js';
 import { ada } from './trust.js';
 
 export interface UpdateOptions extends Partial<SubmitOptions> {
@@ -57,6 +58,17 @@ export class Client {
     const upload = () => this.#machine.agent?.contentOf(this.#plugin).add({ version });
     return this.operator.submit(
       { type: 'update', resource, version, content: {}, to },
+      { ...defaultPlan, ...plan },
+      { waits, onDraft: upload, ...(onWait && { onWait }) },
+    );
+  }
+
+  /** Like `tserf secret set`, which restarts the app on all of its nodes. */
+  setSecrets(app: string, version: string, { plan, waits = true, onWait }: UpdateOptions = {}) {
+    const resource = secretsOf(app);
+    const upload = () => this.#machine.agent?.contentOf(this.#plugin).add({ version });
+    return this.operator.submit(
+      { type: 'update', resource, version, content: {}, to: {}, restartsOwner: true },
       { ...defaultPlan, ...plan },
       { waits, onDraft: upload, ...(onWait && { onWait }) },
     );

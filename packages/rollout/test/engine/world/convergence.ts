@@ -3,6 +3,7 @@ import type { Progress } from '../../../src/protocol/progress.js';
 import { compare, remember, type Spec } from '../../../src/protocol/spec.js';
 import { minute } from './clock.js';
 import type { Machine, PluginName } from './machine.js';
+import { secretsOf } from './secrets.js';
 import { isBad, pluginOf, resourceOf, type Service } from './service.js';
 import type { World } from './world.js';
 
@@ -43,7 +44,7 @@ export class Convergence {
     const isOn = ({ disk }: Machine, { resource, rolloutKey }: Spec) =>
       disk.state[pluginOf(resource)].get('specs.json')?.includes(rolloutKey);
     this.#promised = this.#promised.filter((spec) =>
-      this.#world.machines.some((machine) => machine !== lost && isOn(machine, spec)),
+      this.#world.remaining.some((machine) => machine !== lost && isOn(machine, spec)),
     );
   }
 
@@ -71,8 +72,12 @@ export class Convergence {
 
   /** Returns what has not converged yet, as pairs of an invariant and a detail. */
   unsettled(): [string, string][] {
-    const problems = this.#unsettledMaintenance();
-    for (const machine of this.#world.machines) {
+    const problems = [
+      ...this.#unsettledMaintenance(),
+      ...this.#unsettledSecrets(),
+      ...this.#unsettledStatus(),
+    ];
+    for (const machine of this.#world.remaining) {
       for (const name of machine.agent?.services.drained ?? [])
         if (machine.service(name).installed.deploy !== undefined)
           problems.push(['the drain tag is left behind', `${name} on ${machine.name}`]);
@@ -98,6 +103,34 @@ export class Convergence {
       if (service.hasBadVersion) problems.push(['a bad version stays', detail]);
       if (desired && installed !== desired.version && !this.#mustWait(place, desired))
         problems.push(['a node stays behind', detail]);
+    }
+    return problems;
+  }
+
+  #unsettledSecrets(): [string, string][] {
+    const apps = this.#places().filter(({ plugin }) => plugin === 'deploy');
+    return apps.flatMap(({ machine, service }): [string, string][] => {
+      const { stored, applied, isMissed, mayAwaitRestart } = service.secrets;
+      const committed = machine.engine().parts.store.newest(secretsOf(service.name))?.version;
+      const detail = `${service.name} on ${machine.name} has ${stored} and uses ${applied}, not ${committed}`;
+      if (stored !== committed) return [['a node lacks the committed secrets', detail]];
+      const mustWait =
+        service.installed.deploy === undefined ||
+        (isMissed ? this.#isLastServing(service) : mayAwaitRestart);
+      return applied === stored || mustWait ? [] : [['an app uses outdated secrets', detail]];
+    });
+  }
+
+  /** On every node, `tserf status` must list the machines that run an app, and no others. */
+  #unsettledStatus(): [string, string][] {
+    const { remaining } = this.#world;
+    const problems: [string, string][] = [];
+    for (const { name: viewer, agent } of remaining) {
+      const { nodes = [] } = agent?.inventory.status() ?? {};
+      const listed = nodes.map(({ name, services }) => `${name}(${services.toSorted()})`);
+      const real = remaining.map(({ name, services }) => `${name}(${[...services.keys()].sort()})`);
+      if (listed.sort().join() !== real.sort().join())
+        problems.push(['status lists the wrong nodes', `${listed} on ${viewer}, not ${real}`]);
     }
     return problems;
   }
@@ -141,8 +174,12 @@ export class Convergence {
     if (this.#awaitsFile(place)) return true;
     if (machine.agent?.contentOf(plugin).holders(desired).length === 0) return true;
     if (plugin === 'files' && isBad(desired.version)) return true;
-    const others = this.#world.machines.flatMap((other) =>
-      other === machine ? [] : (other.services.get(service.name) ?? []),
+    return this.#isLastServing(service);
+  }
+
+  #isLastServing(service: Service): boolean {
+    const others = this.#world.remaining.flatMap((other) =>
+      other === service.machine ? [] : (other.services.get(service.name) ?? []),
     );
     return service.isServing && others.length > 0 && !others.some(({ isServing }) => isServing);
   }

@@ -60,7 +60,7 @@ export class Faults {
     const { clock } = world;
     clock.after(clock.between(0, 2 * fault.everyMs), () => {
       if (this.#isHealed) return;
-      const machine = clock.pick(world.machines);
+      const machine = clock.pick(world.remaining);
       world.count(`fault: ${name}`, machine.name);
       fault.inject(machine, (undo) => {
         const end = () => {

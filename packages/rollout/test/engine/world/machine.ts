@@ -46,6 +46,8 @@ export class Machine {
   agent: Agent | undefined;
   /** Whether its agent stopped gracefully. */
   hasLeft = false;
+  /** Whether it is gone for good, and never starts again. */
+  isTerminated = false;
   /** Which side of a partition it is on. */
   side = 0;
   /** Machines whose gossip still reaches this machine, but whose queries and replies do not. */
@@ -57,6 +59,8 @@ export class Machine {
   clockErrorMs = 0;
   /** If set, it refuses all specs with this reason. */
   refusal: string | undefined;
+  /** The services that were dropped from the configuration. */
+  readonly #dropped = new Map<string, Service>();
   #isDrained = false;
 
   constructor(
@@ -139,7 +143,7 @@ export class Machine {
    * Restarts the agent. It considers the members in its snapshot failed until it hears from them.
    */
   start(): void {
-    if (this.agent !== undefined) return;
+    if (this.agent !== undefined || this.isTerminated) return;
     for (const other of this.world.machines)
       if (other !== this && !this.missing.has(other)) this.missing.set(other, 'failed');
     this.hasLeft = false;
@@ -170,19 +174,25 @@ export class Machine {
     agent.stop();
   }
 
-  /** Restarts the agent with another list of services. Those that it drops are uninstalled. */
+  /** Restarts the agent with another list of services. Those that it drops stay on its disk. */
   reconfigure(services: readonly string[]): void {
-    this.leave(1_000);
-    for (const name of this.services.keys())
-      if (!services.includes(name)) this.services.delete(name);
+    this.shutDown(1_000);
+    for (const [name, service] of this.services) {
+      if (services.includes(name)) continue;
+      this.services.delete(name);
+      this.#dropped.set(name, service);
+      for (const other of this.world.machines) other.services.get(name)?.disturb();
+    }
     for (const name of services)
-      if (!this.services.has(name)) this.services.set(name, new Service(this, name));
+      if (!this.services.has(name))
+        this.services.set(name, this.#dropped.get(name) ?? new Service(this, name));
   }
 
   /** Replaces the machine with an empty one of the same name, which starts after `ms`. */
   recreate(ms: number): void {
     this.crash(ms);
     this.disk = new Disk();
+    this.#dropped.clear();
     for (const name of this.services.keys()) this.services.set(name, new Service(this, name));
     for (const other of this.world.machines) if (other !== this) this.missing.set(other, 'unknown');
     this.#disturb();

@@ -6,6 +6,7 @@ import type { Agent } from './agent.js';
 import { minute, second } from './clock.js';
 import type { Machine, PluginName } from './machine.js';
 import type { Query } from './network.js';
+import { secretsOf } from './secrets.js';
 import { isBad, resourceOf, type Service } from './service.js';
 import type { World } from './world.js';
 
@@ -68,8 +69,8 @@ export class Monitor {
   readonly #leased = new Map<string, Set<Machine>>();
   readonly #steps = new Set<string>();
   /**
-   * Files that were pushed to a node whose app had no release. They may be committed without any
-   * health check.
+   * Files and secrets that were sent to a node whose app had no release. They may be committed
+   * without any health check.
    */
   readonly #unchecked = new Set<string | undefined>();
   readonly #fetched = new WeakMap<Service, Set<string>>();
@@ -85,6 +86,16 @@ export class Monitor {
 
   isAborted(rollout: string): boolean {
     return this.#abortedMs.has(rollout);
+  }
+
+  /** Whether a version is bad, and a health check could have kept it from being committed. */
+  isHarmful(version: string | undefined): boolean {
+    return isBad(version) && !this.#unchecked.has(version);
+  }
+
+  storedSecrets(service: Service, version: string | undefined): void {
+    this.#world.tell(`${nameOf(service)} stores the secrets ${version}`);
+    if (service.installed.deploy === undefined) this.#unchecked.add(version);
   }
 
   hasFetched(service: Service, { id }: Spec): boolean {
@@ -123,10 +134,10 @@ export class Monitor {
   announced(machine: Machine, entry: HistoryEntry): void {
     const { id, action, result, resource, version, reason = '' } = entry;
     this.announcements.push(entry);
-    this.#world.count(`${action} ${result}`, `${resource} ${version} on ${machine.name} ${reason}`);
+    const what = action === 'update' && entry.title !== undefined ? 'secrets' : action;
+    this.#world.count(`${what} ${result}`, `${resource} ${version} on ${machine.name} ${reason}`);
     if (result !== 'succeeded') this.#abortedMs.set(id, this.#world.clock.nowMs);
-    else if (isBad(version) && !this.#unchecked.has(version))
-      this.#world.violate('a bad version is committed', version);
+    else if (this.isHarmful(version)) this.#world.violate('a bad version is committed', version);
   }
 
   fetching(service: Service, { id }: Spec): void {
@@ -137,7 +148,13 @@ export class Monitor {
     const others = this.#changes.get(service)?.filter((each) => each.plugin !== plugin) ?? [];
     const isJudged = !service.machine.agent?.isStarted;
     const { executors } = service.machine.engine(plugin).parts;
-    const admitted = executors.find(resourceOf(plugin, service.name))?.admission?.spec;
+    const own = executors.find(resourceOf(plugin, service.name));
+    const secrets = executors.find(secretsOf(service.name));
+    const stepMs = (spec: Spec | undefined) =>
+      this.#traces.get(spec?.id ?? '')?.decided.get(service.machine) ?? 0;
+    const isForSecrets =
+      secrets?.isRunning && stepMs(secrets.admission?.spec) > stepMs(own?.admission?.spec);
+    const admitted = (isForSecrets ? secrets : own)?.admission?.spec;
     const change = { service, plugin, admitted, beganMs: this.#world.clock.nowMs, isJudged };
     if (isChanging && others.length > 0 && !isJudged)
       this.#world.violate('two plugins change a service at once', nameOf(service));
@@ -202,10 +219,12 @@ export class Monitor {
     change.isJudged = true;
     this.noteNetwork();
     const abortedMs = this.#abortedMs.get(spec?.id ?? '') ?? Number.POSITIVE_INFINITY;
-    const isRestart = !step.isReconciling && change.admitted?.isRestart === true;
+    const isRestart =
+      !step.isReconciling && (change.admitted?.isRestart || change.admitted?.restartsOwner);
     if (isRestart && spec?.version !== service.installed[plugin])
       world.violate('a restart changes the version', `${spec?.version} on ${nameOf(service)}`);
-    const isForward = !step.isRollingBack && !isRestart;
+    const isRefresh = service.secrets.isMissed && spec?.version === service.installed[plugin];
+    const isForward = !step.isRollingBack && !isRestart && !isRefresh;
     if (isForward && (step.isReconciling ? 0 : minute) < change.beganMs - abortedMs)
       world.violate('a failed version returns', `${spec?.version} on ${nameOf(service)}`);
     if (step.isReconciling) {
@@ -225,12 +244,16 @@ export class Monitor {
     }
     change.rollout = rollout.id;
     if (step.isRollingBack) world.count('undo');
+    if (rollout.restartsOwner) world.count('restart for secrets');
     const undoesFirstRelease = plugin === 'deploy' && spec === undefined;
     if (!rollout.plan.allowDowntime && !undoesFirstRelease)
       this.#checkAvailability(change, decidedMs - blindMs);
     if (this.splitMs < trace.beganMs - minute) this.#checkBatch(change, rollout, trace);
     this.#checkExclusion(service.name, trace);
-    if (isBad(rollout.version) && !step.isRollingBack && rollout.plan.canary === 1)
+    const isBadStep = rollout.restartsOwner
+      ? this.isHarmful(service.secrets.stored)
+      : isBad(rollout.version);
+    if (isBadStep && !step.isRollingBack && rollout.plan.canary === 1)
       this.#checkCanary(change, trace, decidedMs);
   }
 

@@ -4,6 +4,7 @@ import { StepError } from '../../../src/resource/resource.js';
 import type { Agent } from './agent.js';
 import { second } from './clock.js';
 import type { Machine, PluginName } from './machine.js';
+import { Secrets } from './secrets.js';
 
 /** Versions that start with `bad` either never become healthy or stay healthy only briefly. */
 export const isBad = (version: string | undefined) => version?.startsWith('bad') ?? false;
@@ -26,6 +27,7 @@ export class Service {
   readonly machine: Machine;
   /** The installed versions of the app and of its file. */
   readonly installed: Partial<Record<PluginName, string | undefined>> = {};
+  readonly secrets = new Secrets();
   /** The versions that were started, in order. */
   readonly started: (string | undefined)[] = [];
   /** If set, the app or the file refuses all specs with this reason. */
@@ -68,6 +70,7 @@ export class Service {
 
   get hasBadVersion(): boolean {
     const { deploy, files } = this.installed;
+    if (this.machine.world.monitor.isHarmful(this.secrets.applied)) return true;
     return isBad(deploy) || (isBad(files) && files !== this.#uncheckedFile);
   }
 
@@ -124,6 +127,7 @@ export class Service {
         this.isChangedByHand = false;
         if (plugin !== 'deploy') return;
         this.damage = undefined;
+        this.secrets.apply(step.isRollingBack ?? false);
         if (!step.isRollingBack) this.#settingsBefore = this.appliedSettings;
         this.appliedSettings = step.isRollingBack ? this.#settingsBefore : this.settings;
       },
@@ -149,7 +153,9 @@ export class Service {
         if (hasNewSettings()) return 'its settings have changed';
         return this.isChangedByHand ? 'changed by hand' : undefined;
       },
-      isStale: async () => this.refreshesSettings && hasNewSettings(),
+      isStale: async () =>
+        (this.refreshesSettings && hasNewSettings()) ||
+        (plugin === 'deploy' && this.secrets.isMissed),
       ...(plugin === 'deploy' && verifyMs !== undefined && { verify }),
       preview: async ({ version }) => ({
         changes:

@@ -80,6 +80,11 @@ export class World {
     return machine;
   }
 
+  /** The machines that are running or will be back. */
+  get remaining(): Machine[] {
+    return this.machines.filter(({ isTerminated }) => !isTerminated);
+  }
+
   /** Whether any two running agents cannot reach each other, or believe that they cannot. */
   get isSplit(): boolean {
     const running = this.machines.filter(({ agent }) => agent !== undefined);

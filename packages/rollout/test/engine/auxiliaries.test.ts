@@ -1,0 +1,49 @@
+import { expect, test } from 'vitest';
+import { minute, second } from './world/clock.js';
+import { runningCluster } from './world/cluster.js';
+
+async function clusterWithSecrets() {
+  const cluster = await runningCluster(3);
+  const { world, web, ops, client } = cluster;
+  return {
+    ...cluster,
+    set: (version: string) => world.finish(client.follow(client.setSecrets('shop', version))),
+    async interrupt(version: string) {
+      await world.finish(client.setSecrets('shop', version));
+      await world.until(() => web[1].service().secrets.applied === version);
+      ops.recreate(second);
+    },
+    /** The distinct versions that are stored or in use. */
+    secrets() {
+      const all = web.map((machine) => machine.service().secrets);
+      return [...new Set(all.flatMap(({ stored, applied }) => [stored, applied]))];
+    },
+  };
+}
+
+test.for([undefined, 's1'])(
+  'nodes return to the secrets %s if the coordinator dies',
+  async (committed) => {
+    const { clock, set, interrupt, secrets } = await clusterWithSecrets();
+    if (committed !== undefined) await set(committed);
+
+    await interrupt('s2');
+    await clock.run(3 * minute);
+
+    expect(secrets()).toEqual([committed]);
+  },
+);
+
+test('nodes keep committed secrets when the cluster loses its specs', async () => {
+  const { world, clock, set, secrets } = await clusterWithSecrets();
+  await set('s1');
+  await clock.run(5 * second);
+
+  for (const machine of world.machines) {
+    machine.crash(second);
+    machine.disk.state.deploy.delete('specs.json');
+  }
+  await clock.run(3 * minute);
+
+  expect(secrets()).toEqual(['s1']);
+});
