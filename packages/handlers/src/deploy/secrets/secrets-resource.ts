@@ -1,3 +1,4 @@
+import { withSignal } from '@tserf/agent/plugin';
 import {
   type AcceptedSpec,
   ContentUnavailableError,
@@ -46,7 +47,7 @@ export class SecretsResource implements Resource {
       return `this node has secrets that the cluster has no record of: set ${listNames(dropped)} in the same command`;
     // A node that needs a grant sits out the rollout, instead of failing it in `prepare`.
     if (secrets.listing?.specId !== spec.id)
-      await this.#fetch(spec, { from: [], signal: AbortSignal.timeout(fetchTimeoutMs) });
+      await withSignal([], fetchTimeoutMs, (signal) => this.#fetch(spec, { from: [], signal }));
     return secrets.refusal(spec);
   }
 

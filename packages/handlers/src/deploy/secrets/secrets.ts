@@ -1,4 +1,4 @@
-import { type CallFunctions, type HandlerContext, reasonOf } from '@tserf/agent/plugin';
+import { type CallFunctions, type HandlerContext, reasonOf, withSignal } from '@tserf/agent/plugin';
 import { ContentUnavailableError, manifestOf, type Resource, type Rollouts } from '@tserf/rollout';
 import { askForKeys } from '../../shared/secrets/claims.js';
 import { type NodeRecipient, openRecipient } from '../../shared/secrets/recipient.js';
@@ -73,15 +73,14 @@ export class Secrets {
     const manifest = manifestOf(spec);
     if (spec === undefined || manifest === undefined)
       return { spec: spec?.envelope.spec, files: [], secrets: [] };
-    const options = { from: [], signal: AbortSignal.timeout(fetchTimeoutMs) };
-    const files = await fetchSecretFiles(this.#host.rollouts.files(manifest), options).catch(
-      (cause) => {
-        const remedy = `Start a node that has them. If none is left, run "tserf deploy forget ${spec.resource}" and set them all again`;
-        throw new ContentUnavailableError(
-          `cannot read the secrets of ${app}: ${reasonOf(cause)}. ${remedy}`,
-        );
-      },
-    );
+    const fetchFiles = (signal: AbortSignal) =>
+      fetchSecretFiles(this.#host.rollouts.files(manifest), { from: [], signal });
+    const files = await withSignal([], fetchTimeoutMs, fetchFiles).catch((cause) => {
+      const remedy = `Start a node that has them. If none is left, run "tserf deploy forget ${spec.resource}" and set them all again`;
+      throw new ContentUnavailableError(
+        `cannot read the secrets of ${app}: ${reasonOf(cause)}. ${remedy}`,
+      );
+    });
     const secrets: SecretSummary[] = [];
     for (const { name, origin } of readSecrets(spec, files)) {
       const { signer = origin.by, refusal } = await verdictOn(this.#context, origin);
