@@ -184,13 +184,17 @@ const proofs: Readonly<Record<string, readonly Proof[]>> = {
   ],
   'have it written to another path': [secret('a secret cannot be redirected to another path')],
   "get an app's secret from another node without a grant for its key that is newer than the secret":
-    [appSecrets('a node shares a file key only under a valid grant that is newer than the secret')],
-  'give an app a value of its own, or the secret of another app': [
-    appSecrets('a new node ignores file keys that a hostile member fabricates'),
-    appSecrets("another app's ciphertext is not stored, and its file key is not shared"),
-  ],
-  'use an expired key to grant or add secrets': [
-    appSecrets('a node shares a file key only under a valid grant that is newer than the secret'),
+    [appSecrets('a node shares a file key only under a valid grant that is newer than the value')],
+  'give an app a value of its own, or the secret of another app, even by slipping it among the unchanged secrets that you sign':
+    [
+      appSecrets('a value that no operator set is refused, however often operators carry it over'),
+      appSecrets('a new node ignores file keys that a hostile member fabricates'),
+      appSecrets("another app's ciphertext is not stored, and its file key is not shared"),
+    ],
+  "make you sign an older version of an app's secrets, or drop one, as long as a confirmed node with the newest version responds":
+    [secretCommands('an agent cannot make a command sign old, missing or other files')],
+  'use an expired key to grant or change secrets on its own': [
+    appSecrets('a node shares a file key only under a valid grant that is newer than the value'),
     secretCommands('an expired signer cannot add a secret to an app that the nodes know'),
   ],
 

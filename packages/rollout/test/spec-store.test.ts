@@ -12,9 +12,9 @@ test('a full store still accepts resources with a different action', async () =>
   const host = {
     kind: { action: 'push' },
     action: (resource: string) => (resource === 'revoked_keys' ? 'admin' : 'push'),
-    saved: new Map([['specs', JSON.stringify(junk)]]),
+    stateFile: async () => ({ salvaged: junk, save: async () => {} }),
+    stateDirectory: async () => ({ find() {} }),
     clockMs: () => 1,
-    write: async () => {},
   } as unknown as RolloutHost;
   const store = await SpecStore.open(host, new Verifier(host));
 

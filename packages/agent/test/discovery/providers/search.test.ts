@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startSearch } from '../../../src/discovery/providers/search.js';
 import type { Agent } from '../../../src/main/services.js';
 import { eventually } from '../../running.js';
+import { supervise } from '../../system/strict-supervise.js';
 
 let dir: string;
 beforeAll(() => {
@@ -34,6 +35,7 @@ test('an agent joins machines that appear later, once each, and continues after 
       replayOnJoin: false,
     },
     leaving: leaving.signal,
+    supervise,
     bindAddress: self,
     local: members[0],
     members: () => members,
