@@ -15,7 +15,7 @@ export interface JobOptions {
 /** Two threads, so that one runaway job doesn't block all others. */
 const maxThreads = 2;
 const maxQueue = 1_000;
-/** Idle threads exit after this long. */
+/** The pool is closed after this long without a job. Until then, its threads keep their caches. */
 const idleMs = 10_000;
 /** Heap limit per thread. */
 const memoryLimitMb = 512;
@@ -90,9 +90,9 @@ async function openPool(): Promise<Piscina> {
     minThreads: 1,
     maxThreads,
     maxQueue,
-    // Without an idle timeout, the thread would exit as soon as it is idle, and the next job would
-    // have to reload its modules and warm up its caches.
-    idleTimeout: idleMs,
+    // Only `closePool` ends idle threads. Piscina's own timer would race with it, and make the closed
+    // pool start a thread that nothing ever stops.
+    idleTimeout: Number.POSITIVE_INFINITY,
     resourceLimits: { maxOldGenerationSizeMb: memoryLimitMb, maxYoungGenerationSizeMb: youngMb },
   });
   // A thread that fails while idle is simply replaced.

@@ -1,5 +1,6 @@
+import type { Worker } from 'node:worker_threads';
 import { errorText } from '@tserf/core/internal';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { runJob } from '../../../src/system/processes/run-job.js';
 
 const module = new URL('../../fixtures/jobs.mjs', import.meta.url);
@@ -33,3 +34,17 @@ test('a runaway job is terminated at its timeout or by its plugin, and the next 
 test('a job that uses too much memory is terminated without affecting the agent', async () => {
   await expect(runJob(module, 'hoard', undefined, { signal })).rejects.toThrow('memory');
 }, 120_000);
+
+test('no thread is left after jobs have tapered off', { tags: ['slow'] }, async () => {
+  const running = new Set<Worker>();
+  const track = (worker: Worker) => running.add(worker.once('exit', () => running.delete(worker)));
+  process.on('worker', track);
+  onTestFinished(() => void process.off('worker', track));
+  const add = () => runJob(module, 'add', { a: 1, b: 2 }, { signal });
+
+  for (let round = 0; round < 2; round += 1) {
+    for (const length of [3, 2, 1]) await Promise.all(Array.from({ length }, add));
+    expect(running.size).toBeGreaterThan(0);
+    await expect.poll(() => running.size, { timeout: 20_000, interval: 500 }).toBe(0);
+  }
+});
