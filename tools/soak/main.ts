@@ -1,7 +1,8 @@
 /**
  * `npm run soak` runs a mixed cluster of tserf and Serf agents for ten minutes. It kills, freezes,
  * restarts and partitions agents, rotates keys, and sends events. The cluster must converge after
- * each fault, and no agent may leak resources. Requires a build.
+ * each fault. Meanwhile, two more agents get deploys with pauses between them. No agent may leak
+ * memory, descriptors, threads or timers. Requires a build.
  *
  * `-- --seconds=120 --agents=8 --seed=1` sets the duration, the cluster size and the random seed.
  */
@@ -16,14 +17,16 @@ import { recentOutput, serfUnderTest, tserf } from '../../test/harness/agents.ts
 import { eventually } from '../../test/harness/eventually.ts';
 import { closeNats } from '../../test/harness/nat.ts';
 import { killAll } from '../../test/harness/processes.ts';
+import { soakDeploys } from './deploys.ts';
 import { faults, seedCount } from './faults.ts';
-import { Node, type Usage } from './node.ts';
+import { Node } from './node.ts';
+import { type Growth, type Usage, usageOf } from './usage.ts';
 
 /** Convergence can be slow, because failed members are retried only every 30 seconds. */
 const convergenceTimeoutMs = 180_000;
 
-/** Maximum growth in an agent's resource usage over the run. */
-const growthLimits: Usage = { memoryMiB: 60, descriptors: 10, timers: 200 };
+/** Maximum growth in an agent's resource usage over the run. A pool of job threads may be open. */
+const growthLimits: Usage = { memoryMiB: 60, descriptors: 10, threads: 2, timers: 200 };
 
 const { values } = parseArgs({
   options: {
@@ -40,8 +43,9 @@ let key = newKey();
 log(`${values.agents} agents for ${values.seconds} s, seed ${seed}`);
 try {
   await startAll(Number(values.agents));
-  await soak(Number(values.seconds) * 1_000);
-  await checkGrowth();
+  const forMs = Number(values.seconds) * 1_000;
+  const [ofDeploys] = await Promise.all([soakDeploys(forMs, log), soak(forMs)]);
+  checkGrowth([...(await Promise.all(nodes.map(growthOf))), ...ofDeploys]);
   log('The cluster converged, and no leaks were detected.');
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);
@@ -100,7 +104,7 @@ async function waitForConvergence(): Promise<void> {
     { withinMs: convergenceTimeoutMs, everyMs: 500 },
   );
   log(`  converged after ${((performance.now() - startMs) / 1_000).toFixed(1)} s`);
-  for (const node of nodes) node.initialUsage ??= await node.usage();
+  for (const node of nodes) node.initialUsage ??= await usageOf(node.agent);
 }
 
 async function sendTraffic(client: Client): Promise<void> {
@@ -123,9 +127,9 @@ async function rotateKey(client: Client): Promise<void> {
   key = next;
 }
 
-async function checkGrowth(): Promise<void> {
+function checkGrowth(agents: readonly Growth[]): void {
   const grown: string[] = [];
-  for (const { name, initialUsage, usage } of await Promise.all(nodes.map(growthOf))) {
+  for (const { name, initialUsage, usage } of agents) {
     log(`  ${name} ${JSON.stringify(initialUsage)} ${JSON.stringify(usage)}`);
     for (const what of Object.keys(growthLimits) as (keyof Usage)[]) {
       const growth = usage[what] - (initialUsage?.[what] ?? 0);
@@ -135,8 +139,8 @@ async function checkGrowth(): Promise<void> {
   if (grown.length > 0) throw new Error(grown.join('\n'));
 }
 
-async function growthOf(node: Node) {
-  return { name: node.name, initialUsage: node.initialUsage, usage: await node.usage() };
+async function growthOf(node: Node): Promise<Growth> {
+  return { name: node.name, initialUsage: node.initialUsage, usage: await usageOf(node.agent) };
 }
 
 function first(): Node {

@@ -1,16 +1,10 @@
-import { readdirSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client } from '@tserf/client';
 import { Agent, type CommandLine } from '../../test/harness/agents.ts';
 import { Nat } from '../../test/harness/nat.ts';
 import { freePort } from '../../test/harness/ports.ts';
-
-/** Resource usage of a process. Only tserf reports its timer count. */
-export interface Usage {
-  readonly memoryMiB: number;
-  readonly descriptors: number;
-  readonly timers: number;
-}
+import type { Usage } from './usage.ts';
 
 interface Ports {
   /** The port that the agent binds. */
@@ -85,14 +79,5 @@ export class Node {
   async withClient<T>(use: (client: Client) => Promise<T>): Promise<T> {
     await using client = await Client.connect({ address: this.agent.rpc });
     return await use(client);
-  }
-
-  async usage(): Promise<Usage> {
-    const stats = await this.withClient((client) => client.stats());
-    return {
-      memoryMiB: Math.round(this.agent.residentMiB()),
-      descriptors: readdirSync(`/proc/${this.agent.process.pid}/fd`).length,
-      timers: Number(stats['serf']?.['timers'] ?? 0),
-    };
   }
 }
