@@ -36,7 +36,7 @@ export const services: readonly ServiceEntry[] = [
     // handlers.
     isEnabled: () => true,
     async load({ records }) {
-      const { startHandlers } = await import('../handlers/handler-service.js');
+      const { startHandlers } = await import('./handler-service.js');
       return (agent) => startHandlers(agent, records);
     },
   },

@@ -1,6 +1,14 @@
 import { cpus, loadavg } from 'node:os';
 import { defineProtocol, type HandlerRecord } from '@tserf/client';
 import { checkReplaceable } from '@tserf/core/internal';
+import type { Handlers } from '../handlers/handlers.js';
+import {
+  handlerSummariesQuery,
+  logQuery,
+  type NodeReport,
+  nodeReportQuery,
+  reportLimits,
+} from '../handlers/report-protocol.js';
 import { serviceLimit, servicesQuery, warningsQuery } from '../health/protocol.js';
 import type { LeaseTable } from '../leases/lease-table.js';
 import { leaseProtocol, leasesQuery } from '../leases/protocol.js';
@@ -14,14 +22,6 @@ import { inventoryProtocol } from '../status/inventory/protocol.js';
 import type { NodeStatus } from '../status/node-status.js';
 import { dataDirOf } from '../system/data-dir.js';
 import { UsageSampler } from '../system/usage-sampler.js';
-import type { Handlers } from './handlers.js';
-import {
-  handlerSummariesQuery,
-  logQuery,
-  type NodeReport,
-  nodeReportQuery,
-  reportLimits,
-} from './report-protocol.js';
 
 const agentProtocol = defineProtocol({
   plugin: agentPlugin,

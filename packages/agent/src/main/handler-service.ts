@@ -10,6 +10,10 @@ import { pluginAction } from '../auth/actions.js';
 import type { OpenedOperators } from '../auth/operators/open-operators.js';
 import type { OperatorConfig } from '../auth/operators/settings.js';
 import { scriptTokens } from '../auth/script-tokens.js';
+import { isPlugin } from '../handlers/handler-config.js';
+import { Handlers } from '../handlers/handlers.js';
+import { progressRequest } from '../handlers/schedule/schedules.js';
+import type { HandlersConfig } from '../handlers/settings.js';
 import { NodeServices } from '../health/node-services.js';
 import { nodeLeases } from '../leases/node-leases.js';
 import { MaintenanceService } from '../maintenance/maintenance-service.js';
@@ -21,12 +25,8 @@ import { answerQuery, type QueryTarget } from '../plugins/answer-query.js';
 import { NodeStatus } from '../status/node-status.js';
 import type { StatusConfig } from '../status/settings.js';
 import { dataDirOf } from '../system/data-dir.js';
-import { isPlugin } from './handler-config.js';
-import { Handlers } from './handlers.js';
-import { progressRequest } from './schedule/schedules.js';
-import type { HandlersConfig } from './settings.js';
 
-/** Starts the service that runs the agent's handlers. */
+/** Connects the handlers with health checks, leases, the status and maintenance, and starts them. */
 export async function startHandlers(
   agent: Agent<HandlersConfig & OperatorConfig & StatusConfig>,
   records: RecordStore,
