@@ -27,4 +27,5 @@ export {
 } from './manifest/manifest.js';
 export { ManifestBudget } from './manifest/validate.js';
 export { type ChunkSource, FileSet } from './source/file-set.js';
+export { isMacMetadata } from './source/mac-metadata.js';
 export { readDirectory } from './source/read-directory.js';

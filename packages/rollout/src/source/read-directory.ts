@@ -23,6 +23,7 @@ import {
 } from '../manifest/manifest.js';
 import { ManifestBudget } from '../manifest/validate.js';
 import { type ChunkSource, FileSet } from './file-set.js';
+import { isMacMetadata } from './mac-metadata.js';
 
 const ignoreFile = '.tserfignore';
 
@@ -44,7 +45,7 @@ interface Found {
 
 /**
  * Scans and hashes a directory. Symbolic links are not followed. A `.tserfignore` file in any
- * directory works like a `.gitignore`.
+ * directory works like a `.gitignore`. `.git` and macOS's metadata files are always skipped.
  *
  * It uses synchronous I/O, which is several times faster for small files, so only call it from CLI
  * commands.
@@ -95,6 +96,7 @@ function* walk(dir: string, prefix: string, outer: readonly IgnoreRules[]): Gene
   const rules = names.includes(ignoreFile) ? [readRules(dir, prefix), ...outer] : outer;
   for (const name of names.filter((each) => !alwaysIgnored.includes(each))) {
     const path = prefix + name;
+    if (isMacMetadata(path)) continue;
     if (name.includes('\ufffd') && !isIgnored(path, rules))
       throw new ManifestError(`the name of ${join(dir, path)} is not valid UTF-8`);
     const stats = reading(dir, path, (file) => lstatSync(file, { throwIfNoEntry: false }));

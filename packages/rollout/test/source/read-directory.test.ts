@@ -52,6 +52,12 @@ test('the manifest depends on neither timestamps nor file creation order', () =>
   expect(readDirectory(one, limits).manifest).toBe(readDirectory(other, limits).manifest);
 });
 
+test("macOS's metadata files are never sent", () => {
+  const dir = tree({ '.DS_Store': '', '__MACOSX/a': '', 'sub/._a': '', 'sub/a._b': '' });
+
+  expect(entriesIn(dir).map(({ path }) => path)).toEqual(['sub', 'sub/a._b']);
+});
+
 test('`.git` is never sent, regardless of `.tserfignore`', () => {
   const dir = tree({ '.git/config': '', 'sub/.git': '', 'sub/a': '', '.tserfignore': '!.git' });
 

@@ -1,17 +1,12 @@
 import { TserfError } from '@tserf/agent/plugin';
 import {
   type Entry,
+  isMacMetadata,
   ManifestBudget,
   type ManifestLimits,
   manifestMode,
 } from '@tserf/rollout/commands';
 import type { FileContent } from './spool.js';
-
-/**
- * macOS stores the extended attributes of `NAME` as `._NAME`, and Finder puts them in `__MACOSX`.
- * These entries are skipped, because an app would mistake them for its own files.
- */
-const macMetadata = /(^|\/)\._[^/]+$|^__MACOSX(\/|$)/;
 
 /**
  * Collects the entries of an archive. As during extraction, a later entry replaces an earlier one
@@ -75,7 +70,7 @@ export class ArchiveEntries {
   }
 
   #add(entry: Entry): void {
-    if (!macMetadata.test(entry.path)) this.#byPath.set(entry.path, entry);
+    if (!isMacMetadata(entry.path)) this.#byPath.set(entry.path, entry);
   }
 }
 
