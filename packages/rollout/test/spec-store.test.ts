@@ -13,7 +13,7 @@ test('a full store still accepts resources with a different action', async () =>
     kind: { action: 'push' },
     action: (resource: string) => (resource === 'revoked_keys' ? 'admin' : 'push'),
     stateFile: async () => ({ salvaged: junk, save: async () => {} }),
-    stateDirectory: async () => ({ find() {} }),
+    stateDirectory: async () => ({ find() {}, file: () => ({ save: async () => {} }) }),
     clockMs: () => 1,
   } as unknown as RolloutHost;
   const store = await SpecStore.open(host, new Verifier(host));
