@@ -69,8 +69,10 @@ export const suites = [
     name: 'interop-stable',
     lane: 'parallel',
     include: [
-      'interop/{events-queries,rpc-records}.test.ts',
-      ...(isNightly ? ['interop/{mixed-cluster,handlers,snapshots,signed-events}.test.ts'] : []),
+      'interop/rpc-records.test.ts',
+      ...(isNightly
+        ? ['interop/{events-queries,mixed-cluster,handlers,snapshots,signed-events}.test.ts']
+        : []),
     ],
     env: { SERF_UNDER_TEST: stableSerf.path },
     missing: () => serfIsMissing(stableSerf),
