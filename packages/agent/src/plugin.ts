@@ -24,6 +24,7 @@
 
 export { z } from 'zod';
 export { duration } from './config/duration-schema.js';
+export { localPath } from './config/path-schema.js';
 export type { ScheduleEvent } from './node/events/event-pattern.js';
 export {
   defineHandler,
@@ -199,6 +200,7 @@ export {
   distanceNanoseconds,
   errorCode,
   errorText,
+  expandHome,
   formatGoDuration,
   isDirRefusal,
   joinHostPort,

@@ -1,3 +1,4 @@
+import { homedir } from 'node:os';
 import fc from 'fast-check';
 import { describe, expect, expectTypeOf, test } from 'vitest';
 import {
@@ -220,4 +221,18 @@ test('the help lists the values of a choice, unless its description already does
 
   expect(help).toContain('The position. One of: on, off. Default: off.\n');
   expect(help).toMatch(/"text" or "json"\.$/);
+});
+
+test('a leading ~ is expanded in paths, and nowhere else', () => {
+  const table = { dir: text('DIR', ''), file: list('FILE', ''), name: text('NAME', '') };
+  const args = ['-dir=~', '-file=~/a', '-file=~bob/a', '-file=./~/a', '-name=~/a'];
+
+  const { values, given } = parseFlags(table, args);
+
+  expect(values).toEqual({
+    dir: homedir(),
+    file: [`${homedir()}/a`, '~bob/a', './~/a'],
+    name: '~/a',
+  });
+  expect(given[0]?.value).toBe(homedir());
 });

@@ -12,6 +12,7 @@ export { RunningQuery } from './cluster/query.js';
 export { RequestRefusal, Requests, requestPrefix } from './cluster/requests.js';
 export { readMetadata } from './common/ec2-metadata.js';
 export { errorCode, errorText, systemErrorText } from './common/error-text.js';
+export { expandHome } from './common/expand-home.js';
 export { isFilePath } from './common/file-path.js';
 export {
   type Check,

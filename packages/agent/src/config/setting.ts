@@ -5,9 +5,9 @@ import type { BindAddress } from '@tserf/core/internal';
 export interface Setting {
   /**
    * The type of the value in a configuration file. An `address` is parsed into a host and a port,
-   * and a `duration` such as `30s` into milliseconds. A `file` is a path to a file that is never
-   * read as configuration, even if it is in a configuration directory. `entries` is a list of
-   * objects whose schema the feature provides.
+   * and a `duration` such as `30s` into milliseconds. A `file` is a path, which may start with `~`.
+   * That file is never read as configuration, even if it is in a configuration directory. `entries`
+   * is a list of objects whose schema the feature provides.
    */
   readonly type:
     | 'text'

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { duration } from '../config/duration-schema.js';
+import { localPath } from '../config/path-schema.js';
 import { httpUrl } from '../http-client/url-credentials.js';
 import { expectedStatusSchema } from './expected-status.js';
 
@@ -79,8 +80,7 @@ export const checkSchema = z
           .min(1)
           .optional()
           .describe('A shell command. The check passes if it exits with status 0.'),
-        ca: z
-          .string()
+        ca: localPath()
           .min(1)
           .optional()
           .describe(

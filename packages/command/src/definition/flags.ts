@@ -1,4 +1,4 @@
-import { DurationError, goQuote, parseGoDuration } from '@tserf/core/internal';
+import { DurationError, expandHome, goQuote, parseGoDuration } from '@tserf/core/internal';
 
 /*
  * Flags follow the syntax of Go's `flag` package, because scripts written for Serf rely on it: one
@@ -28,8 +28,8 @@ export interface Flag<K extends FlagKind, D> {
   /** The default value. */
   readonly fallback: D;
   /**
-   * The value's placeholder in the help, such as `HOST:PORT`. Shell completion recognizes FILE, DIR
-   * and NODE.
+   * The value's placeholder in the help, such as `HOST:PORT`. FILE and DIR declare a path on this
+   * machine, in which a leading `~` is expanded. Shell completion recognizes those and NODE.
    */
   readonly value: string;
   /** A one-sentence description for the help. */
@@ -194,8 +194,9 @@ export function parseFlags<const T extends FlagTable>(
       throw new FlagError(`flag provided but not defined: -${name}`, `-${name}`);
 
     const isBool = flag.kind === 'bool';
-    const value = inline ?? (isBool ? 'true' : args[at++]);
-    if (value === undefined) throw new FlagError(`flag needs an argument: -${name}`);
+    const written = inline ?? (isBool ? 'true' : args[at++]);
+    if (written === undefined) throw new FlagError(`flag needs an argument: -${name}`);
+    const value = flag.value === 'FILE' || flag.value === 'DIR' ? expandHome(written) : written;
     values[name] = readValue(name, flag, value, values[name]);
     given.push({ name, value });
   }

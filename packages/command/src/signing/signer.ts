@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { errorText } from '@tserf/core/internal';
+import { errorText, expandHome } from '@tserf/core/internal';
 import {
   checkKey,
   commandLifetimeMs,
@@ -54,7 +54,7 @@ export async function findSigner(
       "the agent has no 'operators' setting: connect to another agent, or pass -trust-domain",
     );
   const role = roleFor(subject);
-  const path = flags.identity || io.env['TSERF_IDENTITY'];
+  const path = flags.identity || expandHome(io.env['TSERF_IDENTITY'] ?? '');
   const address = rpcAddress(flags['rpc-addr'], io.env);
   const keys: Keys = path
     ? {

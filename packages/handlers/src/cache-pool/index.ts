@@ -1,4 +1,4 @@
-import { defineHandler, type HandlerDefinition, z } from '@tserf/agent/plugin';
+import { defineHandler, type HandlerDefinition, localPath, z } from '@tserf/agent/plugin';
 import { type BackEnd, backEndOptions } from '../shared/pool/back-ends.js';
 import { poolFile } from '../shared/pool/checked-file.js';
 import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';
@@ -26,8 +26,7 @@ const options = z
       .describe(
         'Additional twemproxy settings, such as `{ timeout: 400 }`. `hash` is `murmur` unless you set it here.',
       ),
-    file: z
-      .string()
+    file: localPath()
       .min(1)
       .optional()
       .describe(
@@ -43,8 +42,7 @@ const options = z
       .describe(
         'A command that runs after `file` has changed, or after `json` has changed if there is no `file`.',
       ),
-    json: z
-      .string()
+    json: localPath()
       .min(1)
       .optional()
       .describe('The path of a JSON file that lists the servers, for applications to read.'),

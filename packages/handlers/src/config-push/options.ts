@@ -1,4 +1,4 @@
-import { duration, serviceNamePattern, z } from '@tserf/agent/plugin';
+import { duration, localPath, serviceNamePattern, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
 
 export const ruleSchema = z
@@ -54,8 +54,7 @@ export const options = z.strictObject({
     .superRefine(reportShadowed)
     .default([])
     .describe('The files that this node accepts. The first entry that matches a path applies.'),
-  root: z
-    .string()
+  root: localPath()
     .startsWith('/', 'must be an absolute path')
     .default('/')
     .describe(

@@ -1,4 +1,11 @@
-import { defineHandler, duration, type HandlerDefinition, printable, z } from '@tserf/agent/plugin';
+import {
+  defineHandler,
+  duration,
+  type HandlerDefinition,
+  localPath,
+  printable,
+  z,
+} from '@tserf/agent/plugin';
 import { addressOf, type BackEnd, backEndOptions } from '../shared/pool/back-ends.js';
 import { poolFile } from '../shared/pool/checked-file.js';
 import { keepPool, type PoolTarget } from '../shared/pool/pool-keeper.js';
@@ -13,13 +20,11 @@ const options = z
     ...backEndOptions,
     haproxy: z
       .strictObject({
-        socket: z
-          .string()
+        socket: localPath()
           .min(1)
           .describe('The path of the stats socket, which needs `level admin`.'),
         backend: name.describe('The name of the backend.'),
-        state: z
-          .string()
+        state: localPath()
           .min(1)
           .optional()
           .describe(
@@ -37,8 +42,7 @@ const options = z
           .describe(
             'The name of the upstream block. Without it, the file contains only the servers, for an `include` in your own block.',
           ),
-        file: z
-          .string()
+        file: localPath()
           .min(1)
           .describe('The file to write. The agent needs write access to its directory.'),
         check: z

@@ -1,4 +1,4 @@
-import { checkSchema, parseNetwork, serviceNamePattern, z } from '@tserf/agent/plugin';
+import { checkSchema, localPath, parseNetwork, serviceNamePattern, z } from '@tserf/agent/plugin';
 import { thresholdsSchema } from './thresholds.js';
 
 const network = z.string().refine((text) => {
@@ -10,8 +10,7 @@ const network = z.string().refine((text) => {
 }, 'must be a network, such as 10.0.0.0/8');
 
 export const optionsSchema = z.strictObject({
-  disk: z
-    .string()
+  disk: localPath()
     .default('/')
     .describe('Any path on the file system whose usage this node reports.'),
   checks: z

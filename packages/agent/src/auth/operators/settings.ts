@@ -3,7 +3,7 @@ import type { ConfigOf, SettingsOf, SettingTable } from '../../config/setting.js
 export const operatorSettings = {
   operators: {
     field: 'operators',
-    type: 'text',
+    type: 'file',
     isOwn: true,
     isReloadable: true,
     about: 'File that lists the SSH keys and roles of the operators who may sign commands.',
@@ -30,7 +30,7 @@ export const operatorSettings = {
   },
   revoked_keys: {
     field: 'revokedKeys',
-    type: 'text',
+    type: 'file',
     isOwn: true,
     isReloadable: true,
     about: 'File that lists revoked SSH public keys, one per line.',

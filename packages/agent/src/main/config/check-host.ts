@@ -73,10 +73,7 @@ export async function hostProblems(settings: Settings): Promise<ConfigError[]> {
     ['keyring_file', keyring_file, () => readKeyringFile(keyring_file ?? '')],
     ['tags_file', tags_file, () => readTagsFile(tags_file ?? '')],
     ...settingRows
-      // Skip the keyring file, which may be read-only.
-      .filter(
-        ([key, { type }]) => type === 'file' && key !== 'keyring_file' && key !== 'rpc_socket',
-      )
+      .filter(([key, { type }]) => type === 'file' && !checkedElsewhere.includes(key))
       .map(([key]) => [key, settings[key], () => checkDir(String(settings[key]))] as const),
     ['enable_syslog', enable_syslog && !isWindows, checkSyslog],
   ];
@@ -164,3 +161,6 @@ async function problemsOf(path: SettingPath, check: () => unknown): Promise<Conf
     return [new ConfigError('BAD_VALUE', `'${name}': ${textWithRemedy(error)}`, { path })];
   }
 }
+
+/** The paths that have their own checks, or that the agent only has to read. */
+const checkedElsewhere = ['keyring_file', 'rpc_socket', 'operators', 'revoked_keys'];

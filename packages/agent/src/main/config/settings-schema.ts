@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { tokenSchema } from '../../auth/token-schema.js';
 import { anyDuration } from '../../config/duration-schema.js';
+import { localPath } from '../../config/path-schema.js';
 import type { Setting } from '../../config/setting.js';
 import { handlerSchema } from '../../handlers/handler-schema.js';
 import { settingRows, settingsByKey } from './agent-config.js';
@@ -12,7 +13,7 @@ import { settingRows, settingsByKey } from './agent-config.js';
 
 const schemas: Readonly<Record<Exclude<Setting['type'], 'entries'>, z.ZodType>> = {
   text: z.string(),
-  file: z.string(),
+  file: localPath(),
   address: z.string(),
   // Fractions are truncated, as in Serf.
   integer: z

@@ -1,5 +1,5 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { hostname, tmpdir } from 'node:os';
+import { homedir, hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import {
@@ -8,7 +8,7 @@ import {
   settingRows,
 } from '../../../src/main/config/agent-config.js';
 import type { AgentFlags } from '../../../src/main/config/flags.js';
-import { resolveConfig } from '../../../src/main/config/resolve-config.js';
+import { readSettings, resolveConfig } from '../../../src/main/config/resolve-config.js';
 import { loopback } from '../../loopback.js';
 
 let dir: string;
@@ -209,3 +209,14 @@ test.each(withField)(
     expect(fieldOf((await resolve(flags)).config)).toEqual(fromFile);
   },
 );
+
+test('a leading ~ in a file is expanded in paths, and nowhere else', async () => {
+  const path = join(dir, 'home.yaml');
+  await writeFile(path, 'data_dir: ~/state\noperators: ~/operators\nrole: ~/web\n');
+
+  expect(await readSettings({ configPaths: [path] })).toMatchObject({
+    data_dir: `${homedir()}/state`,
+    operators: `${homedir()}/operators`,
+    role: '~/web',
+  });
+});

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { serviceNamePattern, z } from '@tserf/agent/plugin';
+import { localPath, serviceNamePattern, z } from '@tserf/agent/plugin';
 import { serviceShape } from '@tserf/rollout';
 import { isShared } from './shared-dirs.js';
 
@@ -70,8 +70,7 @@ const appFieldsSchema = z.strictObject({
   run: commandSchema.describe(
     "The command that runs the app in the foreground. systemd supervises it, under the app's own user.",
   ),
-  dir: z
-    .string()
+  dir: localPath()
     .regex(/^\//, 'must be an absolute path')
     .optional()
     .describe(

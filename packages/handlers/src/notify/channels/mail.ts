@@ -3,6 +3,7 @@ import { unescape as percentDecode } from 'node:querystring';
 import {
   connectTcp,
   escapeCredentials,
+  localPath,
   reasonOf,
   TserfError,
   tlsOptions,
@@ -38,8 +39,7 @@ export const mailOptions = z
       .min(1)
       .optional()
       .describe('The password, taken literally. It overrides the one in `server`.'),
-    ca: z
-      .string()
+    ca: localPath()
       .min(1)
       .optional()
       .describe("A PEM file with the certificates to trust instead of the system's."),

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
-import { homedir } from 'node:os';
 import { isAbsolute } from 'node:path';
+import { expandHome } from '@tserf/agent/plugin';
 import type { Io } from '@tserf/command';
 import { CommandError } from '@tserf/command';
 import { isSignedBy, readKey, readSignature, type SshKey } from '@tserf/signing';
@@ -27,9 +27,7 @@ export async function checkHost(
   const usual = ['user', 'global'].flatMap(
     (scope) => setting(`${scope}knownhostsfile`)?.split(' ') ?? [],
   );
-  const paths = file
-    ? [file]
-    : usual.filter((path) => path !== 'none').map((path) => path.replace(/^~(?=\/)/, homedir()));
+  const paths = file ? [file] : usual.filter((path) => path !== 'none').map(expandHome);
   // Give up if a revocation could be stored somewhere that this code cannot read: in a binary list,
   // in a command's output, or at a path with a space.
   const isPartial = !file && (setting('knownhostscommand') || !paths.every(isAbsolute));

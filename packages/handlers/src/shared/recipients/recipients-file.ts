@@ -1,7 +1,7 @@
 import { appendFile, mkdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { errorCode, errorText } from '@tserf/agent/plugin';
+import { errorCode, errorText, expandHome } from '@tserf/agent/plugin';
 import type { Io, Patterns } from '@tserf/command';
 import { CommandError } from '@tserf/command';
 
@@ -21,7 +21,7 @@ export interface Recipient {
 /** Returns the path of the recipients file. `given` is the value of the `-recipients` flag. */
 export function recipientsFile(given: string | undefined, { env }: Pick<Io, 'env'>): string {
   const dir = env['XDG_CONFIG_HOME'] || join(env['HOME'] || homedir(), '.config');
-  return given || env['TSERF_RECIPIENTS'] || join(dir, 'tserf', 'recipients');
+  return given || expandHome(env['TSERF_RECIPIENTS'] ?? '') || join(dir, 'tserf', 'recipients');
 }
 
 /** Reads the recipients file. A missing file is treated as empty. */
