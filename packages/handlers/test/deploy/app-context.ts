@@ -23,5 +23,8 @@ export function appContext(
 /** Reads the state files of `shop` from a directory, as a freshly started agent would. */
 export function appFiles(dir: string, warn = () => {}): Promise<AppFiles> {
   const files = new StateFiles({ warn, logError() {} });
-  return openAppFiles({ stateFile: (name, format) => files.open(resolve(dir, name), format) }, 'shop');
+  return openAppFiles(
+    { stateFile: (name, format) => files.open(resolve(dir, name), format) },
+    'shop',
+  );
 }
