@@ -1,6 +1,8 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { specFor, testNode } from './test-node.js';
+import { openStore, specFor, testNode } from './test-node.js';
+
+await openStore();
 
 /**
  * Mirrors the OS package, where `operators` is a link into a directory that the agent can write to.

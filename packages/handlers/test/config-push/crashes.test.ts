@@ -2,7 +2,9 @@ import { readdirSync } from 'node:fs';
 import type * as fs from 'node:fs/promises';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { FileDraft } from '../../src/config-push/draft.js';
-import { specFor, step, testNode } from './test-node.js';
+import { openStore, specFor, step, testNode } from './test-node.js';
+
+await openStore();
 
 // These tests sync hundreds of files, which is slow while other suites use the disk.
 vi.setConfig({ testTimeout: 240_000 });

@@ -18,7 +18,9 @@ import { TemplateMembers } from '../../src/config-push/template-members.js';
 import { nodeKeyIn } from '../../src/shared/secrets/node-key.js';
 import { testStore } from '../shared/files.js';
 import { testSpec } from '../shared/rollouts.js';
-import { openStates } from './test-node.js';
+import { openStates, openStore } from './test-node.js';
+
+await openStore();
 
 vi.mock('node:fs/promises', async (original) => {
   const actual = await original<typeof fs>();

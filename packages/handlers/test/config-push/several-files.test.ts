@@ -6,7 +6,9 @@ import { describe, expect, test } from 'vitest';
 import { TestKey } from '../../../signing/test/keys.js';
 import { encryptSecret } from '../../src/shared/secrets/encryption.js';
 import { readTree, testDir, writeTree } from '../shared/files.js';
-import { specFor, step, testNode } from './test-node.js';
+import { openStore, specFor, step, testNode } from './test-node.js';
+
+await openStore();
 
 const everything = { path: '/etc/**' };
 const pair = '/etc/{tls.crt,tls.key}';

@@ -13,7 +13,12 @@ import { nodeKeyIn } from '../../src/shared/secrets/node-key.js';
 import { readTree, type Texts, testDir, testStore, writeTree } from '../shared/files.js';
 import { testSpec } from '../shared/rollouts.js';
 
-const store = await testStore();
+let store: Awaited<ReturnType<typeof testStore>>;
+
+/** Call this in each test file. Files share this module, but a store is deleted after its file. */
+export async function openStore(): Promise<void> {
+  store = await testStore();
+}
 const { signal } = new AbortController();
 
 export const step: EngineStep = { signal, sources: [], enter() {} };
