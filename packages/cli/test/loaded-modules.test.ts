@@ -73,6 +73,7 @@ test('tserf members loads its bundle and nothing that only other commands need',
     'node:events',
     'node:fs',
     'node:net',
+    'node:os',
     'node:path',
     'node:url',
   ]);
