@@ -77,6 +77,7 @@ async function startSender(
   setProblem: (problem: string | undefined) => void,
 ): Promise<Sender> {
   const { options, log } = context;
+  // Alerts must also work on a read-only file system.
   const file = await context.stateFile(`${channel.type}.json`, ledgerFormat).catch((error) => {
     log.warn(`${reasonOf(error)}; alerts may be repeated after a restart`);
     return undefined;
@@ -106,10 +107,6 @@ async function startSender(
   });
 }
 
-/**
- * Returns the handler's directory, or undefined if it is unavailable, because alerts must also work
- * on a read-only file system.
- */
 /** Sends a test message. For PagerDuty, it opens an incident and resolves it. */
 async function test(sender: Sender, node: string) {
   const summary = `test: this is a test message from ${printable(node)}`;
