@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import { permissionsSchema } from '../auth/token-schema.js';
 import { anyDuration } from '../config/duration-schema.js';
+import { localPath } from '../config/path-schema.js';
 import { eventForms, keysWithoutEffect, parseEventPattern } from '../node/events/event-pattern.js';
 
 /** Maximum size of a query response sent over a stream. */
@@ -39,8 +40,7 @@ const entry = z.strictObject({
     .union([script, z.array(z.string()).min(1, 'must name an executable')])
     .optional()
     .describe('A shell command, or a list (executable, then arguments) to run without a shell.'),
-  use: z
-    .string()
+  use: localPath()
     .min(1, 'must name a plugin')
     .optional()
     .describe(

@@ -1,4 +1,5 @@
 import { bool, choice, defineCommand, integer, text } from '@tserf/command';
+import { expandHome } from '@tserf/core/internal';
 import { startInProcess } from '../dev/cluster.js';
 import { findPorts } from '../dev/ports.js';
 import { DevSession } from '../dev/session.js';
@@ -54,7 +55,8 @@ export const command = defineCommand({
       : undefined;
   },
   async run({ flags, io }) {
-    const { nodes: count, profile, plain: isPlain, use } = flags;
+    const { nodes: count, profile, plain: isPlain } = flags;
+    const use = flags.use && expandHome(flags.use);
     const gossipPort = await findPorts(flags['gossip-port'], count);
     const rpcPort = await findPorts(flags['rpc-port'], count);
     // Keep the HTTP port out of the gossip and RPC ranges, which are not bound yet. Each range

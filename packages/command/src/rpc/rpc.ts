@@ -55,7 +55,8 @@ export function rpcTarget(flags: FlagValues<typeof rpcFlags>, env: Io['env']): R
 
 /** Resolves just the address, like `rpcTarget`. `flag` is the value of `-rpc-addr`. */
 export function rpcAddress(flag: string | undefined, env: Io['env']): string | undefined {
-  return flag ?? (env['TSERF_RPC_ADDR'] || env['SERF_RPC_ADDR'] || undefined);
+  const address = flag ?? (env['TSERF_RPC_ADDR'] || env['SERF_RPC_ADDR'] || undefined);
+  return address && expandHome(address);
 }
 
 /**

@@ -212,11 +212,15 @@ test.each(withField)(
 
 test('a leading ~ in a file is expanded in paths, and nowhere else', async () => {
   const path = join(dir, 'home.yaml');
-  await writeFile(path, 'data_dir: ~/state\noperators: ~/operators\nrole: ~/web\n');
+  await writeFile(
+    path,
+    'data_dir: ~/state\noperators: ~/operators\nrole: ~/web\nhandlers: [use: ~/greeter.js]\n',
+  );
 
   expect(await readSettings({ configPaths: [path] })).toMatchObject({
     data_dir: `${homedir()}/state`,
     operators: `${homedir()}/operators`,
     role: '~/web',
+    handlers: [{ use: `${homedir()}/greeter.js` }],
   });
 });
