@@ -173,11 +173,6 @@ export class CensusTaker {
   }
 }
 
-/** Returns the reason for skipping a target that is not alive. */
-export function absenceText(hasLeft = false): string {
-  return hasLeft ? 'it has shut down' : 'it has failed';
-}
-
 function askNodes<Reply>(
   nodes: readonly InventoryNode[],
   triesOf: (node: InventoryNode) => number,

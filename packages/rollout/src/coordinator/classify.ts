@@ -2,7 +2,7 @@
 
 import { byCodePoint, nodesWithRelease, type ServiceReport } from '@tserf/agent/plugin';
 import { type ExpectedNode, possibleHolders } from '../host/expected-nodes.js';
-import type { Member, NoReply } from '../host/host.js';
+import { type NoReply, noReplyTexts } from '../host/host.js';
 
 /**
  * A member that is involved in a rollout, either because it is a target or because it runs the same
@@ -21,12 +21,8 @@ interface CensusNode {
   readonly offer?: string | undefined;
   /** The member's reports on the services. Undefined if it did not respond. */
   readonly reports?: readonly ServiceReport[] | undefined;
-  /** Why the member is absent despite being alive. */
-  readonly silence?: string | undefined;
-  /** Whether it is absent because it is in maintenance. */
-  readonly isInMaintenance?: boolean;
-  /** Whether it is absent because it has shut down. */
-  readonly hasLeft?: boolean;
+  /** How an absent node is reported. */
+  readonly absence?: { readonly state: 'skipped' | 'unreachable'; readonly reason: string };
 }
 
 /** What a census has found out about one node. */
@@ -112,26 +108,17 @@ function censusNode(
   role: CensusNode['role'],
   likelyService: string | undefined,
 ): CensusNode {
-  const { name, status, target, survey, isInMaintenance } = node;
+  const { name, target, survey } = node;
   if (role !== 'absent') {
     const service = role === 'target' ? target?.service : undefined;
     return { name, role, service, offer: survey?.offer, reports: survey?.services };
   }
-  if (target !== undefined) return { name, role, service: target.service, isInMaintenance };
-  const silence = silenceOf(status, node.failure);
-  return {
-    name,
-    role,
-    service: likelyService,
-    silence,
-    isInMaintenance,
-    hasLeft: status === 'left',
-  };
+  return { name, role, service: target ? target.service : likelyService, absence: absenceOf(node) };
 }
 
-function silenceOf(status: Member['status'], failure: string | undefined): string | undefined {
-  if (status !== 'alive') return undefined;
-  return failure === 'incompatible'
-    ? 'it uses a different protocol version'
-    : 'it is not responding';
+function absenceOf(node: Finding): NonNullable<CensusNode['absence']> {
+  if (node.isInMaintenance) return { state: 'skipped', reason: 'it is in maintenance' };
+  if (node.status === 'left') return { state: 'skipped', reason: 'it has shut down' };
+  if (node.status !== 'alive') return { state: 'skipped', reason: 'it has failed' };
+  return { state: 'unreachable', reason: `it ${noReplyTexts[node.failure ?? 'silent']}` };
 }

@@ -11,6 +11,7 @@ import {
 } from '@tserf/agent/plugin';
 import type { StepName } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';
+import { batchSize, failureLimit, type Plan } from '../protocol/spec.js';
 
 export interface PlanNode {
   readonly name: string;
@@ -70,6 +71,17 @@ type UndoDecision = Action | { readonly type: 'finish' };
 const preparingLimit = 50;
 
 const wait = { type: 'wait' } as const;
+
+/** Resolves a spec's plan for the number of targets that can be reached. */
+export function limitsOf(plan: Plan, targetCount: number, { isPromoted = false }): Limits {
+  return {
+    canary: plan.canary,
+    batch: batchSize(plan, targetCount),
+    maxFailures: failureLimit(plan),
+    allowDowntime: plan.allowDowntime ?? false,
+    pauses: plan.pauseMs !== undefined && !isPromoted,
+  };
+}
 
 /** Decides the next action of an update. The order of `nodes` breaks ties between candidates. */
 export function decideUpdate(limits: Limits, nodes: readonly PlanNode[]): UpdateDecision {

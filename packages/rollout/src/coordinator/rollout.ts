@@ -10,7 +10,7 @@ import type { HistoryEntry } from '../protocol/history.js';
 import { type Acknowledgment, sourcesLimit } from '../protocol/messages.js';
 import type { Outcome, Progress } from '../protocol/progress.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
-import { batchSize, type Envelope, failureLimit, type Spec } from '../protocol/spec.js';
+import type { Envelope, Spec } from '../protocol/spec.js';
 import { admissionFailure, failureOf, holderOf } from './descriptions.js';
 import { Migration } from './migration.js';
 import type { Participant } from './participant.js';
@@ -21,6 +21,7 @@ import {
   decideUpdate,
   isSpare,
   type Limits,
+  limitsOf,
   provenNodes,
   witnessFor,
 } from './plan.js';
@@ -378,15 +379,8 @@ export class Rollout {
   }
 
   get #limits(): Limits {
-    const { plan } = this.spec;
     const leased = this.#roster.targets.filter(({ wasGone }) => !wasGone);
-    return {
-      canary: plan.canary,
-      batch: batchSize(plan, leased.length),
-      maxFailures: failureLimit(plan),
-      allowDowntime: plan.allowDowntime ?? false,
-      pauses: plan.pauseMs !== undefined && !this.#state.isPromoted,
-    };
+    return limitsOf(this.spec.plan, leased.length, this.#state);
   }
 
   async #sleep(): Promise<void> {

@@ -2,7 +2,7 @@ import { leaseTtlMs, TserfError } from '@tserf/agent/plugin';
 import { type Answer, askEach, type RolloutHost } from '../host/host.js';
 import type { Acknowledgment } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';
-import { absenceText, type Census } from './census.js';
+import type { Census } from './census.js';
 import {
   Participant,
   type ParticipantContext,
@@ -46,18 +46,16 @@ export class Roster {
   readonly #host: RolloutHost;
 
   static recordsOf({ nodes }: Census): ParticipantRecord[] {
-    return nodes.map(({ name, role, service, offer, silence, isInMaintenance, hasLeft }) => {
-      const absence = silence === undefined || isInMaintenance ? 'skipped' : 'unreachable';
-      const reason = isInMaintenance ? 'it is in maintenance' : (silence ?? absenceText(hasLeft));
-      return participantSchema.parse({
+    return nodes.map(({ name, role, service, offer, absence }) =>
+      participantSchema.parse({
         name,
         service,
         token: offer,
-        state: { target: 'queued', absent: absence, bystander: undefined }[role],
-        reason: role === 'absent' ? reason : undefined,
-        wasGone: (role !== 'target' && offer === undefined) || role === 'absent',
-      });
-    });
+        state: role === 'target' ? 'queued' : absence?.state,
+        reason: absence?.reason,
+        wasGone: role !== 'target' && offer === undefined,
+      }),
+    );
   }
 
   constructor(context: ParticipantContext, records: readonly ParticipantRecord[]) {

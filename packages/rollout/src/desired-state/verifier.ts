@@ -8,7 +8,6 @@ import {
   controlSchema,
   renewalSchema,
 } from '../protocol/control.js';
-import { clipReason } from '../protocol/limits.js';
 import type { Rejection } from '../protocol/messages.js';
 import {
   hasSameTargets,
@@ -99,7 +98,7 @@ export class Verifier {
   async acceptControl(verb: ControlVerb, signed: Signed): Promise<Control | Rejection> {
     const control = readJson(controlSchema, signed.command);
     if (control?.verb !== verb || signed.command.includes('\n'))
-      return { status: 'rejected', code: 'malformed', message: 'the command is malformed' };
+      return rejected('malformed', 'the command is malformed');
     const verdict = await this.#host.operators?.accept(signedText(signed), this.#subject(control));
     return rejectionOf(verdict) ?? { ...control, by: verdict?.signer ?? control.by };
   }
@@ -203,6 +202,5 @@ export class Verifier {
 
 function rejectionOf({ refusal, isTooEarly }: Verdict = {}): Rejection | undefined {
   if (refusal === undefined) return undefined;
-  const code = isTooEarly ? 'clock-skew' : 'unauthorized';
-  return { status: 'rejected', code, message: clipReason(refusal) };
+  return rejected(isTooEarly ? 'clock-skew' : 'unauthorized', refusal);
 }

@@ -2,8 +2,9 @@
 
 import { TserfError } from '@tserf/agent/plugin';
 import pLimit from 'p-limit';
-import { absenceText, type Census, type CensusTaker } from '../coordinator/census.js';
+import type { Census, CensusTaker } from '../coordinator/census.js';
 import { isMigrationDue } from '../coordinator/migration.js';
+import { limitsOf } from '../coordinator/plan.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import type { RolloutHost } from '../host/host.js';
 import { noHolderText } from '../protocol/content.js';
@@ -11,7 +12,7 @@ import { bareResult, type DryRun, dryRunLimits, type NodePreview } from '../prot
 import { clipReason, sampleOf, takeFitting } from '../protocol/limits.js';
 import type { NodeState } from '../protocol/progress.js';
 import { RolloutKey } from '../protocol/rollout-key.js';
-import { batchSize, type Envelope, failureLimit, readDryRun, type Spec } from '../protocol/spec.js';
+import { type Envelope, failureLimit, readDryRun, type Spec } from '../protocol/spec.js';
 import { predictBatches } from './prediction.js';
 
 /** Maximum number of targets that fetch and validate concurrently, as in a rollout. */
@@ -83,19 +84,10 @@ export class DryRuns {
         search.unknown.length > 0 ? 'UNREACHABLE' : 'NOT_FOUND',
         noHolderText(search, spec.version),
       );
-    const previewOf = async ({
-      name,
-      role,
-      silence,
-      isInMaintenance,
-      hasLeft,
-    }: Census['nodes'][number]) => {
-      if (role === 'target') return this.#preview(name, spec, key, search?.holders ?? []);
-      if (isInMaintenance) return bareResult('skipped', 'it is in maintenance');
-      return silence
-        ? bareResult('unreachable', silence)
-        : bareResult('skipped', absenceText(hasLeft));
-    };
+    const previewOf = ({ name, absence }: Census['nodes'][number]) =>
+      absence === undefined
+        ? this.#preview(name, spec, key, search?.holders ?? [])
+        : bareResult(absence.state, absence.reason);
     const targets = nodes.filter(({ role }) => role !== 'bystander');
     const limit = pLimit(parallelLimit);
     const previews = targets.map(
@@ -166,13 +158,8 @@ function batchesOf(
       reports: reports && new Map(reports.map((each) => [each.name, each.availability])),
     };
   });
-  const limits = {
-    canary: plan.canary,
-    batch: batchSize(plan, census.nodes.filter(({ role }) => role === 'target').length),
-    maxFailures: failureLimit(plan),
-    allowDowntime: plan.allowDowntime ?? false,
-    pauses: false,
-  };
+  const targets = census.nodes.filter(({ role }) => role === 'target');
+  const limits = limitsOf(plan, targets.length, { isPromoted: true });
   const { batches, ...rest } = predictBatches(limits, nodes, dryRunLimits.batches);
   const behind = census.ahead[0]?.holder.description;
   return {

@@ -1,9 +1,8 @@
 // See docs/internals/protocol/rollouts.md, "Dry runs".
 
 import { createMutex } from '@tserf/agent/plugin';
-import type { Verifier } from '../desired-state/verifier.js';
-import type { Executors } from '../executor/executors.js';
-import { orTimeout, type RolloutHost } from '../host/host.js';
+import type { NodeParts } from '../executor/executors.js';
+import { orTimeout } from '../host/host.js';
 import { countChanges } from '../manifest/changes.js';
 import { bareResult, dryRunLimits, type NodePreview } from '../protocol/dry-run.js';
 import { clipOutput, clipReason } from '../protocol/limits.js';
@@ -19,15 +18,9 @@ const replyWaitMs = 500;
 /** Number of preview results to retain until their coordinators fetch them. */
 const keptLimit = 10;
 
-export interface PreviewsParts {
-  readonly host: RolloutHost;
-  readonly verifier: Verifier;
-  readonly executors: Executors;
-}
-
 /** The target's side of dry runs. It takes no lease and leaves no trace except in the audit log. */
 export class Previews {
-  readonly #parts: PreviewsParts;
+  readonly #parts: NodeParts;
   /** Keyed by spec ID. */
   readonly #kept = new Map<
     string,
@@ -36,7 +29,7 @@ export class Previews {
   readonly #running = new Set<Spec>();
   readonly #serialize = createMutex();
 
-  constructor(parts: PreviewsParts) {
+  constructor(parts: NodeParts) {
     this.#parts = parts;
   }
 

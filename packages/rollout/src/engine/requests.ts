@@ -1,5 +1,5 @@
 import { readJson, TserfError } from '@tserf/agent/plugin';
-import { askAll, type NoReply } from '../host/host.js';
+import { askAll, type NoReply, noReplyTexts } from '../host/host.js';
 import { controlSchema } from '../protocol/control.js';
 import { clipReason, noResponseFrom, sampleOf } from '../protocol/limits.js';
 import type { Progress } from '../protocol/progress.js';
@@ -112,10 +112,6 @@ async function forget(parts: EngineParts, envelopes: readonly Envelope[]): Promi
 }
 
 function noReply(coordinator: string, failure: NoReply): Error {
-  const what = {
-    silent: 'is not responding',
-    'no-plugin': 'does not run the plugin',
-    incompatible: 'uses a different protocol version',
-  }[failure];
+  const what = noReplyTexts[failure];
   return new TserfError('UNREACHABLE', `${coordinator}, which coordinates the rollout, ${what}`);
 }

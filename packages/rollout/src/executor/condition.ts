@@ -1,4 +1,5 @@
 import { reasonOf, type ServiceAvailability } from '@tserf/agent/plugin';
+import type { SpecStore } from '../desired-state/spec-store.js';
 import { type ManagedService, orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import type { ResourceHealth } from '../resource/resource.js';
@@ -19,8 +20,7 @@ export type Activity = 'idle' | 'changing' | 'switching';
 
 export interface ConditionParts {
   readonly host: RolloutHost;
-  /** Whether the newest committed spec of a resource, for any node, has content. */
-  isManaged(resource: string): boolean;
+  readonly store: SpecStore;
   /** Describes an auxiliary resource that this node lacks because its signer has expired. */
   expiredAuxiliary(owner: string): Promise<string | undefined>;
 }
@@ -84,7 +84,7 @@ export class Condition {
       name: resource.service,
       condition: this.activity === 'idle' ? idle : 'changing',
       isDrained: this.isEmpty || isSwitching || isBroken,
-      isExpected: this.isEmpty && this.#parts.isManaged(this.#name),
+      isExpected: this.isEmpty && this.#parts.store.newest(this.#name)?.content !== undefined,
       // Only a release sets the service's version. Files that the service merely reads are
       // versioned separately.
       version: resource.isEmpty && !this.isEmpty ? this.#changer.actual?.version : undefined,

@@ -1,5 +1,4 @@
 import { reasonOf } from '@tserf/agent/plugin';
-import type { Migrations } from '../desired-state/migrations.js';
 import type { Verifier } from '../desired-state/verifier.js';
 import { orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
@@ -23,12 +22,7 @@ const pollWaitMs = 500;
 
 export interface ExecutorParts extends ConditionParts {
   readonly verifier: Verifier;
-  readonly migrations: Migrations;
   readonly files: ExecutorFiles;
-  /** Returns why the desired state is unreadable. */
-  specsProblem(): string | undefined;
-  /** Returns the newest committed spec for this node. */
-  desired(resource: string): Spec | undefined;
   open(resource: string): Executor;
   /** Derives this plugin's services and the `drain` tag from the state of all executors. */
   publish(): Promise<void>;
@@ -45,10 +39,9 @@ interface TaskOptions {
   readonly sources?: readonly string[];
 }
 
-/** The state of the service before a task. */
-type InitialState = Pick<ChangeContext, 'awaitsRelease'>;
-
 interface Task extends TaskOptions {
+  /** Whether the service had no release before the task. */
+  readonly awaitsRelease: boolean;
   phase: string | undefined;
   readonly aborter: AbortController;
   /** Resolves to whether the task succeeded. */
@@ -105,7 +98,7 @@ export class Executor {
   #recoverMigration(): void {
     const admission = this.#admission;
     if (admission === undefined || admission.outcomeOf('migrate') !== undefined) return;
-    const outcome = recoveredOutcome(admission.spec, this.#parts.migrations);
+    const outcome = recoveredOutcome(admission.spec, this.#parts.store.migrations);
     if (outcome !== undefined) void admission.record('migrate', outcome);
   }
 
@@ -129,8 +122,8 @@ export class Executor {
    * leaves the installed version as it is.
    */
   get stateProblem(): string | undefined {
-    const parts = this.#parts;
-    return this.#changer.problem ?? parts.migrations.problem(this.name) ?? parts.specsProblem();
+    const { store } = this.#parts;
+    return this.#changer.problem ?? store.migrations.problem(this.name) ?? store.problem;
   }
 
   get actual(): Spec | undefined {
@@ -146,7 +139,7 @@ export class Executor {
   }
 
   get desired(): Spec | undefined {
-    return this.#parts.desired(this.name);
+    return this.#parts.store.desiredFor(this.#host.self, this.name);
   }
 
   get admission(): Admission | undefined {
@@ -360,7 +353,7 @@ export class Executor {
       case 'migrate':
         // Prepare again, because the agent may have restarted since the `prepare` step.
         await this.#perform('prepare', spec, change);
-        return migrate(spec, change, this.#parts.migrations);
+        return migrate(spec, change, this.#parts.store.migrations);
       case 'apply':
         await throwIfRefused(change.resource, version);
         if (spec.isRestart || !this.has(spec) || !(await this.condition.isIntact())) {
@@ -379,9 +372,10 @@ export class Executor {
   }
 
   #run(options: TaskOptions, work: (change: ChangeContext) => Promise<void>): Promise<boolean> {
-    const initial = { awaitsRelease: this.condition.awaitsRelease };
-    const finished = this.#last.then(() => this.#execute(task, initial, work));
-    const task: Task = { ...options, phase: undefined, aborter: new AbortController(), finished };
+    const { awaitsRelease } = this.condition;
+    const aborter = new AbortController();
+    const finished = this.#last.then(() => this.#execute(task, work));
+    const task: Task = { ...options, awaitsRelease, phase: undefined, aborter, finished };
     this.#task = task;
     if (!task.isPreparing && !this.isMigrating) this.condition.activity = 'changing';
     // Make the next task wait for the cleanup too, because operations on a resource must not
@@ -391,11 +385,7 @@ export class Executor {
   }
 
   /** Runs a task. Never rejects. */
-  async #execute(
-    task: Task,
-    initial: InitialState,
-    work: (change: ChangeContext) => Promise<void>,
-  ): Promise<boolean> {
+  async #execute(task: Task, work: (change: ChangeContext) => Promise<void>): Promise<boolean> {
     const host = this.#host;
     const before = this.actual;
     const stop = () => task.aborter.abort();
@@ -404,7 +394,7 @@ export class Executor {
     try {
       host.signal.throwIfAborted();
       await this.#parts.publish();
-      await work(this.#contextOf(task, initial));
+      await work(this.#contextOf(task));
     } catch (cause) {
       error = stepError(cause);
     }
@@ -426,12 +416,12 @@ export class Executor {
     return error === undefined && !task.aborter.signal.aborted;
   }
 
-  #contextOf(task: Task, initial: InitialState): ChangeContext {
+  #contextOf(task: Task): ChangeContext {
     const resource = this.#host.resource(this.name);
     if (resource === undefined) throw new StepError(this.#host.whyMissing(this.name));
     return {
       resource,
-      ...initial,
+      awaitsRelease: task.awaitsRelease,
       attempt: task.attempt,
       signal: task.aborter.signal,
       sources: task.sources ?? [],

@@ -1,6 +1,8 @@
 import { reasonOf } from '@tserf/agent/plugin';
+import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
 import type { ExpiredSpec, SpecStore } from '../desired-state/spec-store.js';
 import type { Verifier } from '../desired-state/verifier.js';
+import type { HistoryStore } from '../history/history-store.js';
 import type { ManagedService, RolloutHost } from '../host/host.js';
 import { resourceKey } from '../leases/keys.js';
 import { ownerOf } from '../protocol/auxiliary.js';
@@ -10,6 +12,16 @@ import type { ResourceState } from '../protocol/status.js';
 import { mergeServices } from './condition.js';
 import { Executor, type ExecutorParts } from './executor.js';
 import { type ExecutorFiles, savedResources } from './executor-files.js';
+
+/** The components that work on this node's own resources. */
+export interface NodeParts {
+  readonly host: RolloutHost;
+  readonly store: SpecStore;
+  readonly verifier: Verifier;
+  readonly history: HistoryStore;
+  readonly antiEntropy: SpecAntiEntropy;
+  readonly executors: Executors;
+}
 
 /**
  * This node's executors. They are only created for resources named by the configuration or a
@@ -31,11 +43,8 @@ export class Executors {
     this.#parts = {
       host,
       verifier,
-      migrations: store.migrations,
+      store,
       files,
-      specsProblem: () => store.problem,
-      desired: (resource) => store.desiredFor(host.self, resource),
-      isManaged: (resource) => store.newest(resource)?.content !== undefined,
       expiredAuxiliary: (owner) =>
         this.waitForExpired((name) => ownerOf(host.kind, name) === owner),
       open: (resource) => this.open(resource),

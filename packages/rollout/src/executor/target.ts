@@ -1,9 +1,6 @@
 import { createMutex, reasonOf, serviceKey } from '@tserf/agent/plugin';
 import { migratedIn } from '../desired-state/migrations.js';
-import type { SpecStore } from '../desired-state/spec-store.js';
-import type { Verifier } from '../desired-state/verifier.js';
-import type { HistoryStore } from '../history/history-store.js';
-import { orTimeout, type RolloutHost } from '../host/host.js';
+import { orTimeout } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import { resourceKey } from '../leases/keys.js';
 import { authorize, rejected } from '../protocol/authorize.js';
@@ -21,15 +18,7 @@ import type {
 import { migratedLimit, versionKey } from '../protocol/migration.js';
 import { compare, readSpec, type Spec, specIdOf } from '../protocol/spec.js';
 import type { Executor } from './executor.js';
-import type { Executors } from './executors.js';
-
-export interface TargetParts {
-  readonly host: RolloutHost;
-  readonly store: SpecStore;
-  readonly verifier: Verifier;
-  readonly history: HistoryStore;
-  readonly executors: Executors;
-}
+import type { NodeParts } from './executors.js';
 
 /**
  * How long the reply to `admit` may wait for a verification to finish, or for other plugins to
@@ -44,14 +33,14 @@ const unknownRollout = rejected('unknown-rollout', 'this node has not admitted t
  * untrusted; see `authorize`.
  */
 export class Target {
-  readonly #parts: TargetParts;
+  readonly #parts: NodeParts;
   /**
    * Serializes admissions. A retry must not overtake the first attempt, which consumes the
    * operator's signature.
    */
   readonly #serialize = createMutex();
 
-  constructor(parts: TargetParts) {
+  constructor(parts: NodeParts) {
     this.#parts = parts;
   }
 

@@ -33,6 +33,12 @@ export type Member = Pick<SerfMember, 'name' | 'tags' | 'status'>;
  */
 export type NoReply = 'silent' | 'no-plugin' | 'incompatible';
 
+export const noReplyTexts: Readonly<Record<NoReply, string>> = {
+  silent: 'is not responding',
+  'no-plugin': 'does not run the plugin',
+  incompatible: 'uses a different protocol version',
+};
+
 export type Answer<Reply> =
   | { readonly reply: Reply; readonly failure?: undefined }
   | { readonly reply?: undefined; readonly failure: NoReply };

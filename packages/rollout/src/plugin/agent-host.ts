@@ -6,7 +6,7 @@ import { briefReason, commandOf, type HistoryEntry } from '../protocol/history.j
 import type { RolloutKind } from '../protocol/kind.js';
 import { DeclaredServices } from './declared-services.js';
 import type { RolloutContext } from './definition.js';
-import type { Network } from './network.js';
+import { Network } from './network.js';
 import { pausesUntil } from './pauses.js';
 
 /** Maximum length of an event's text. Event payloads are small. */
@@ -16,7 +16,6 @@ const eventTextLimit = 300;
 export function agentHost(
   context: RolloutContext,
   kind: RolloutKind,
-  network: Network,
   resources: Pick<
     RolloutHost,
     'resource' | 'whyMissing' | 'resources' | 'action' | 'locate' | 'prefetch'
@@ -25,6 +24,7 @@ export function agentHost(
   const { log, signal, leases } = context;
   if (leases === undefined)
     throw new TserfError('MISCONFIGURED', "a rollout plugin cannot run with 'thread: true'");
+  const network = new Network(context, kind.protocol);
   const services = new DeclaredServices(context.services);
 
   // Remember the `operators` setting, so that a reload that removes it does not leave this node
@@ -53,7 +53,7 @@ export function agentHost(
     get self() {
       return context.self;
     },
-    members: () => network.members(),
+    members: () => context.members(),
     member: (name) => network.member(name),
     inventory: (options) => context.inventory(options),
     ask: network.ask,

@@ -40,15 +40,7 @@ export class DeclaredServices {
     for (const name of this.#watched) if (!watched.has(name)) this.#services.remove(name);
     this.#watched = watched;
     this.#assumesUp = true;
-    return this.#services.declare(
-      services.map(({ name, condition, isDrained, isExpected, version }) => ({
-        name,
-        condition,
-        isDrained,
-        isExpected,
-        version,
-      })),
-    );
+    return this.#services.declare(services.map(({ checks: _checks, ...declared }) => declared));
   }
 }
 

@@ -24,7 +24,6 @@ import type {
   Rollouts,
 } from './definition.js';
 import { manageResource } from './manage-resource.js';
-import { Network } from './network.js';
 import { queryFunctions, transferHost } from './queries.js';
 import { findContent, requestFunctions } from './requests.js';
 import { withUnsigned } from './validate.js';
@@ -135,7 +134,6 @@ async function start(
     if (!definition.neededBy?.(context.options).includes(service)) return undefined;
     return started ? started.missingFor(service) : `waiting for the plugin ${kind.plugin} to start`;
   }, context.signal);
-  const network = new Network(context, kind.protocol);
   function lookUp(name: string) {
     try {
       const resource = functions.resource(name, context);
@@ -146,7 +144,7 @@ async function start(
       return { reason: reasonOf(error) };
     }
   }
-  const host = agentHost(context, kind, network, {
+  const host = agentHost(context, kind, {
     resource: (name) => lookUp(name).resource,
     whyMissing: (name) => lookUp(name).reason ?? `this node has no ${kind.noun} ${name}`,
     resources: () => functions.resourceNames?.(context) ?? [],

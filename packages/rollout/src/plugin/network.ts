@@ -41,14 +41,6 @@ export class Network {
     this.#queries = queries;
   }
 
-  members(): readonly Member[] {
-    return this.#context.members();
-  }
-
-  member(name: string): Member | undefined {
-    return this.#byName().get(name);
-  }
-
   readonly ask: RolloutHost['ask'] = (member, name, input) => {
     const send = () => this.#send(member, this.#queries[name], input);
     // Messages to this node bypass the limit, so that a client following a rollout does not have to
@@ -87,13 +79,13 @@ export class Network {
   }
 
   /**
-   * Returns the members keyed by name. The map is cached because a rollout looks up each node many
+   * Looks up a member by its name. The map is cached because a rollout looks up each node many
    * times. The agent returns the same array until a member changes.
    */
-  #byName(): ReadonlyMap<string, Member> {
+  member(name: string): Member | undefined {
     const list = this.#context.members();
     if (this.#members?.list !== list)
       this.#members = { list, byName: new Map(list.map((each) => [each.name, each])) };
-    return this.#members.byName;
+    return this.#members.byName.get(name);
   }
 }

@@ -1,23 +1,13 @@
 // See docs/internals/protocol/rollouts.md, "First releases".
 
-import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
-import type { SpecStore } from '../desired-state/spec-store.js';
-import type { Executors } from '../executor/executors.js';
-import type { RolloutHost } from '../host/host.js';
+import type { NodeParts } from '../executor/executors.js';
 import { clipReason } from '../protocol/limits.js';
-
-interface Parts {
-  readonly host: RolloutHost;
-  readonly store: SpecStore;
-  readonly executors: Executors;
-  readonly antiEntropy: SpecAntiEntropy;
-}
 
 /**
  * Describes anything that this plugin still has to install on this node before another plugin can
  * start the service for the first time.
  */
-export async function missingFor(parts: Parts, service: string): Promise<string | undefined> {
+export async function missingFor(parts: NodeParts, service: string): Promise<string | undefined> {
   const { host, antiEntropy } = parts;
   const known = await lackingResource(parts, service);
   if (known !== undefined) return known;
@@ -26,7 +16,7 @@ export async function missingFor(parts: Parts, service: string): Promise<string 
 }
 
 async function lackingResource(
-  { host, store, executors }: Parts,
+  { host, store, executors }: NodeParts,
   service: string,
 ): Promise<string | undefined> {
   if (store.problem !== undefined) return clipReason(store.problem);

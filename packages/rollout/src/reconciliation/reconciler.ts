@@ -1,13 +1,9 @@
 // See docs/internals/protocol/rollouts.md, "Reconciliation".
 
 import { reasonOf } from '@tserf/agent/plugin';
-import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
-import type { SpecStore } from '../desired-state/spec-store.js';
-import type { Verifier } from '../desired-state/verifier.js';
 import { backoffMsAfter, shouldAlert } from '../executor/backoff.js';
 import type { Executor } from '../executor/executor.js';
-import type { Executors } from '../executor/executors.js';
-import type { HistoryStore } from '../history/history-store.js';
+import type { NodeParts } from '../executor/executors.js';
 import { inBackground, type RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
 import { auxiliaryTitle, ownerOf } from '../protocol/auxiliary.js';
@@ -37,15 +33,6 @@ const prefetchRetryMs = 60_000;
 /** Maximum number of resources that converge concurrently. */
 const parallelLimit = 16;
 
-export interface ReconcilerParts {
-  readonly host: RolloutHost;
-  readonly store: SpecStore;
-  readonly verifier: Verifier;
-  readonly history: HistoryStore;
-  readonly executors: Executors;
-  readonly antiEntropy: SpecAntiEntropy;
-}
-
 /** This node's progress toward one spec. */
 interface SpecProgress {
   readonly specId: string;
@@ -69,7 +56,7 @@ interface SpecProgress {
  * match. It never changes other nodes.
  */
 export class Reconciler {
-  readonly #parts: ReconcilerParts;
+  readonly #parts: NodeParts;
   readonly #host: RolloutHost;
   readonly #wakeup: Wakeup;
   readonly #progress = new Map<Executor, SpecProgress>();
@@ -79,7 +66,7 @@ export class Reconciler {
   /** When all resources were last inspected. Undefined before the first round. */
   #inspectedMs: number | undefined;
 
-  constructor(parts: ReconcilerParts) {
+  constructor(parts: NodeParts) {
     this.#parts = parts;
     this.#host = parts.host;
     this.#wakeup = new Wakeup(parts.host);

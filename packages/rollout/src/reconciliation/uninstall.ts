@@ -1,23 +1,15 @@
 import { TserfError } from '@tserf/agent/plugin';
-import type { SpecAntiEntropy } from '../desired-state/anti-entropy.js';
 import type { Executor } from '../executor/executor.js';
-import type { Executors } from '../executor/executors.js';
-import type { RolloutHost } from '../host/host.js';
+import type { NodeParts } from '../executor/executors.js';
 import { scopeOf } from '../leases/keys.js';
 
 /** How long an uninstall waits for other work on the service. */
 const waitLimitMs = 60_000;
 const pollMs = 250;
 
-interface UninstallParts {
-  readonly host: RolloutHost;
-  readonly executors: Executors;
-  readonly antiEntropy: SpecAntiEntropy;
-}
-
 /** See `Rollouts.uninstall`. */
 export async function uninstall(
-  { host, executors, antiEntropy }: UninstallParts,
+  { host, executors, antiEntropy }: NodeParts,
   name: string,
   work: (signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
