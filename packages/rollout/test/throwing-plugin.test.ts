@@ -66,3 +66,30 @@ test('a resource that throws is reported, does not hold up the others, and recov
   expect(await update('2')).toMatchObject({ code: 0 });
   await waitFor(async () => expect(await problem()).toBe(''), 20_000);
 });
+
+test('a health check that throws synchronously is run again', async () => {
+  const kind = defineRolloutKind({ plugin: 'flags', noun: 'flag' });
+  let isBroken = false;
+  const health = {
+    timeoutMs: 1_000,
+    healthyForMs: 0,
+    output: async () => '',
+    check() {
+      if (isBroken) throw new Error('no check today');
+      return Promise.resolve({});
+    },
+  };
+  const plugin = defineRolloutPlugin({ kind, resource: () => ({ activate() {}, health }) });
+  const ada = new TestOperator('ada', { roles: ['flags.*@tserf'] });
+  await using cluster = await TestCluster.start(plugin, { nodes: ['a', 'b'], operators: [ada] });
+  const run = (...args: string[]) =>
+    invokeCommand(defineRolloutCommand(kind), args, { env: cluster.node('a').env(ada) });
+  await run('dark', '1');
+
+  isBroken = true;
+  const { stdout } = await run('status');
+  isBroken = false;
+
+  expect(await run('status')).toMatchObject({ code: 0 });
+  expect(stdout).toContain('its health check is failing: no check today');
+});

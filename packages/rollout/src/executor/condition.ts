@@ -163,8 +163,10 @@ export class Condition {
   }
 
   #runCheck(): Promise<void> {
+    // A plugin may also throw synchronously, which must not leave `#checking` rejected for good.
+    const check = async () => this.#health?.check(this.#host.signal);
     const run = async () => {
-      this.#problem = await this.#health?.check(this.#host.signal).then(() => undefined, reasonOf);
+      this.#problem = await check().then(() => undefined, reasonOf);
       this.#checking = undefined;
       if (this.#problem === undefined && this.activity === 'idle')
         this.#changer.isUnhealthy = false;
