@@ -11,10 +11,10 @@ export type {
   UpdateContext,
   UpdateSession,
 } from './commands/definition.js';
-export { restartFlags } from './commands/flags.js';
+export { planOf, planProblem, restartFlags } from './commands/flags.js';
 export { rolloutResult, watchRollout } from './commands/follow.js';
 export { resultText } from './commands/progress-text.js';
-export { restartPlan, restartProblem } from './commands/restart.js';
+export { askNodeStatuses } from './commands/status.js';
 export { Submitter } from './commands/submit.js';
 export {
   chunkBytes,

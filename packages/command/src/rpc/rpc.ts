@@ -97,6 +97,7 @@ const RPC_ERRORS: ReadonlySet<string> = new Set([
   'KeyError',
   'OperationError',
   'RpcError',
+  'TserfError',
 ]);
 
 /** Returns the message of an expected error. Any other error is a bug and is rethrown. */

@@ -15,16 +15,13 @@ export type Destination =
  */
 const safePath = /^\/[\w./@%+=:,-]{0,1023}[\w@%+=:,-]$/;
 
-/** Returns why a file cannot be pushed to this path, or undefined if it is valid. */
-export function pathProblem(path: string): string | undefined {
-  if (safePath.test(path) && posix.normalize(path) === path) return undefined;
-  return `'${path}' is not an absolute path containing only letters, digits and the characters . _ - @ % + = : ,`;
-}
-
 /** @throws {TserfError} If a file cannot be pushed to this path. */
 export function checkPath(path: string): void {
-  const problem = pathProblem(path);
-  if (problem !== undefined) throw new TserfError('INVALID', problem);
+  if (safePath.test(path) && posix.normalize(path) === path) return;
+  throw new TserfError(
+    'INVALID',
+    `'${path}' is not an absolute path containing only letters, digits and the characters . _ - @ % + = : ,`,
+  );
 }
 
 /** Builds the resource name for these files in a directory, regardless of their order. */

@@ -8,13 +8,12 @@ import {
   showValue,
   text,
 } from '@tserf/command';
-import { readStatus } from '../client/requests.js';
 import type { ControlVerb } from '../protocol/control.js';
 import type { RolloutKind } from '../protocol/kind.js';
 import type { NodeSample } from '../protocol/limits.js';
 import type { RolloutRef } from '../protocol/status.js';
 import { shortId } from './progress-text.js';
-import { requestsVia } from './submit.js';
+import { askNodeStatuses } from './status.js';
 
 export const rolloutFlag = {
   rollout: text('ID', 'The ID of the rollout, as shown by status. Default: the running rollout.'),
@@ -48,8 +47,8 @@ export async function findRollout(
   resource: string,
   id = '',
 ): Promise<RolloutRef> {
-  const status = await readStatus(requestsVia(client, kind).status, resource);
-  const leases = status.flatMap(({ nodes }) => nodes.flatMap(({ leasedTo }) => leasedTo ?? []));
+  const nodes = await askNodeStatuses(client, kind, resource);
+  const leases = nodes.flatMap(({ leasedTo }) => leasedTo ?? []);
   const running = [...new Map(leases.map((each) => [each.rollout, each])).values()];
   const [match, another] = running.filter(({ rollout }) => rollout.startsWith(id));
   if (match !== undefined && another === undefined) return match;

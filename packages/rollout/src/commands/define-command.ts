@@ -5,8 +5,6 @@ import {
   defineAgentCommand,
   defineCommandGroup,
   type FlagTable,
-  type RpcClient,
-  type SignerContext,
   showValue,
   signerFlags,
 } from '@tserf/command';
@@ -14,17 +12,15 @@ import { NoReleaseError } from '../client/operator.js';
 import type { ControlVerb } from '../protocol/control.js';
 import type { Content, RolloutKind } from '../protocol/kind.js';
 import { rollbackPlan } from '../protocol/requests.js';
-import type { Plan } from '../protocol/spec.js';
 import { controlTexts, findRollout, rolloutFlag, unlockResult } from './control.js';
 import type { RolloutCommandDefinition, UpdateContext } from './definition.js';
 import { dryRunResult } from './dry-run.js';
-import { defaultPauseMs, paceFlags, planProblem, restartFlags, updateFlags } from './flags.js';
+import { paceFlags, planOf, planProblem, restartFlags, updateFlags } from './flags.js';
 import { followRollout } from './follow.js';
-import { restartProblem, runRestart } from './restart.js';
 import { signAgain } from './sign.js';
 import { stageUpdate } from './stage-update.js';
 import { askPauses, askStatus, requireKnown, statusResult, verifyAll } from './status.js';
-import { requestsVia, Submitter } from './submit.js';
+import { requestsVia, Submitter, type SubmitterOptions } from './submit.js';
 
 type Definition = RolloutCommandDefinition<FlagTable, Content>;
 
@@ -92,35 +88,22 @@ function updateCommand(kind: RolloutKind, definition: Definition): Command {
     failure: definition.failure ?? 'Error starting the rollout',
     check(context) {
       const own = context as UpdateContext<FlagTable>;
-      return pauseProblem(own) ?? planProblem(planOf(own)) ?? definition.check?.(own);
+      return pauseProblem(own) ?? planProblem(planOf(own.flags)) ?? definition.check?.(own);
     },
     async run(context, client) {
       const { args, flags } = context;
       const own = context as UpdateContext<FlagTable>;
       const resource = (await definition.resource?.(own)) ?? args[0] ?? '';
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
-      const staged = await stageUpdate(kind, definition, own, { client, resource, submitter });
+      const staged = await stageUpdate(definition, own, submitter);
+      const plan = planOf(own.flags);
       if (flags['dry-run'])
-        return dryRunResult(resource, staged.version, await submitter.dryRun(staged, planOf(own)));
-      const rollout = await submitter.update(staged, {
-        plan: planOf(own),
-        waits: !flags['no-wait'],
-      });
-      return followRollout(context, rollout, { client, kind, resource, review });
+        return dryRunResult(staged, await submitter.operator.dryRun(staged, plan));
+
+      const rollout = await submitter.submit(staged, { plan, waits: !flags['no-wait'] });
+      return followRollout(submitter, rollout, { review });
     },
   });
-}
-
-function planOf({ flags }: UpdateContext<FlagTable>): Plan {
-  return {
-    canary: flags.canary,
-    batch: flags.batch,
-    maxFailures: flags['max-failures'],
-    allowDowntime: flags['allow-downtime'],
-    pauseMs: flags['pause-after-canary']
-      ? Math.ceil(flags['pause-timeout'] ?? defaultPauseMs)
-      : undefined,
-  };
 }
 
 function pauseProblem({ flags }: UpdateContext<FlagTable>): string | undefined {
@@ -141,14 +124,13 @@ function rollbackCommand(kind: RolloutKind, definition: Definition): Command {
     failure: 'Error rolling back',
     check: ({ flags }) => planProblem(rollbackPlan(flags.batch)),
     async run(context, client) {
-      const {
-        args: [resource = '', version],
-        flags,
-      } = context;
+      const { args, flags } = context;
+      const [resource = '', version] = args;
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
       const plan = rollbackPlan(flags.batch, flags['allow-downtime']);
-      const rollout = await submitter.rollback(version, { plan, waits: !flags['no-wait'] });
-      return followRollout(context, rollout, { client, kind, resource, review: definition.review });
+      const change = { type: 'rollback', resource, version } as const;
+      const rollout = await submitter.submit(change, { plan, waits: !flags['no-wait'] });
+      return followRollout(submitter, rollout, { review: definition.review });
     },
   });
 }
@@ -161,12 +143,15 @@ function restartCommand(kind: RolloutKind, definition: Definition): Command {
     flags: restartFlags,
     examples: example(kind, definition, 'restart', 'Restart on all nodes, one batch at a time.'),
     failure: 'Error restarting',
-    check: ({ flags }) => restartProblem(flags),
+    check: ({ flags }) => planProblem(planOf(flags)),
     async run(context, client) {
       const [resource = ''] = context.args;
-      const { otherActions } = definition;
+      const { flags } = context;
+      const submitter = await openSubmitter(kind, definition, { context, client, resource });
+      const pace = { plan: planOf(flags), waits: !flags['no-wait'] };
       try {
-        return await runRestart(context, { client, kind, resource, otherActions });
+        const rollout = await submitter.submit({ type: 'restart', resource, to: flags.to }, pace);
+        return await followRollout(submitter, rollout);
       } catch (error) {
         if (!(error instanceof NoReleaseError)) throw error;
         const reason = error.message;
@@ -211,16 +196,16 @@ function controlCommand(verb: ControlVerb, kind: RolloutKind, definition: Defini
       const [resource = ''] = context.args;
       const rollout = await findRollout(client, kind, resource, context.flags.rollout);
       const submitter = await openSubmitter(kind, definition, { context, client, resource });
-      const reply = await submitter.control(verb, rollout);
+      const reply = await submitter.operator.control(verb, resource, rollout);
       if (verb === 'unlock') return unlockResult(resource, rollout, reply);
-      const options = { client, kind, resource, review: definition.review };
-      return followRollout(context, rollout, { ...options, isCanceling: verb === 'cancel' });
+      const { review } = definition;
+      return followRollout(submitter, rollout, { review, isCanceling: verb === 'cancel' });
     },
   });
 }
 
 function signCommand(kind: RolloutKind, definition: Definition): Command {
-  const { otherActions = [] } = definition;
+  const { otherActions } = definition;
   return defineAgentCommand({
     usage: `${kind.command} sign [options] ${kind.noun}`,
     description: `Signs the desired state of this ${kind.noun} again, so that new and returning nodes accept it after its signer's key has expired. It needs no files or secret values, and changes nothing on the nodes that are up to date.`,
@@ -250,8 +235,8 @@ function forgetCommand(kind: RolloutKind, definition: Definition): Command {
 
 function openSubmitter(
   kind: RolloutKind,
-  { otherActions = [] }: Definition,
-  call: { readonly context: SignerContext; readonly client: RpcClient; readonly resource: string },
+  { otherActions }: Definition,
+  call: Pick<SubmitterOptions, 'context' | 'client' | 'resource'>,
 ): Promise<Submitter> {
   return Submitter.open({ ...call, kind, otherActions });
 }

@@ -1,14 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import {
-  countNodes,
-  type JsonValue,
-  type Result,
-  showCount,
-  showText,
-  showValue,
-} from '@tserf/command';
+import { countNodes, type JsonValue, type Result, showCount, showValue } from '@tserf/command';
 import type { DryRun } from '../protocol/dry-run.js';
 import type { NodeSample } from '../protocol/limits.js';
+import { outputLines } from './progress-text.js';
+import type { Staged } from './submit.js';
 
 type Group = DryRun['groups'][number];
 
@@ -34,7 +29,7 @@ const migrationTexts = {
  * Formats the output of `-dry-run`. The exit code is 1 if the rollout would fail or would exclude a
  * live target.
  */
-export function dryRunResult(resource: string, version: string, dryRun: DryRun): Result {
+export function dryRunResult({ resource, version }: Staged, dryRun: DryRun): Result {
   const { groups, targetCount, omittedCount, lastServingNode, migration, behind } = dryRun;
   const hasProblem = ({ result }: Group) => ['failed', 'rejected', 'unreachable'].includes(result);
   const ok = !groups.some(hasProblem) && lastServingNode === undefined;
@@ -69,7 +64,7 @@ function groupLines(group: Group, all: readonly Group[]): string[] {
   const isRepeated = first !== group && changes.length > 1;
   return [
     showValue(`${namesOf(nodes)}${now}: ${resultTexts[result]}${why}`),
-    ...indented(output, '    | '),
+    ...outputLines(output),
     ...(isRepeated ? [showValue(`  the same changes as on ${first.nodes.names[0]}`)] : changes),
   ];
 }
@@ -77,7 +72,7 @@ function groupLines(group: Group, all: readonly Group[]): string[] {
 function changeLines({ counts, changes }: Group): string[] {
   const lines = changes.flatMap(({ path, type, diff, note }) => [
     showValue(`  ${marks[type]} ${path}${note === undefined ? '' : ` (${note})`}`),
-    ...indented(diff, '      '),
+    ...outputLines(diff, '      '),
   ]);
   const more = counts.added + counts.changed + counts.removed - changes.length;
   if (more <= 0) return lines;
@@ -132,12 +127,4 @@ function dryRunJson(dryRun: DryRun): Readonly<Record<string, JsonValue>> {
 function namesOf({ count, names }: NodeSample): string {
   const more = count > names.length ? ` and ${showCount(count - names.length)} more` : '';
   return names.join(', ') + more;
-}
-
-function indented(text: string | undefined, prefix: string): string[] {
-  if (!text) return [];
-  return showText(text)
-    .replace(/\n+$/, '')
-    .split('\n')
-    .map((line) => prefix + line);
 }

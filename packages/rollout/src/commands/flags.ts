@@ -1,4 +1,13 @@
-import { bool, duration, type FlagTable, integer, signerFlags, text, toFlag } from '@tserf/command';
+import {
+  bool,
+  duration,
+  type FlagTable,
+  type FlagValues,
+  integer,
+  signerFlags,
+  text,
+  toFlag,
+} from '@tserf/command';
 import { type Plan, planSchema } from '../protocol/spec.js';
 
 /** Flags shared by all commands that change nodes. */
@@ -28,7 +37,7 @@ export const restartFlags = {
 } satisfies FlagTable;
 
 /** The default for `-pause-timeout`. */
-export const defaultPauseMs = 30 * 60_000;
+const defaultPauseMs = 30 * 60_000;
 
 /** Flags shared by all commands that roll out a version. */
 export const updateFlags = {
@@ -47,6 +56,22 @@ export const updateFlags = {
   'max-failures': integer('N', 'Roll back all changed nodes if more than this many nodes fail.', 0),
   ...signerFlags,
 } satisfies FlagTable;
+
+type PlanFlags = Pick<FlagValues<typeof updateFlags>, 'canary' | 'batch'> &
+  Partial<FlagValues<typeof updateFlags>>;
+
+/** Builds the plan of an update or a restart from its flags. */
+export function planOf(flags: PlanFlags): Plan {
+  return {
+    canary: flags.canary,
+    batch: flags.batch,
+    maxFailures: flags['max-failures'] ?? 0,
+    allowDowntime: flags['allow-downtime'],
+    pauseMs: flags['pause-after-canary']
+      ? Math.ceil(flags['pause-timeout'] ?? defaultPauseMs)
+      : undefined,
+  };
+}
 
 /**
  * Validates a plan and returns an error message that names the offending flag. Without this check,

@@ -1,6 +1,5 @@
 import { leaseTtlMs, pause } from '@tserf/agent/plugin';
 import {
-  type AgentContext,
   CommandError,
   failureText,
   type Outcome,
@@ -11,13 +10,18 @@ import {
   showValue,
 } from '@tserf/command';
 import { readProgress } from '../client/requests.js';
-import type { RolloutKind } from '../protocol/kind.js';
-import type { NodeState, Progress } from '../protocol/progress.js';
+import type { Progress } from '../protocol/progress.js';
 import { failureLimit } from '../protocol/spec.js';
 import type { RolloutRef } from '../protocol/status.js';
 import { rolloutJson } from './json.js';
-import { openRolloutView, pauseText, resultText, unknownNote } from './progress-text.js';
-import { requestsVia } from './submit.js';
+import {
+  countInState,
+  openRolloutView,
+  pauseText,
+  resultText,
+  unknownNote,
+} from './progress-text.js';
+import { requestsVia, type Submitter } from './submit.js';
 
 /**
  * Many rollouts are short, so the polling interval starts small and doubles. It also grows with the
@@ -26,10 +30,6 @@ import { requestsVia } from './submit.js';
 const pollMs = { first: 30, longest: 250, perNode: 0.5 };
 
 interface WatchOptions {
-  /** The caller's client. It is left open unless the connection fails. */
-  readonly client: RpcClient;
-  readonly kind: RolloutKind;
-  readonly resource: string;
   readonly review?: ((progress: Progress, client: RpcClient) => Promise<Progress>) | undefined;
   /** Suppresses progress output. */
   readonly isQuiet?: boolean;
@@ -39,26 +39,28 @@ interface WatchOptions {
 
 /** Shows the progress of a rollout, and resolves to the command's final result. */
 export async function followRollout(
-  context: AgentContext<Record<never, never>>,
+  submitter: Submitter,
   rollout: RolloutRef,
-  options: WatchOptions,
+  options: WatchOptions = {},
 ): Promise<Outcome> {
-  const progress = await watchRollout(context, rollout, options);
+  const progress = await watchRollout(submitter, rollout, options);
   return progress === undefined ? 1 : rolloutResult(progress, options.isCanceling);
 }
 
 /**
  * Shows the progress of a rollout until it finishes. The rollout continues if the command exits
- * early.
+ * early. The submitter's client is left open unless the connection fails.
  *
  * @returns The finished rollout, or undefined after Ctrl-C.
  * @throws {CommandError} If the result cannot be determined.
  */
 export async function watchRollout(
-  { flags, io, connect }: AgentContext<Record<never, never>>,
+  submitter: Submitter,
   rollout: RolloutRef,
-  { client, kind, resource, review, isQuiet = false, isCanceling = false }: WatchOptions,
+  { review, isQuiet = false, isCanceling = false }: WatchOptions = {},
 ): Promise<Progress | undefined> {
+  const { context, client, kind, resource } = submitter.options;
+  const { flags, io, connect } = context;
   const commandFor = (verb: string) => `tserf ${kind.command} ${verb} ${showValue(resource)}`;
   const show = flags.format === 'text' && !isQuiet ? openRolloutView(io) : undefined;
   const stopping = new AbortController();
@@ -148,18 +150,15 @@ function isComplete(progress: Progress): boolean {
   return (
     end?.result === 'succeeded' &&
     end.code === undefined &&
-    countOf(progress, 'rejected', 'unreachable') === 0 &&
-    countOf(progress, 'failed', 'still-down') <= allowed
+    countInState(progress.nodes, 'rejected', 'unreachable') === 0 &&
+    countInState(progress.nodes, 'failed', 'still-down') <= allowed
   );
 }
 
 function isUndone(progress: Progress): boolean {
   const result = progress.end?.result;
   const hasEnded = result === 'canceled' || result === 'failed';
-  const isKept = progress.action !== 'restart' && countOf(progress, 'done', 'undo-failed') > 0;
+  const isKept =
+    progress.action !== 'restart' && countInState(progress.nodes, 'done', 'undo-failed') > 0;
   return hasEnded && !isKept && progress.migration?.state !== 'unknown';
-}
-
-function countOf({ nodes }: Progress, ...states: readonly NodeState[]): number {
-  return nodes.filter(({ state }) => states.includes(state)).length;
 }

@@ -43,6 +43,12 @@ const problemsLimit = 20;
  */
 const countIntervalMs = 10_000;
 
+/** Indents the output of a command or a service, to go below the line about its node. */
+export function outputLines(output: string | undefined, prefix = '    | '): string[] {
+  const lines = output ? showText(output).replace(/\n+$/, '').split('\n') : [];
+  return lines.map((line) => prefix + line);
+}
+
 /** Abbreviates a rollout ID. */
 export function shortId(rollout: string): string {
   return showValue(rollout.slice(0, 8));
@@ -78,7 +84,7 @@ export function openRolloutView({
       (node) => isActive(node) && stateLabels[node.state] !== 'waiting',
     );
     const shown = nodes.length <= room ? nodes : changing;
-    const title = `${titleOf(progress)}: ${count(nodes, 'done', 'unchanged')} of ${countNodes(nodes.length)} done`;
+    const title = `${titleOf(progress)}: ${countInState(nodes, 'done', 'unchanged')} of ${countNodes(nodes.length)} done`;
     const width = (stdout.columns || 80) - 1;
     const lines = [title, ...nodeLines(shown.slice(0, room)), ...footerLines];
     const next = lines.map((line) => `${line.slice(0, width)}\n`).join('');
@@ -115,8 +121,7 @@ export function resultText(progress: Progress): string {
     .slice(0, problemsLimit);
   const details = nodeLines(problems).flatMap((line, index) => {
     const { reason = '', output = '' } = problems[index] ?? {};
-    const printed = output === '' ? [] : showText(output).trimEnd().split('\n');
-    return [`${line}: ${showValue(reason)}`, ...printed.map((each) => `    | ${each}`)];
+    return [`${line}: ${showValue(reason)}`, ...outputLines(output)];
   });
   const more = all.length > problems.length ? [`  and ${all.length - problems.length} more`] : [];
   return [
@@ -160,7 +165,7 @@ function summaryOf(progress: Progress): string {
   const title = titleOf(progress);
   const reason = showText(end?.reason ?? '');
   if (end?.result === 'succeeded') {
-    const current = count(nodes, 'done', 'unchanged');
+    const current = countInState(nodes, 'done', 'unchanged');
     const where =
       current === nodes.length ? countNodes(current) : `${current} of ${countNodes(nodes.length)}`;
     return `${title} succeeded on ${where}${end.code === undefined ? '' : `, but ${reason}`}`;
@@ -175,18 +180,18 @@ function summaryOf(progress: Progress): string {
   if (end?.result === 'canceled') return `${title} was ${reason}; ${effect}`;
   if (end?.code === 'last-serving-node')
     return `${title} was stopped to avoid downtime; ${effect}\n${reason}`;
-  const failed = count(nodes, 'failed', 'still-down');
+  const failed = countInState(nodes, 'failed', 'still-down');
   if (failed > 0) return `${title} failed on ${countNodes(failed)}; ${effect}`;
-  const isUntouched = count(nodes, 'done', 'undone', 'undo-failed') === 0;
+  const isUntouched = countInState(nodes, 'done', 'undone', 'undo-failed') === 0;
   return `${title} failed: ${reason}${isUntouched ? '' : `; ${effect}`}`;
 }
 
 /** Describes an unsuccessful rollout's effect on the nodes that did not fail. */
 function effectOf({ nodes, action }: Progress): string {
-  const undone = count(nodes, 'undone');
-  const kept = count(nodes, 'done', 'undo-failed');
+  const undone = countInState(nodes, 'undone');
+  const kept = countInState(nodes, 'done', 'undo-failed');
   if (undone + kept === 0)
-    return `no ${count(nodes, 'failed', 'still-down') === 0 ? '' : 'other '}node has changed`;
+    return `no ${countInState(nodes, 'failed', 'still-down') === 0 ? '' : 'other '}node has changed`;
   if (action === 'restart') return `${countNodes(kept)} restarted`;
   const parts = [
     ...(undone > 0 ? [`${countNodes(undone)} rolled back`] : []),
@@ -214,10 +219,10 @@ function outlookOf({ nodes, end, version, action, spec }: Progress): readonly st
     ];
   }
   if (end?.result === 'succeeded') {
-    const isBehind = count(nodes, 'skipped', 'unreachable', 'failed', 'still-down') > 0;
+    const isBehind = countInState(nodes, 'skipped', 'unreachable', 'failed', 'still-down') > 0;
     if (!isBehind) return [];
     const outlook = `Nodes that lack ${showValue(version)} will catch up automatically.`;
-    const failed = count(nodes, 'failed', 'still-down');
+    const failed = countInState(nodes, 'failed', 'still-down');
     if (action === 'rollback' || failed <= failureLimit(spec.plan)) return [outlook];
     return [
       outlook,
@@ -250,7 +255,10 @@ function isActive({ state }: NodeProgress): boolean {
   return activeStates.has(state);
 }
 
-function count(nodes: readonly NodeProgress[], ...states: readonly NodeState[]): number {
+export function countInState(
+  nodes: readonly NodeProgress[],
+  ...states: readonly NodeState[]
+): number {
   return nodes.filter(({ state }) => states.includes(state)).length;
 }
 

@@ -32,7 +32,7 @@ export async function signAgain(options: SubmitterOptions): Promise<Result> {
 async function renew(options: SubmitterOptions, specId: string): Promise<string | undefined> {
   try {
     const submitter = await Submitter.open({ ...options, checksRole: true });
-    return (await submitter.renew(specId)).refusal;
+    return (await submitter.operator.renew(options.resource, specId)).refusal;
   } catch (error) {
     if (error instanceof NoKeyError) return error.message.split('\n')[0];
     throw error;

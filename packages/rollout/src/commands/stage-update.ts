@@ -1,13 +1,8 @@
 import { CommandError, type FlagTable } from '@tserf/command';
 import { progressBar } from '@tserf/command/terminal';
 import { ManifestError } from '../manifest/manifest.js';
-import type { Content, RolloutKind } from '../protocol/kind.js';
-import type {
-  RolloutCommandDefinition,
-  Update,
-  UpdateContext,
-  UpdateSession,
-} from './definition.js';
+import type { Content } from '../protocol/kind.js';
+import type { RolloutCommandDefinition, Update, UpdateContext } from './definition.js';
 import type { Submitter } from './submit.js';
 
 const updateKeys: readonly string[] = [
@@ -22,21 +17,17 @@ const noFiles = { maxEntries: 0, maxBytes: 0, hint: 'the plugin accepts no files
 
 /** Builds the update with the definition's `update` callback, and stages it on the agent. */
 export async function stageUpdate(
-  { protocol }: RolloutKind,
   definition: RolloutCommandDefinition<FlagTable, Content>,
   context: UpdateContext<FlagTable>,
-  {
-    client,
-    resource,
-    submitter,
-  }: Pick<UpdateSession, 'client' | 'resource'> & { readonly submitter: Submitter },
+  submitter: Submitter,
 ): ReturnType<Submitter['stage']> {
+  const { client, kind, resource } = submitter.options;
   const { args, flags, io } = context;
   const session = {
     client,
     resource,
     signedAction: submitter.signedAction,
-    limits: (await client.call(protocol.requests.limits, {})) ?? noFiles,
+    limits: (await client.call(kind.protocol.requests.limits, {})) ?? noFiles,
     progress: progressBar(io.stderr),
   };
   let update: Update | undefined;

@@ -8,7 +8,6 @@ import {
   type Io,
   type Result,
   type RpcClient,
-  showText,
   showValue,
 } from '@tserf/command';
 import { progressBar } from '@tserf/command/terminal';
@@ -18,7 +17,7 @@ import type { EngineRequests } from '../protocol/requests.js';
 import { similarResourceHint } from '../protocol/similar-resource.js';
 import type { Status } from '../protocol/status.js';
 import { statusJson } from './json.js';
-import { pauseText, shortId } from './progress-text.js';
+import { outputLines, pauseText, shortId } from './progress-text.js';
 import { requestsVia } from './submit.js';
 
 type NodeStatus = Status[number]['nodes'][number];
@@ -37,6 +36,12 @@ export function askStatus(
     if (errorCode(error) !== 'REFUSED') throw error;
     return readStatus(requests.status, resource);
   });
+}
+
+/** Reads the state of one resource on each node. */
+export async function askNodeStatuses(client: RpcClient, kind: RolloutKind, resource: string) {
+  const status = await readStatus(requestsVia(client, kind).status, resource);
+  return status.flatMap(({ nodes }) => nodes);
 }
 
 /** How many times to ask an unresponsive member to verify its files before giving up. */
@@ -139,38 +144,22 @@ function resourceText({ resource, nodes }: Status[number], pause: string | undef
     rollout === undefined
       ? `in sync on ${nodes.filter(isInSync).length} of ${countNodes(nodes.length)}`
       : `${rollout.coordinator} is coordinating ${noun} ${shortId(rollout.rollout)}`;
-  const rows = nodes.map(
-    ({
-      name,
-      version = '-',
-      desired,
-      isCurrent,
-      phase,
-      problem,
-      warning,
-      leasedTo,
-      isInMaintenance,
-    }) => {
-      const isBehind = !isCurrent && leasedTo === undefined && desired !== version;
-      const drift = isBehind ? `desired: ${desired}` : undefined;
-      const maintenance = isInMaintenance ? 'in maintenance' : undefined;
-      const notes = [maintenance, drift, phase ?? problem, warning].filter(
-        (note) => note !== undefined,
-      );
-      return [`  ${name}`, version, notes.join('; ')].map(showValue);
-    },
-  );
+  const rows = nodes.map(rowOf);
   const lines = alignColumns(rows)
     .split('\n')
-    .flatMap((line, index) => {
-      const printed = nodes[index]?.output
-        ? showText(nodes[index].output).trimEnd().split('\n')
-        : [];
-      return [line, ...printed.map((each) => `    | ${each}`)];
-    });
+    .flatMap((line, index) => [line, ...outputLines(nodes[index]?.output)]);
   return [showValue(`${resource}: ${state}`), ...lines, ...(pause ? [pause] : [])]
     .join('\n')
     .replace(/ +$/gm, '');
+}
+
+function rowOf(node: NodeStatus): string[] {
+  const { name, version = '-', desired, phase, problem, warning } = node;
+  const isBehind = !node.isCurrent && node.leasedTo === undefined && desired !== version;
+  const drift = isBehind ? `desired: ${desired}` : undefined;
+  const maintenance = node.isInMaintenance ? 'in maintenance' : undefined;
+  const notes = [maintenance, drift, phase ?? problem, warning].filter(Boolean);
+  return [`  ${name}`, version, notes.join('; ')].map(showValue);
 }
 
 function rolloutOf(nodes: readonly NodeStatus[]): NodeStatus['leasedTo'] {

@@ -1,25 +1,25 @@
 import { hostname, userInfo } from 'node:os';
 import { type LeaseHolder, TserfError } from '@tserf/agent/plugin';
 import {
+  type AgentContext,
   CommandError,
   type Patterns,
   printLine,
   type RpcClient,
   type SignerContext,
   showText,
+  type signerFlags,
 } from '@tserf/command';
 import { findSigner, NoKeyError } from '@tserf/command/signing';
 import { progressBar } from '@tserf/command/terminal';
 import {
   type CommandFields,
-  NoReleaseError,
   Operator,
   type OperatorOptions,
+  type SubmitOptions,
 } from '../client/operator.js';
 import { requestsOf } from '../client/requests.js';
 import { ownerOf } from '../protocol/auxiliary.js';
-import type { ControlVerb } from '../protocol/control.js';
-import type { DryRun } from '../protocol/dry-run.js';
 import { actionFor, type RolloutKind } from '../protocol/kind.js';
 import type { Change, Draft, EngineRequests } from '../protocol/requests.js';
 import type { Plan, Spec } from '../protocol/spec.js';
@@ -29,10 +29,10 @@ import { upload, uploadSummary } from './upload.js';
 
 /** Identifies a resource, and the agent through which to change it. */
 export interface SubmitterOptions {
-  readonly context: SignerContext;
+  readonly context: AgentContext<typeof signerFlags>;
   readonly client: RpcClient;
   readonly kind: RolloutKind;
-  readonly otherActions: readonly string[];
+  readonly otherActions?: readonly string[] | undefined;
   readonly resource: string;
   /**
    * Whether to fail immediately if the key given with `-identity` lacks the required role, so that
@@ -47,13 +47,11 @@ interface Signer {
 }
 
 /** An update whose files have been uploaded to the agent. */
-type Staged = Extract<Change, { type: 'update' }>;
+export type Staged = Extract<Change, { type: 'update' }>;
 
 /** Controls how a change is rolled out. */
-export interface Pace {
+export interface Pace extends Pick<SubmitOptions, 'waits' | 'rebase'> {
   readonly plan: Plan;
-  /** Whether to queue behind other rollouts. */
-  readonly waits: boolean;
 }
 
 /** Returns the engine's requests, bound to the client's agent. */
@@ -68,15 +66,16 @@ export function requestsVia(client: RpcClient, { protocol }: RolloutKind): Engin
 export class Submitter {
   /** The action name that commands are signed with, or undefined if they are not signed. */
   readonly signedAction: string | undefined;
-  readonly #options: SubmitterOptions;
-  readonly #operator: Operator;
+  readonly options: SubmitterOptions;
+  /** Signs with the user's key. */
+  readonly operator: Operator;
 
   /**
    * Creates a submitter. It looks up the signing key first, so that a missing key fails before the
    * slow work of preparing an update.
    */
   static async open(options: SubmitterOptions): Promise<Submitter> {
-    const { context, client, kind, otherActions, resource, checksRole = false } = options;
+    const { context, client, kind, otherActions = [], resource, checksRole = false } = options;
     const rule = await client.call(kind.protocol.requests.signing, { resource });
     if (rule === null) return new Submitter(options, undefined);
     const action = otherActions.includes(rule.action) ? rule.action : actionFor(kind, resource);
@@ -97,8 +96,8 @@ export class Submitter {
   private constructor(options: SubmitterOptions, signer: Signer | undefined) {
     const requests = requestsVia(options.client, options.kind);
     this.signedAction = signer?.action;
-    this.#options = options;
-    this.#operator = new Operator({ requests, by: whoami(), sign: signer?.sign });
+    this.options = options;
+    this.operator = new Operator({ requests, by: whoami(), sign: signer?.sign });
   }
 
   /** Uploads a version's files, and asks the agent to validate and resolve its content. */
@@ -107,7 +106,7 @@ export class Submitter {
     { version, to }: Pick<Spec, 'version' | 'to'>,
     { isQuiet = false } = {},
   ): Promise<Staged> {
-    const { context, client, kind, resource } = this.#options;
+    const { context, client, kind, resource } = this.options;
     const { files, params, signedContent } = update;
     const sentBytes = files && (await upload(client, kind, files, progressBar(context.io.stderr)));
     const content = { ...update.content, ...(files && { manifest: files.manifest }) };
@@ -122,56 +121,18 @@ export class Submitter {
     return { type: 'update', resource, version, to, content: signed ?? offered, isKept };
   }
 
-  /**
-   * Starts the rollout of a version.
-   *
-   * @param rebase For a version that builds on the current one, stages it once the command's turn
-   *   has come. `staged` then only holds the place in the queue.
-   */
-  update(staged: Staged, pace: Pace, rebase?: () => Promise<Staged>): Promise<RolloutRef> {
-    return this.#submit(staged, pace, rebase);
-  }
-
-  dryRun(staged: Staged, plan: Plan): Promise<DryRun> {
-    return this.#operator.dryRun(staged, plan).catch(asCommandError);
-  }
-
-  /** Starts a rollback. If `version` is given, fails unless that is the version being restored. */
-  rollback(version: string | undefined, pace: Pace): Promise<RolloutRef> {
-    return this.#submit({ type: 'rollback', resource: this.#options.resource, version }, pace);
-  }
-
-  /**
-   * Starts a restart.
-   *
-   * @throws {NoReleaseError} If no live target has a version.
-   */
-  restart(to: Spec['to'], pace: Pace): Promise<RolloutRef> {
-    return this.#submit({ type: 'restart', resource: this.#options.resource, to }, pace);
-  }
-
-  control(verb: ControlVerb, rollout: RolloutRef): ReturnType<Operator['control']> {
-    return this.#operator.control(verb, this.#options.resource, rollout).catch(asCommandError);
-  }
-
   /** Stops managing the resource. Rejects if it was never managed, unless `mayBeUnknown` is set. */
   forget({ mayBeUnknown = false } = {}): Promise<void> {
     const onClockSkew = (problem: string) => this.#report(`Waiting, because ${problem}`);
-    return this.#operator
-      .forget(this.#options.resource, { onClockSkew, mayBeUnknown })
-      .catch(asCommandError);
+    return this.operator.forget(this.options.resource, { onClockSkew, mayBeUnknown });
   }
 
-  /** Signs a committed spec again. */
-  renew(specId: string): ReturnType<Operator['renew']> {
-    return this.#operator.renew(this.#options.resource, specId).catch(asCommandError);
-  }
-
-  async #submit(
-    change: Change,
-    { plan, waits }: Pace,
-    rebase?: () => Promise<Change>,
-  ): Promise<RolloutRef> {
+  /**
+   * Starts the rollout of a change.
+   *
+   * @throws {NoReleaseError} If there is nothing to restart.
+   */
+  async submit(change: Change, { plan, ...options }: Pace): Promise<RolloutRef> {
     let waitedFor: string | undefined;
     const onWait = ({ description, coordinator }: LeaseHolder) => {
       if (description !== waitedFor)
@@ -183,9 +144,12 @@ export class Submitter {
         this.#report(`Rolling back to ${version} on ${targetsText(to)}`);
     };
     const onClockSkew = (problem: string) => this.#report(`Waiting, because ${problem}`);
-    const { isAttached, ...rollout } = await this.#operator
-      .submit(change, plan, { waits, rebase, onWait, onDraft, onClockSkew })
-      .catch(asCommandError);
+    const { isAttached, ...rollout } = await this.operator
+      .submit(change, plan, { ...options, onWait, onDraft, onClockSkew })
+      .catch((error) => {
+        if (!(error instanceof TserfError) || error.code !== 'BUSY') throw error;
+        throw new CommandError(`${error.message} (omit -no-wait to wait for it)`);
+      });
     if (isAttached)
       this.#report(
         `This rollout is already running, coordinated by ${rollout.coordinator}. Following its progress; the options it was started with still apply.`,
@@ -194,7 +158,7 @@ export class Submitter {
   }
 
   #report(text: string): void {
-    report(this.#options.context, text);
+    report(this.options.context, text);
   }
 }
 
@@ -206,12 +170,6 @@ function isLasting({ content, renews, isDryRun, isRestart }: CommandFields): boo
 function expiryNote({ kind, resource }: SubmitterOptions, expiresMs: number): string {
   const command = `tserf ${kind.command} sign ${ownerOf(kind, resource) ?? resource}`;
   return `Note: your key expires at ${new Date(expiresMs).toISOString()}. After that, new and returning nodes will not get this version until someone runs "${command}"`;
-}
-
-function asCommandError(error: unknown): never {
-  if (!(error instanceof TserfError) || error instanceof NoReleaseError) throw error;
-  const hint = error.code === 'BUSY' ? ' (omit -no-wait to wait for it)' : '';
-  throw new CommandError(`${error.message}${hint}`);
 }
 
 function report({ io }: SignerContext, text: string): void {

@@ -1,6 +1,6 @@
 import { readFile, stat } from 'node:fs/promises';
 import { basename, posix } from 'node:path';
-import { systemErrorText, TserfError } from '@tserf/agent/plugin';
+import { systemErrorText } from '@tserf/agent/plugin';
 import { CommandError } from '@tserf/command';
 import {
   FileSet,
@@ -9,7 +9,7 @@ import {
   readDirectory,
   sha256Of,
 } from '@tserf/rollout/commands';
-import { filesResource, parseDestination, pathProblem } from '../destination.js';
+import { checkPath, filesResource, parseDestination } from '../destination.js';
 
 /** Maximum length of a resource name. */
 const resourceLimit = 1_024;
@@ -26,7 +26,7 @@ export interface LocalFile {
  * Returns the resource named by the command line. As with `cp`, `-path` is a directory if there are
  * several files or if it ends with a slash.
  *
- * @throws {CommandError}
+ * @throws {CommandError | TserfError}
  */
 export async function resourceOf(sources: readonly string[], path: string): Promise<string> {
   const dirs: string[] = [];
@@ -35,8 +35,7 @@ export async function resourceOf(sources: readonly string[], path: string): Prom
     throw new CommandError(`${dirs[0]} is a directory: push it on its own`);
   if (dirs.length > 0) return checkResource(path.replace(/\/*$/, '/'));
   if (sources.length === 1 && !path.endsWith('/')) {
-    const problem = pathProblem(path);
-    if (problem !== undefined) throw new CommandError(problem);
+    checkPath(path);
     return path;
   }
   const names = sources.map((source) => basename(source));
@@ -51,7 +50,7 @@ export async function resourceOf(sources: readonly string[], path: string): Prom
 /**
  * Reads the files for a resource.
  *
- * @throws {CommandError | ManifestError}
+ * @throws {CommandError | TserfError}
  */
 export async function readFiles(
   sources: readonly string[],
@@ -99,19 +98,14 @@ function readTree(source: string, dir: string, limits: ManifestLimits): LocalFil
       throw new CommandError(
         `${entry.path} is a link: replace it with a copy of its target, or list it in .tserfignore`,
       );
-    const problem = pathProblem(path);
-    if (problem !== undefined) throw new CommandError(problem);
+    checkPath(path);
     const bytes = Buffer.concat(entry.sha256.map((hash) => tree.read(hash)));
     return { path, bytes, isExecutable: (entry.mode & 0o100) !== 0 };
   });
 }
 
 function checkResource(resource: string): string {
-  try {
-    parseDestination(resource);
-  } catch (error) {
-    throw error instanceof TserfError ? new CommandError(error.message) : error;
-  }
+  parseDestination(resource);
   if (resource.length <= resourceLimit) return resource;
   throw new CommandError(
     'too many file names for one push: put the files in a directory and push that',

@@ -1,5 +1,6 @@
 import { readJson } from '@tserf/agent/plugin';
 import {
+  type AgentContext,
   bool,
   CommandError,
   countNodes,
@@ -9,13 +10,11 @@ import {
   memberAsker,
   type Result,
   type RpcClient,
-  type SignerContext,
   showValue,
   signerFlags,
   yesFlag,
 } from '@tserf/command';
-import { Submitter } from '@tserf/rollout/commands';
-import { readStatus } from '@tserf/rollout/protocol';
+import { askNodeStatuses, Submitter } from '@tserf/rollout/commands';
 import { follow, type SessionCommand } from '../../shared/sessions/follow.js';
 import type { Removal } from '../app/app.js';
 import { type AppNodes, findAppNodes } from '../app/find-nodes.js';
@@ -106,23 +105,21 @@ export const removeCommand = defineAgentCommand({
  * restarts it after its secrets have been deleted.
  */
 async function openSubmitters(
-  context: SignerContext,
+  context: AgentContext<typeof signerFlags>,
   client: RpcClient,
   { app, deletesData }: RemovalRequest,
 ): Promise<Submitter[]> {
   const deletesSecrets = deletesData && (await hasSecrets(client, app));
   const others = deletesSecrets ? [secretsResourceOf(app), grantResourceOf(app)] : [];
   const submitters: Submitter[] = [];
-  for (const resource of [app, ...others]) {
-    const options = { resource, otherActions: [], checksRole: true };
-    submitters.push(await Submitter.open({ context, client, kind, ...options }));
-  }
+  for (const resource of [app, ...others])
+    submitters.push(await Submitter.open({ context, client, kind, resource, checksRole: true }));
   return submitters;
 }
 
 /** Whether any node has, or should have, a version of the app's secrets. */
 async function hasSecrets(client: RpcClient, app: string): Promise<boolean> {
-  const nodes = await statusOf(client, secretsResourceOf(app));
+  const nodes = await askNodeStatuses(client, kind, secretsResourceOf(app));
   return nodes.some(({ version, desired }) => (version ?? desired) !== undefined);
 }
 
@@ -133,14 +130,6 @@ function mayHaveValues(client: RpcClient, app: string): Promise<boolean> {
     // The app has been removed by now, so unreadable secrets must not fail the command.
     () => true,
   );
-}
-
-async function statusOf(client: RpcClient, resource: string) {
-  const status = await readStatus(
-    (input) => client.call(kind.protocol.requests.status, input),
-    resource,
-  );
-  return status.flatMap(({ nodes }) => nodes);
 }
 
 async function removeFrom(
@@ -165,7 +154,8 @@ async function removeFrom(
 
 async function refuseDuringRollout(client: RpcClient, app: string): Promise<void> {
   for (const resource of [app, secretsResourceOf(app)]) {
-    const rollout = (await statusOf(client, resource)).find(({ leasedTo }) => leasedTo)?.leasedTo;
+    const nodes = await askNodeStatuses(client, kind, resource);
+    const rollout = nodes.find(({ leasedTo }) => leasedTo)?.leasedTo;
     if (rollout !== undefined)
       throw new CommandError(
         `a rollout of ${resource} is running, coordinated by ${rollout.coordinator}: wait for it to finish, or run "tserf deploy cancel ${resource}"`,

@@ -1,5 +1,5 @@
 import { defineAgentCommand, text } from '@tserf/command';
-import { restartProblem } from '@tserf/rollout/commands';
+import { planOf, planProblem } from '@tserf/rollout/commands';
 import { nameProblem } from '../../secrets/names.js';
 import { changeFlags, commitChange } from './commit.js';
 import { askForValues, readEnvFile } from './read-values.js';
@@ -23,7 +23,7 @@ export const setCommand = defineAgentCommand({
   ],
   failure: 'Error setting the secret',
   check({ args: [, ...names], flags, io }) {
-    const problem = namesProblem(names) ?? restartProblem(flags);
+    const problem = namesProblem(names) ?? planProblem(planOf(flags));
     if (problem !== undefined || flags['env-file'] !== undefined) return problem;
     if (names.length === 0) return 'missing argument: name (or use -env-file)';
     if (names.length === 1 || io.onKey !== undefined) return undefined;
@@ -47,7 +47,7 @@ export const unsetCommand = defineAgentCommand({
   flags: changeFlags,
   examples: [['tserf secret unset notes OLD_TOKEN', 'Remove a secret.']],
   failure: 'Error unsetting the secret',
-  check: ({ args: [, ...names], flags }) => namesProblem(names) ?? restartProblem(flags),
+  check: ({ args: [, ...names], flags }) => namesProblem(names) ?? planProblem(planOf(flags)),
   async run(context, client) {
     const [app = '', ...names] = context.args;
     return commitChange(context, client, { app, set: [], unset: names });

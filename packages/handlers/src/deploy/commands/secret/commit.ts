@@ -8,11 +8,10 @@ import {
   type Result,
   type RpcClient,
 } from '@tserf/command';
-import { restartFlags, restartPlan, rolloutResult, watchRollout } from '@tserf/rollout/commands';
+import { planOf, restartFlags, rolloutResult, watchRollout } from '@tserf/rollout/commands';
 import type { Progress } from '@tserf/rollout/protocol';
 import { recipientNames, recipientsFlags } from '../../../shared/recipients/choose-recipients.js';
 import { encryptSecret } from '../../../shared/secrets/encryption.js';
-import { kind } from '../../protocol.js';
 import { digestOf } from '../../secrets/manifest.js';
 import { listNames, secretsResourceOf, valueLabel } from '../../secrets/names.js';
 import { askConfirmedBase } from './confirmed-base.js';
@@ -64,16 +63,18 @@ export async function commitChange(
   const restartsOwner = !flags['no-restart'];
   const version = randomBytes(4).toString('hex');
   const update = { type: 'update', resource, version, to: {}, content, restartsOwner } as const;
-  const pace = { plan: restartsOwner ? restartPlan(flags) : allAtOnce, waits: !flags['no-wait'] };
-  const rollout = await submitter.update(update, pace, async () => {
+  const pace = { plan: restartsOwner ? planOf(flags) : allAtOnce, waits: !flags['no-wait'] };
+  // `update` only holds the place in the queue. Its files are staged once its turn has come.
+  const rebase = async () => {
     const base = await askConfirmedBase(client, app, live, io);
     const files = nextManifest(base, keptNames(base, change), encrypted);
     const staged = await submitter.stage({ ...(files && { files }), content }, update, {
       isQuiet: true,
     });
     return { ...staged, restartsOwner };
-  });
-  const progress = await watchRollout(context, rollout, { client, kind, resource });
+  };
+  const rollout = await submitter.submit(update, { ...pace, rebase });
+  const progress = await watchRollout(submitter, rollout);
   return progress === undefined ? 1 : resultOf(change, progress, overview.isReleased);
 }
 

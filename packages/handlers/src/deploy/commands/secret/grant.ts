@@ -10,7 +10,6 @@ import {
 } from '@tserf/command';
 import { resultText, watchRollout } from '@tserf/rollout/commands';
 import { recipientNames, recipientsFlags } from '../../../shared/recipients/choose-recipients.js';
-import { kind } from '../../protocol.js';
 import { grantResourceOf } from '../../secrets/names.js';
 import { grantLimit } from '../../secrets/protocol.js';
 import { askOverview, type Overview, refuseIfSilent } from './overview.js';
@@ -47,13 +46,8 @@ export const grantCommand = defineAgentCommand({
       printLine(context.io.stderr, `Granting the secrets of ${app} to ${recipientNames(granted)}`);
       const content = { keys: granted.map(({ key }) => key) };
       const staged = await submitter.stage({ content }, { version: 'grant', to: {} });
-      const rollout = await submitter.update(staged, { plan: allAtOnce, waits: true });
-      const progress = await watchRollout(context, rollout, {
-        client,
-        kind,
-        resource,
-        isQuiet: true,
-      });
+      const rollout = await submitter.submit(staged, { plan: allAtOnce, waits: true });
+      const progress = await watchRollout(submitter, rollout, { isQuiet: true });
       if (progress === undefined) return 1;
       if (progress.end?.result !== 'succeeded') throw new CommandError(resultText(progress));
       overview = await awaitSecrets(client, app, nodes);

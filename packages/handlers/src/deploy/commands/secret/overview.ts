@@ -1,6 +1,7 @@
 import { readInventory } from '@tserf/agent/plugin';
 import { CommandError, didYouMean, type RpcClient } from '@tserf/command';
-import { readStatus, type Status } from '@tserf/rollout/protocol';
+import { askNodeStatuses } from '@tserf/rollout/commands';
+import type { Status } from '@tserf/rollout/protocol';
 import { findAppNodes } from '../../app/find-nodes.js';
 import { kind } from '../../protocol.js';
 import { listNames, secretsResourceOf } from '../../secrets/names.js';
@@ -31,7 +32,7 @@ export async function askOverview(client: RpcClient, app: string): Promise<Overv
     await Promise.all([
       findAppNodes(client, app, {}),
       readInventory(client),
-      reportsOn(client, app),
+      askNodeStatuses(client, kind, app),
       askSecrets(client, app),
     ]);
   const absent = inventory.filter(({ name }) => unreachable.some((node) => node.name === name));
@@ -71,7 +72,7 @@ export async function askOverview(client: RpcClient, app: string): Promise<Overv
 /** Returns the newest version of an app's secrets, and its state on each node. */
 export async function askSecrets(client: RpcClient, app: string) {
   // This also brings the agent's desired state up to date.
-  const reports = await reportsOn(client, secretsResourceOf(app));
+  const reports = await askNodeStatuses(client, kind, secretsResourceOf(app));
   const { secrets, ...base } = await client.call(secretsProtocol.requests.secrets, { app });
   return { base, secrets, reports };
 }
@@ -82,14 +83,6 @@ export function refuseIfSilent(app: string, silent: readonly string[]): void {
   throw new CommandError(
     `nothing was changed, because live nodes of ${app} are not responding: ${listNames(silent)}. Repeat the command once they respond or have been stopped`,
   );
-}
-
-async function reportsOn(client: RpcClient, resource: string): Promise<readonly Report[]> {
-  const status = await readStatus(
-    (page) => client.call(kind.protocol.requests.status, page),
-    resource,
-  );
-  return status.flatMap(({ nodes }) => nodes);
 }
 
 function problemIn(

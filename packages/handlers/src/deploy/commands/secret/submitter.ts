@@ -1,4 +1,4 @@
-import { CommandError, type RpcClient, type SignerContext } from '@tserf/command';
+import { type AgentContext, CommandError, type RpcClient, type signerFlags } from '@tserf/command';
 import { Submitter } from '@tserf/rollout/commands';
 import type { Plan } from '@tserf/rollout/protocol';
 import { kind } from '../../protocol.js';
@@ -8,12 +8,11 @@ export const allAtOnce: Plan = { canary: 0, batch: '100%', maxFailures: 0 };
 
 /** @throws {CommandError} If none of the user's keys has the required role. */
 export async function openSubmitter(
-  context: SignerContext,
+  context: AgentContext<typeof signerFlags>,
   client: RpcClient,
   resource: string,
 ): Promise<Submitter> {
-  const options = { context, client, kind, resource, otherActions: [], checksRole: true };
-  const submitter = await Submitter.open(options);
+  const submitter = await Submitter.open({ context, client, kind, resource, checksRole: true });
   if (submitter.signedAction === undefined)
     throw new CommandError('secrets require signed commands (see "tserf init")');
   return submitter;
