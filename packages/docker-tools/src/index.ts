@@ -46,7 +46,7 @@ export { type Capture, type CapturedPacket, type ListenOptions, listen } from '.
 export type { ListenTarget } from './listen/listening-point.js';
 export { type MapOptions, type MapRow, mapContainers } from './network/container-map.js';
 export type { Traffic } from './network/host-interfaces.js';
-export { type Attached, findNetwork, listNetworks, type Network } from './network/networks.js';
+export { findNetwork, listNetworks, type Network } from './network/networks.js';
 export { type PingOptions, type PingResult, pingContainer } from './network/ping.js';
 export { type InitOptions, initCluster } from './setup/init.js';
 export {

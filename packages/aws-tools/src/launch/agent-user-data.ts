@@ -1,6 +1,8 @@
 import { isLoopback, OperationError } from '@tserf/core/internal';
 import { tagKeys } from '../api/tags.js';
 
+const nodeUrl = 'https://nodejs.org/dist/latest-v22.x';
+
 export interface AgentUserData {
   /** The agent's configuration, as YAML. */
   readonly config: string;
@@ -8,8 +10,6 @@ export interface AgentUserData {
   readonly cluster: string;
   /** The packages for npm to install: the URLs of all tserf tarballs, plus any plugins. */
   readonly packages: readonly string[];
-  /** URL of a Node.js release directory. Defaults to the latest 22.x release. */
-  readonly nodeUrl?: string | undefined;
 }
 
 /**
@@ -17,13 +17,8 @@ export interface AgentUserData {
  * EC2 runs it as root on first boot. The script, including the configuration, is readable by any
  * process on the instance and by anyone who is allowed to describe the instance.
  */
-export function agentUserData({
-  config,
-  cluster,
-  packages,
-  nodeUrl = 'https://nodejs.org/dist/latest-v22.x',
-}: AgentUserData): string {
-  for (const source of [nodeUrl, ...packages]) refusePlainHttp(source);
+export function agentUserData({ config, cluster, packages }: AgentUserData): string {
+  for (const source of packages) refusePlainHttp(source);
   const provider = `provider=aws tag_key=${tagKeys.cluster} tag_value=${cluster}`;
   // This file is loaded first, so agent.yaml overrides it.
   const defaults = `retry_join: [${JSON.stringify(provider)}]\nec2: { node_name: instance-id }\n`;

@@ -19,7 +19,6 @@ test('the script is valid and writes the configuration verbatim', () => {
 });
 
 test.each([
-  { packages: [], nodeUrl: 'http://mirror.example/node' },
   { packages: ['tserf', 'http://127.0.0.1@mirror.example/tserf.tgz'] },
   { packages: ['tserf@http://mirror.example/tserf.tgz'] },
 ])('a download over plain HTTP is rejected: %j', (sources) => {

@@ -64,7 +64,7 @@ export async function rehearseFailure(
 ): Promise<Rehearsal> {
   const { lastsMs = 30_000, keepsFault = false, signal, onSighting } = options;
   const { cluster, chosen, others } = await chooseNodes(docker, name, nodes);
-  const watch = await startWatch(docker, cluster, onSighting);
+  const watch = await Watch.start(docker, cluster.nodes, onSighting);
   try {
     await injectFault(docker, fault, [chosen, others], options);
     const detectedMs = () => watch.detectedMs(others.map(nameOf), chosen.map(nameOf));
@@ -113,7 +113,7 @@ export async function watchRecovery(
   options: RecoveryOptions = {},
 ): Promise<Recovery> {
   const cluster = await requireCluster(docker, name);
-  const watch = await startWatch(docker, cluster, options.onSighting);
+  const watch = await Watch.start(docker, cluster.nodes, options.onSighting);
   try {
     const recoveredMs = await recover(docker, name, watch, options);
     return { recoveredMs, sightings: watch.sightings };
@@ -155,14 +155,6 @@ function runningNode({ name, nodes }: Cluster, nodeName: string): ClusterNode {
     );
   }
   return node;
-}
-
-async function startWatch(
-  docker: Docker,
-  { nodes }: Cluster,
-  onSighting: RecoveryOptions['onSighting'],
-): Promise<Watch> {
-  return Watch.start(docker, nodes, onSighting);
 }
 
 async function injectFault(

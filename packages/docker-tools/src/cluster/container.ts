@@ -1,5 +1,5 @@
 import type Docker from 'dockerode';
-import { statusOf } from '../engine/engine-error.js';
+import { unlessNotFound } from '../engine/engine-error.js';
 import { labels } from '../inventory/find.js';
 import {
   type ClusterSettings,
@@ -27,16 +27,12 @@ const ownInit = /(^|\/)(tini|dumb-init|init)$/;
  * error.
  */
 export async function needsInit(docker: Docker, image: string): Promise<boolean | undefined> {
-  try {
-    const { Entrypoint } = (await docker.getImage(image).inspect()).Config;
-    // Don't add an init process to an image without an entrypoint. Such an image can't run an
-    // agent, and the init process would mask the engine's error message.
-    const [program] = [Entrypoint ?? []].flat();
-    return program !== undefined && !ownInit.test(program);
-  } catch (error) {
-    if (statusOf(error) === 404) return undefined;
-    throw error;
-  }
+  const found = await unlessNotFound(docker.getImage(image).inspect());
+  if (found === undefined) return undefined;
+  // Don't add an init process to an image without an entrypoint. Such an image can't run an
+  // agent, and the init process would mask the engine's error message.
+  const [program] = [found.Config.Entrypoint ?? []].flat();
+  return program !== undefined && !ownInit.test(program);
 }
 
 /** Builds the container options for one node of a cluster with `nodes` nodes. */

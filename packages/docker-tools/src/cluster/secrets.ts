@@ -3,7 +3,7 @@ import { buffer, text } from 'node:stream/consumers';
 import { OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
 import { extract, pack } from 'tar-stream';
-import { statusOf } from '../engine/engine-error.js';
+import { unlessNotFound } from '../engine/engine-error.js';
 import type { ClusterSettings } from '../inventory/settings.js';
 
 /** Secrets that are shared with a cluster's containers. */
@@ -62,14 +62,12 @@ export async function provideSecrets(
 export async function readSecrets(
   container: Docker.Container,
 ): Promise<ClusterSecrets | undefined> {
+  const packed = await unlessNotFound(
+    container.getArchive({ path: `${secretsDir}/${configFile}` }),
+  );
+  if (packed === undefined) return undefined;
   const archive = extract();
-  try {
-    const path = `${secretsDir}/${configFile}`;
-    archive.end(await buffer(await container.getArchive({ path })));
-  } catch (error) {
-    if (statusOf(error) === 404) return undefined;
-    throw error;
-  }
+  archive.end(await buffer(packed));
   let config = '{}';
   for await (const entry of archive) config = await text(entry);
   const { encrypt_key: key, rpc_auth: rpcToken } = JSON.parse(config);

@@ -10,7 +10,7 @@ import {
   text,
 } from '@tserf/command';
 import { stepJson } from '@tserf/command/operations';
-import { OperationError } from '@tserf/core/internal';
+import { isLoopback, OperationError } from '@tserf/core/internal';
 import type { ClusterSettings, PlannedStep, Publishable, PullPolicy } from '../index.js';
 import { clusterJson, nodeTable } from './common/cluster-text.js';
 import {
@@ -155,7 +155,7 @@ function tokenIn({ env }: Io): string {
 }
 
 function warnOfOpenPorts({ stderr }: Io, { publish, publishAddress }: ClusterSettings): void {
-  const isLocal = publishAddress === undefined || /^(127\.|::1$)/.test(publishAddress);
+  const isLocal = publishAddress === undefined || isLoopback(publishAddress);
   if (publish === undefined || isLocal) return;
   printLine(
     stderr,

@@ -7,6 +7,14 @@ export function statusOf(error: unknown): number | undefined {
   return typeof status === 'number' ? status : undefined;
 }
 
+/** Resolves to undefined if the engine doesn't have the object that a request is about. */
+export function unlessNotFound<Result>(request: Promise<Result>): Promise<Result | undefined> {
+  return request.catch((error) => {
+    if (statusOf(error) === 404) return undefined;
+    throw error;
+  });
+}
+
 /**
  * Converts any Docker client error to an `OperationError`. The engine reports user errors with
  * various statuses, including 500, so some are recognized by their message.

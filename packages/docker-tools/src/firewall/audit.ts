@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { statusOf } from '../engine/engine-error.js';
+import { unlessNotFound } from '../engine/engine-error.js';
 import { inParallel } from '../engine/in-parallel.js';
 import { hasInterface } from '../network/host-interfaces.js';
 import { listNetworks, type Network } from '../network/networks.js';
@@ -142,14 +142,9 @@ export function auditNetwork(
 
 async function inspectAll(docker: Docker): Promise<readonly Docker.ContainerInspectInfo[]> {
   const running = await docker.listContainers();
-  const found = await inParallel(running, 8, async ({ Id }) => {
-    try {
-      return [await docker.getContainer(Id).inspect()];
-    } catch (error) {
-      // The container was removed in the meantime.
-      if (statusOf(error) === 404) return [];
-      throw error;
-    }
-  });
-  return found.flat();
+  // A container may be removed in the meantime.
+  const found = await inParallel(running, 8, ({ Id }) =>
+    unlessNotFound(docker.getContainer(Id).inspect()),
+  );
+  return found.filter((container) => container !== undefined);
 }

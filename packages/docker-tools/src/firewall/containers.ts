@@ -1,5 +1,5 @@
 import { Client, RpcError } from '@tserf/client';
-import { joinHostPort } from '@tserf/core/internal';
+import { isLoopback, joinHostPort } from '@tserf/core/internal';
 import type Docker from 'dockerode';
 import type { FirewallFinding } from './finding.js';
 
@@ -58,8 +58,6 @@ function rpcPortIn(args: readonly string[]): string {
   const [, port = defaultRpcPort] = /.*\s--?rpc-addr[=\s]\S*:(\d+)/s.exec(args.join(' ')) ?? [];
   return port;
 }
-
-const isLoopback = (address: string) => address.startsWith('127.') || address === '::1';
 
 /** Tries to list an agent's members without authentication, as any neighboring container could. */
 export async function auditRpc({

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
 import { environmentOf } from '../engine/engine.js';
-import { statusOf, toOperationError } from '../engine/engine-error.js';
+import { toOperationError, unlessNotFound } from '../engine/engine-error.js';
 
 /** Options for building or pulling an image. */
 export interface TransferOptions {
@@ -56,13 +56,7 @@ export async function runDocker(
 }
 
 export async function hasImage(docker: Docker, image: string): Promise<boolean> {
-  try {
-    await docker.getImage(image).inspect();
-    return true;
-  } catch (error) {
-    if (statusOf(error) === 404) return false;
-    throw error;
-  }
+  return (await unlessNotFound(docker.getImage(image).inspect())) !== undefined;
 }
 
 /**

@@ -1,6 +1,6 @@
 import { joinHostPort, OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { statusOf } from '../engine/engine-error.js';
+import { unlessNotFound } from '../engine/engine-error.js';
 import { type ClusterSettings, networkName, nodeName } from './settings.js';
 
 /** Labels that identify a cluster's resources. Unlabeled resources are never changed or removed. */
@@ -91,12 +91,9 @@ export async function inspectContainer(
   docker: Docker,
   name: string,
 ): Promise<Docker.ContainerInspectInfo> {
-  try {
-    // Don't send an empty name, which would make the engine list all containers.
-    if (name !== '') return await docker.getContainer(name).inspect();
-  } catch (error) {
-    if (statusOf(error) !== 404) throw error;
-  }
+  // Don't send an empty name, which would make the engine list all containers.
+  const found = name && (await unlessNotFound(docker.getContainer(name).inspect()));
+  if (found) return found;
   const remedy = '"docker ps -a" lists all containers';
   throw new OperationError('NOT_FOUND', `no container "${name}"`, { remedy });
 }

@@ -1,6 +1,6 @@
 import { Networks, OperationError } from '@tserf/core/internal';
 import type Docker from 'dockerode';
-import { statusOf } from '../engine/engine-error.js';
+import { unlessNotFound } from '../engine/engine-error.js';
 
 /** The prefix of Docker's bridge network options. */
 const bridgeOption = 'com.docker.network.bridge.';
@@ -27,12 +27,6 @@ export interface Network {
   readonly isMasqueraded: boolean;
 }
 
-/** A running container in a network. */
-export interface Attached {
-  readonly name: string;
-  readonly address: string | undefined;
-}
-
 /** Lists the engine's networks, sorted by name. Rejects with `OperationError`. */
 export async function listNetworks(docker: Docker): Promise<readonly Network[]> {
   const networks = await docker.listNetworks();
@@ -40,24 +34,12 @@ export async function listNetworks(docker: Docker): Promise<readonly Network[]> 
 }
 
 /**
- * Looks up a network and its running containers by name or ID. Returns `undefined` if it doesn't
- * exist. Rejects with `OperationError`.
+ * Looks up a network by name or ID. Returns `undefined` if it doesn't exist. Rejects with
+ * `OperationError`.
  */
-export async function findNetwork(
-  docker: Docker,
-  name: string,
-): Promise<(Network & { readonly containers: readonly Attached[] }) | undefined> {
-  try {
-    const found: Docker.NetworkInspectInfo = await docker.getNetwork(name).inspect();
-    const containers = Object.values(found.Containers ?? {}).map(({ Name, IPv4Address }) => ({
-      name: Name,
-      address: IPv4Address.split('/')[0] || undefined,
-    }));
-    return { ...networkOf(found), containers };
-  } catch (error) {
-    if (statusOf(error) === 404) return undefined;
-    throw error;
-  }
+export async function findNetwork(docker: Docker, name: string): Promise<Network | undefined> {
+  const found = await unlessNotFound(docker.getNetwork(name).inspect());
+  return found && networkOf(found);
 }
 
 /**
