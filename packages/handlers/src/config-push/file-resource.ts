@@ -42,20 +42,11 @@ export interface FileResourceHost extends Pick<Rollouts, 'files' | 'specs'> {
 type Step = Pick<StepContext, 'fetchFiles' | 'signal' | 'enter'>;
 
 /**
- * Returns the resource for a file, a set of files or a directory.
- *
- * @throws {TserfError} If this node refuses it.
- */
-export function fileResource(resource: string, host: FileResourceHost): FileResource {
-  return new FileResource(resource, accept(resource, host.context), host);
-}
-
-/**
  * The files of one push. They are all validated, then all replaced before a single reload, and all
  * restored if their service fails. State lives in `PushStates`, so several instances can exist for
  * one resource.
  */
-class FileResource implements Resource {
+export class FileResource implements Resource {
   readonly service: Resource['service'];
   readonly drainMs: Resource['drainMs'];
   readonly #name: string;
@@ -65,9 +56,11 @@ class FileResource implements Resource {
   readonly #service: FileService;
   readonly #isTrustFile: boolean;
 
-  constructor(name: string, accepted: Accepted, host: FileResourceHost) {
+  /** @throws {TserfError} If this node refuses the resource. */
+  constructor(name: string, host: FileResourceHost) {
     const { context, states } = host;
     const { dir, signal, options } = context;
+    const accepted = accept(name, context);
     const { destination } = accepted;
     // A single file's directory must already exist, because a missing one probably means a typo in
     // the path.

@@ -4,7 +4,7 @@ import { askForKeys } from '../shared/secrets/claims.js';
 import { openRecipient } from '../shared/secrets/recipient.js';
 import { accept } from './acceptance.js';
 import { fileContentSchema, problemsOf, pushLimits } from './file-content.js';
-import { fileResource } from './file-resource.js';
+import { FileResource } from './file-resource.js';
 import { options } from './options.js';
 import { adminAction, kind, protocol } from './protocol.js';
 import { PushStates } from './push-states.js';
@@ -45,7 +45,7 @@ export default defineRolloutPlugin({
     const host = { context, states, members, key, files: rollouts.files, specs: rollouts.specs };
 
     return {
-      resource: (path) => fileResource(path, host),
+      resource: (path) => new FileResource(path, host),
       action: (path) => (trustFileAt(path, context) ? adminAction : undefined),
       async admit(update) {
         await rollouts.requireSpecs();
@@ -57,12 +57,11 @@ export default defineRolloutPlugin({
       stop: () => members.stop(),
       requests: {
         key: async () => (await key()).publicKey,
-        keys: ({ path, to }) =>
-          askForKeys(context, to, (asked) => context.ask(protocol.queries.claim, { path }, asked)),
+        keys: (input) => askForKeys(context, protocol, input),
       },
       queries: {
-        claim: ({ path }) =>
-          unlessRefused(() => accept(path, context)) ? claim(context.options.root) : null,
+        claim: ({ resource }) =>
+          unlessRefused(() => accept(resource, context)) ? claim(context.options.root) : null,
       },
     };
   },

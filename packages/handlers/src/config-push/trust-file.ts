@@ -1,6 +1,5 @@
-import { realpathSync } from 'node:fs';
 import { mkdir, readFile, stat } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { type HandlerContext, replaceFile, TserfError, withDiskTimeout } from '@tserf/agent/plugin';
 import { type Spec, sha256Of, signedText } from '@tserf/rollout';
 import {
@@ -14,6 +13,7 @@ import {
   withoutStamps,
   withStamp,
 } from '@tserf/signing';
+import { physicalPath } from '../shared/physical-path.js';
 import { unlessMissing } from '../shared/unless-missing.js';
 import type { Options } from './options.js';
 
@@ -39,13 +39,10 @@ export async function refuseAliases(
   context: Context,
 ): Promise<void> {
   if (trustFileAt(resource, context)) return;
-  const trustFiles = trustPaths(context).map(resolved);
+  const trustFiles = await Promise.all(trustPaths(context).map(physicalPath));
   for (const path of paths) {
     const file = join(context.options.root, path);
-    // Probe the disk first, because `resolved` is synchronous and would block the agent on a hung
-    // disk.
-    await withDiskTimeout(file);
-    if (trustFiles.includes(resolved(file)))
+    if (trustFiles.includes(await withDiskTimeout(file, () => physicalPath(file))))
       throw new TserfError(
         'DENIED',
         `${path} defines the operators: change it with "tserf operators"`,
@@ -144,15 +141,4 @@ async function changedMs(file: string, text: string, context: Context): Promise<
 
 function initialRecord(file: string, { dir }: Context): string {
   return join(dir, 'initial', sha256Of(file));
-}
-
-/**
- * Resolves symbolic links in the part of the path that exists. On macOS, this also normalizes case.
- */
-function resolved(path: string): string {
-  try {
-    return realpathSync.native(path);
-  } catch {
-    return path === dirname(path) ? path : join(resolved(dirname(path)), basename(path));
-  }
 }

@@ -1,11 +1,20 @@
 import { defineProtocol, TserfError, z } from '@tserf/agent/plugin';
 import { defineRolloutPlugin, manifestOf, type RolloutContext } from '@tserf/rollout';
+import { openRecipient } from '../shared/secrets/recipient.js';
+import { Sessions } from '../shared/sessions/sessions.js';
+import { inspectionProtocol } from './app/inspection.js';
 import type { App } from './app/life-cycle.js';
 import { appNameSchema, nameSchema, optionsSchema } from './app/options.js';
 import { reviewApps } from './app/review.js';
+import { hasSettings } from './app/settings.js';
+import { containerProtocol } from './container/protocol.js';
+import { TagLookups } from './container/tag-lookups.js';
 import { createApp, openAppFiles } from './create-app.js';
-import { operationsProtocol, operationsRoles, startOperations } from './operations.js';
+import { logsProtocol } from './logs/protocol.js';
+import { logsTask } from './logs/task.js';
 import { kind } from './protocol.js';
+import { removalProtocol } from './removal/protocol.js';
+import { removalTask } from './removal/task.js';
 import { resolveContent } from './resolve-content.js';
 import { appOf } from './secrets/names.js';
 import { secretsProtocol } from './secrets/protocol.js';
@@ -41,16 +50,39 @@ export default defineRolloutPlugin({
   protocol: defineProtocol({
     plugin: kind.plugin,
     requests: secretsProtocol.requests,
-    queries: { ...operationsProtocol.queries, ...secretsProtocol.queries },
+    queries: {
+      ...inspectionProtocol.queries,
+      ...logsProtocol.queries,
+      ...removalProtocol.queries,
+      ...containerProtocol.queries,
+      ...secretsProtocol.queries,
+    },
   }),
-  otherRoles: operationsRoles,
+  otherRoles: ['logs.*', 'delete-data.*'],
   async setup(context, rollouts) {
-    const secrets = await Secrets.open(context, rollouts);
+    const secrets = new Secrets(context, rollouts, await openRecipient(context));
     let apps = await appsOf(context, secrets);
-    const operations = startOperations(context, rollouts, (name) => apps.get(name));
+    const isUnsigned = () => context.options.unsigned;
+    const logs = new Sessions(context, isUnsigned);
+    const removals = new Sessions(context, isUnsigned);
+    const lookups = new TagLookups();
     return {
       requests: secrets.requests,
-      queries: { ...operations.queries, ...secrets.queries },
+      queries: {
+        ...secrets.queries,
+        inspectApp({ app }) {
+          if (apps.has(app)) return 'configured';
+          return hasSettings(context.dir, app) ? 'orphaned' : 'absent';
+        },
+        logs: (poll, call) => logs.answer(poll, call, logsTask(poll.app, apps.get(poll.app))),
+        remove: (poll, call) =>
+          removals.answer(poll, call, removalTask(poll, apps.get(poll.app), rollouts)),
+        lookUpTag(request) {
+          const lookUp = apps.get(request.app)?.lookUp;
+          if (lookUp === undefined) return { status: 'not-a-container' };
+          return lookups.answer(request, () => lookUp(request.version, context.signal));
+        },
+      },
       resource(name) {
         const resource = apps.get(name) ?? secrets.resource(name);
         if (resource !== undefined) return resource;
@@ -74,7 +106,9 @@ export default defineRolloutPlugin({
       // Refresh on startup, because the agent may have stopped after storing a missed secret but
       // before restarting the app.
       start: () => rollouts.refresh(),
-      stop: () => operations.stop(),
+      async stop() {
+        await Promise.all([logs.stop(), removals.stop()]);
+      },
     };
   },
 });

@@ -2,6 +2,7 @@ import { isIPv4 } from 'node:net';
 import { addressBytes, downServices } from '@tserf/agent/plugin';
 import type { SerfMember } from '@tserf/core';
 import type { Answer } from 'dns-packet';
+import { groupBy } from '../shared/group-by.js';
 import { drainFilter } from '../shared/pool/drain.js';
 import type { Options } from './options.js';
 import { maxTxtBytes } from './wire.js';
@@ -79,13 +80,7 @@ function servingMembers(
   alive: readonly SerfMember[],
   services: Options['services'],
 ): Set<SerfMember> {
-  const byRole = new Map<string, SerfMember[]>();
-  for (const member of alive) {
-    const { role = '' } = member.tags;
-    const group = byRole.get(role) ?? [];
-    group.push(member);
-    byRole.set(role, group);
-  }
+  const byRole = groupBy(alive, ({ tags }) => tags['role'] ?? '');
   const serving = [...byRole].flatMap(([role, members]) => {
     const service = Object.hasOwn(services, role) ? services[role] : undefined;
     const isDrained = drainFilter(members, service);

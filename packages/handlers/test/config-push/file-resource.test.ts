@@ -11,7 +11,7 @@ import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
 import type { Spec } from '../../../rollout/src/protocol/spec.js';
 import { TestKey } from '../../../signing/test/keys.js';
 import type { FileContent } from '../../src/config-push/file-content.js';
-import { fileResource } from '../../src/config-push/file-resource.js';
+import { FileResource } from '../../src/config-push/file-resource.js';
 import { options as optionsSchema } from '../../src/config-push/options.js';
 import { kind } from '../../src/config-push/protocol.js';
 import { TemplateMembers } from '../../src/config-push/template-members.js';
@@ -56,7 +56,7 @@ async function open(rule: Rule = {}, more = {}) {
     services: { check: async () => undefined },
     ...more,
   };
-  const resource = fileResource(path, {
+  const resource = new FileResource(path, {
     context,
     members: new TemplateMembers(context, () => undefined),
     files: store.files,

@@ -7,6 +7,7 @@ import type { RpcClient } from '@tserf/command';
 import { recordIo } from '@tserf/command/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { encrypt } from '../../src/config-push/commands/encrypt.js';
+import { protocol } from '../../src/config-push/protocol.js';
 import { addRecipients } from '../../src/shared/recipients/recipients-file.js';
 import { askForKeys } from '../../src/shared/secrets/claims.js';
 
@@ -28,15 +29,16 @@ async function push(misses: Record<string, number>, newRecipients: 'accept' | 's
   const recipients = join(dir, 'recipients');
   await addRecipients(recipients, [{ ...target, node: 'db-1', key, cluster: '' }]);
   const context = {
+    async *ask(_query: unknown, _input: unknown, { nodes }: { nodes: string[] }) {
+      for (const from of nodes.filter((name) => name !== 'serf-1' && round >= (misses[name] ?? 0)))
+        yield { from, status: 'ok', output: { key, proof: [] }, bytes: new Uint8Array() };
+      round += 1;
+    },
     members: () => inventory.map(({ name }) => testMember({ name })),
     inventory: async () => inventory,
   } as unknown as HandlerContext;
   let round = 0;
-  const claimed = await askForKeys(context, {}, async function* ({ nodes }) {
-    for (const from of nodes.filter((name) => name !== 'serf-1' && round >= (misses[name] ?? 0)))
-      yield { from, status: 'ok', output: { key, proof: [] }, bytes: new Uint8Array() };
-    round += 1;
-  });
+  const claimed = await askForKeys(context, protocol, { resource: '/env', to: {} });
   const call = async ({ name }: { name: string }) => (name === 'keys' ? claimed : inventory);
   const flags = {
     recipients,

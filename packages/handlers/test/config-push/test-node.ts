@@ -5,7 +5,7 @@ import type { Spec } from '@tserf/rollout';
 import type { EngineStep } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
 import type { FileContent } from '../../src/config-push/file-content.js';
-import { type FileResourceHost, fileResource } from '../../src/config-push/file-resource.js';
+import { FileResource, type FileResourceHost } from '../../src/config-push/file-resource.js';
 import { options as optionsSchema } from '../../src/config-push/options.js';
 import { kind } from '../../src/config-push/protocol.js';
 import { PushStates } from '../../src/config-push/push-states.js';
@@ -56,7 +56,7 @@ export async function testNode(
   /** @throws {Error} If the node refuses the resource. */
   function open({ resource: name }: Pick<Spec, 'resource'>) {
     const host = { context, states, members, key, files: store.files, specs: () => [] };
-    const resource = fileResource(name, host);
+    const resource = new FileResource(name, host);
     return manageResource(resource, kind, store);
   }
 

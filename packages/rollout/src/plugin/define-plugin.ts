@@ -178,10 +178,7 @@ async function start(
     files: (manifest) => content.files(manifest),
     requireSpecs: () => engine.parts.coordinator.requireSpecs(),
     specs: () => engine.specs,
-    desired: () =>
-      engine.parts.store.resources.flatMap(
-        (resource) => engine.parts.store.desiredFor(context.self, resource) ?? [],
-      ),
+    desired: (resource) => engine.parts.store.desiredFor(context.self, resource),
     find: (resource, version) => findContent(host, resource, version),
     status: () => readStatus(engine.requests.status),
     refresh: () => engine.refresh(),

@@ -49,10 +49,10 @@ export interface Rollouts {
    */
   specs(): readonly Spec[];
   /**
-   * For each resource, returns the newest committed spec that selects this node. The spec's signer
+   * Returns a resource's newest committed spec that selects this node. The spec's signer
    * may have expired or been removed since.
    */
-  desired(): readonly Spec[];
+  desired(resource: string): Spec | undefined;
   /**
    * Queries all members for the content of a version, in case any of them has retained it. See
    * {@link Resource.find}. If there is no `content`, one of the `silent` members may still have it.

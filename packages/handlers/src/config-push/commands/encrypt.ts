@@ -32,7 +32,7 @@ export async function encrypt(
   { path, to }: Pick<Recipient, 'path' | 'to'>,
   plain: readonly LocalFile[],
 ): Promise<{ readonly files: readonly LocalFile[]; readonly hints: string }> {
-  const claimed = await client.call(protocol.requests.keys, { path, to });
+  const claimed = await client.call(protocol.requests.keys, { resource: path, to });
   const inventory = claimed.silent.length > 0 ? await readInventory(client) : [];
   const expected = nodesWithPlugin(inventory, kind.plugin).map(({ name }) => name);
   const promptContext = { ...context, keyCommand: 'tserf push key' };

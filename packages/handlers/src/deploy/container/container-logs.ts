@@ -22,14 +22,14 @@ const lineLimit = 65_536;
 const linePattern = /^(\d{4}-[\d-]{5}T[\d:]{8}\.\d{9}Z) (.*)$/s;
 
 /**
- * Yields the named container's output in batches. When following, it continues across container
+ * Yields the named container's output. When following, it continues across container
  * replacements.
  */
 export async function* containerLogs(
   docker: Docker,
   name: string,
   { lines, follows, signal }: LogOptions,
-): AsyncGenerator<LogLine[]> {
+): AsyncGenerator<LogLine> {
   const exists = async () => Boolean(await docker.imageIn(name, signal));
   if (!follows && !(await exists())) return;
   const beganAt = new Date().toISOString();
@@ -39,10 +39,12 @@ export async function* containerLogs(
     const seenUntil = newest;
     const words = ['logs', '--timestamps', range, ...(follows ? ['--follow'] : []), name];
     try {
-      for await (const batch of outputOf(docker, words, signal)) {
-        const unseen = batch.flatMap(parseLine).filter(({ time }) => time > seenUntil);
-        for (const { time } of unseen) if (time > newest) newest = time;
-        yield unseen.map(({ time, text }) => ({ atMs: Date.parse(time), text }));
+      for await (const line of outputOf(docker, words, signal)) {
+        // Lines without a timestamp come from the CLI itself.
+        const [, time, text = ''] = linePattern.exec(line) ?? [];
+        if (time === undefined || time <= seenUntil) continue;
+        if (time > newest) newest = time;
+        yield { atMs: Date.parse(time), text };
       }
       failures = 0;
     } catch (error) {
@@ -52,15 +54,6 @@ export async function* containerLogs(
     if (!follows) return;
     range = `--since=${newest || beganAt}`;
   }
-}
-
-/**
- * Parses a line of `docker logs` output. Lines without a timestamp come from the CLI itself, and
- * are skipped.
- */
-function parseLine(line: string): { time: string; text: string }[] {
-  const [, time, text = ''] = linePattern.exec(line) ?? [];
-  return time === undefined ? [] : [{ time, text }];
 }
 
 /** Yields a command's output lines as they arrive, with backpressure. */
@@ -84,11 +77,11 @@ async function* outputOf(docker: Docker, words: readonly string[], signal: Abort
     for await (const text of output) {
       const lines = `${rest}${text}`.split('\n');
       rest = lines.pop()?.slice(0, lineLimit) ?? '';
-      yield lines;
+      yield* lines;
     }
     const error = await finished;
     if (error !== undefined) throw error;
-    yield [rest];
+    yield rest;
   } finally {
     closing.abort();
   }

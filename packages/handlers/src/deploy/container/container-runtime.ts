@@ -176,8 +176,8 @@ export class ContainerRuntime implements Runtime {
     };
   }
 
-  async *logs(options: LogOptions): AsyncGenerator<LogLine> {
-    for await (const batch of containerLogs(this.#docker, this.#name, options)) yield* batch;
+  logs(options: LogOptions): AsyncIterable<LogLine> {
+    return containerLogs(this.#docker, this.#name, options);
   }
 
   delete(release: Release, kept: readonly Release[]): Promise<void> {

@@ -1,7 +1,8 @@
-import { readdir, readlink, realpath } from 'node:fs/promises';
-import { basename, dirname, join, resolve, sep } from 'node:path';
+import { readdir, readlink } from 'node:fs/promises';
+import { dirname, join, resolve, sep } from 'node:path';
 import { TserfError } from '@tserf/agent/plugin';
 import type { ExternalLink } from '@tserf/rollout';
+import { physicalPath } from '../../shared/physical-path.js';
 import { isShared } from '../app/shared-dirs.js';
 
 /**
@@ -69,11 +70,4 @@ async function* linksIn(top: string, dir: string): AsyncGenerator<string> {
 
 function isInside(path: string, places: readonly string[]): boolean {
   return places.some((place) => join(path, sep).startsWith(join(place, sep)));
-}
-
-/** Resolves symbolic links in the part of the path that exists. */
-function physicalPath(path: string): Promise<string> {
-  return realpath(path).catch(async () =>
-    path === dirname(path) ? path : join(await physicalPath(dirname(path)), basename(path)),
-  );
 }

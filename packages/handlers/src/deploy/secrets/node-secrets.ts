@@ -21,10 +21,6 @@ export interface SecretsHost {
   key(): Promise<NodeKey>;
 }
 
-export function desiredSpec({ rollouts }: SecretsHost, resource: string): Spec | undefined {
-  return rollouts.desired().find((spec) => spec.resource === resource);
-}
-
 /** The secrets of one app on this node. */
 export class NodeSecrets implements AppSecrets {
   readonly app: string;
@@ -43,7 +39,7 @@ export class NodeSecrets implements AppSecrets {
 
   /** The newest committed spec. It has no content if the secrets were deleted. */
   get desired(): Spec | undefined {
-    return desiredSpec(this.host, secretsResourceOf(this.app));
+    return this.host.rollouts.desired(secretsResourceOf(this.app));
   }
 
   /** The version that this node has, unless the secrets have been deleted since. */
@@ -126,7 +122,7 @@ export class NodeSecrets implements AppSecrets {
   }
 
   #isGranted(secret: Pick<Spec, 'atMs'>, key: string): Promise<boolean> {
-    const grant = desiredSpec(this.host, grantResourceOf(this.app));
+    const grant = this.host.rollouts.desired(grantResourceOf(this.app));
     return isGranted(this.host.context, { grant, secret, key });
   }
 

@@ -1,6 +1,6 @@
 import { defineProtocol, z } from '@tserf/agent/plugin';
 import { type Auxiliaries, sha256Schema, signedSchema, specSchema } from '@tserf/rollout/protocol';
-import { claimedKeysSchema, claimSchema, publicKeySchema } from '../../shared/secrets/claims.js';
+import { keysProtocol, publicKeySchema } from '../../shared/secrets/claims.js';
 import {
   appOf,
   grantResourceOf,
@@ -79,18 +79,13 @@ const baseSchema = z.object({
 /** The version that a command builds on, as an untrusted agent reports it. */
 export type Base = Readonly<z.output<typeof baseSchema>>;
 
+const keys = keysProtocol('deploy');
+
 /** The calls that secrets add to the common rollout protocol. */
 export const secretsProtocol = defineProtocol({
   plugin: 'deploy',
   requests: {
-    /** The public key of this node. */
-    secretKey: { permission: 'read', input: z.object({}), output: z.string() },
-    /** The keys of the live members that have the app. */
-    secretKeys: {
-      permission: 'plugin',
-      input: z.object({ app: resource }),
-      output: claimedKeysSchema,
-    },
+    ...keys.requests,
     /** The secrets of an app in this agent's desired state, sorted by name. */
     secrets: {
       permission: 'read',
@@ -99,12 +94,7 @@ export const secretsProtocol = defineProtocol({
     },
   },
   queries: {
-    /** Returns this node's key, or null if it does not have the app. */
-    claimSecretKey: {
-      permission: 'member',
-      input: z.object({ app: resource }),
-      output: claimSchema.nullable(),
-    },
+    ...keys.queries,
     /** See `confirmation.ts`. Returns null if this node knows a newer spec. */
     confirmSecrets: {
       permission: 'plugin',

@@ -1,12 +1,12 @@
 import { type CallFunctions, type HandlerContext, reasonOf, withSignal } from '@tserf/agent/plugin';
 import { ContentUnavailableError, manifestOf, type Resource, type Rollouts } from '@tserf/rollout';
 import { askForKeys } from '../../shared/secrets/claims.js';
-import { type NodeRecipient, openRecipient } from '../../shared/secrets/recipient.js';
+import type { NodeRecipient } from '../../shared/secrets/recipient.js';
 import { answerChallenge } from './confirmation.js';
 import { verdictOn } from './grants.js';
 import { fetchSecretFiles, fetchTimeoutMs, readSecrets } from './manifest.js';
 import { appOf, grantResourceOf, secretsResourceOf } from './names.js';
-import { desiredSpec, NodeSecrets, type SecretsHost } from './node-secrets.js';
+import { NodeSecrets, type SecretsHost } from './node-secrets.js';
 import { type SecretSummary, secretsProtocol } from './protocol.js';
 import { grantResource, SecretsResource } from './secrets-resource.js';
 
@@ -19,11 +19,7 @@ export class Secrets {
   readonly #host: SecretsHost;
   readonly #byApp = new Map<string, NodeSecrets>();
 
-  static async open(context: Context, rollouts: Rollouts): Promise<Secrets> {
-    return new Secrets(context, rollouts, await openRecipient(context));
-  }
-
-  private constructor(context: Context, rollouts: Rollouts, recipient: NodeRecipient) {
+  constructor(context: Context, rollouts: Rollouts, recipient: NodeRecipient) {
     this.#context = context;
     this.#recipient = recipient;
     this.#host = { context, rollouts, key: recipient.key };
@@ -45,18 +41,15 @@ export class Secrets {
   }
 
   readonly requests: CallFunctions<typeof secretsProtocol.requests> = {
-    secretKey: async () => (await this.#recipient.key()).publicKey,
-    secretKeys: ({ app }) =>
-      askForKeys(this.#context, {}, (options) =>
-        this.#context.ask(secretsProtocol.queries.claimSecretKey, { app }, options),
-      ),
+    key: async () => (await this.#recipient.key()).publicKey,
+    keys: (input) => askForKeys(this.#context, secretsProtocol, input),
     secrets: ({ app }) => this.#describe(app),
   };
 
   readonly queries: CallFunctions<typeof secretsProtocol.queries> = {
-    claimSecretKey: ({ app }) => (this.#hasApp(app) ? this.#recipient.claim('/') : null),
+    claim: ({ resource }) => (this.#hasApp(resource) ? this.#recipient.claim('/') : null),
     confirmSecrets: async (request) => {
-      const own = desiredSpec(this.#host, secretsResourceOf(request.app));
+      const own = this.#host.rollouts.desired(secretsResourceOf(request.app));
       return answerChallenge(request, own, await this.#recipient.key());
     },
     fileKey: (request) =>
@@ -69,7 +62,7 @@ export class Secrets {
 
   async #describe(app: string) {
     await this.#host.rollouts.requireSpecs();
-    const spec = desiredSpec(this.#host, secretsResourceOf(app));
+    const spec = this.#host.rollouts.desired(secretsResourceOf(app));
     const manifest = manifestOf(spec);
     if (spec === undefined || manifest === undefined)
       return { spec: spec?.envelope.spec, files: [], secrets: [] };

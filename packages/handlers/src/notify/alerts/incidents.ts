@@ -1,8 +1,8 @@
+import { groupBy } from '../../shared/group-by.js';
 import type { IncidentChange } from '../channels/channel.js';
 import type { Changes, Opening } from './alerter.js';
 import type { Entry, Ledger } from './ledger.js';
 import { bySeverity, keyOf, type Subject } from './subject.js';
-import { groupBy } from './text.js';
 
 /** The effects of sending a set of changes. */
 export interface Effects {

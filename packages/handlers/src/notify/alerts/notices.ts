@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
 import { printable } from '@tserf/agent/plugin';
 import type { UserEvent } from '@tserf/core';
+import { groupBy } from '../../shared/group-by.js';
 import { type Ledger, type LedgerData, sentNoticeLimit } from './ledger.js';
 import type { Now, Periods } from './periods.js';
-import { groupBy, plainName } from './text.js';
+import { plainName } from './text.js';
 
 /** Something that happened once and has no recovery, such as a user event. */
 export interface Notice {

@@ -12,15 +12,3 @@ export function nameList(names: readonly string[]): string {
   const more = names.length > shownNames ? [`… (${names.length - shownNames} more)`] : [];
   return [...names.slice(0, shownNames).map(plainName), ...more].join(', ');
 }
-
-/** `Map.groupBy`, which Node.js 20 lacks. */
-export function groupBy<T>(all: Iterable<T>, keyOf: (each: T) => string): Map<string, [T, ...T[]]> {
-  const groups = new Map<string, [T, ...T[]]>();
-  for (const each of all) {
-    const key = keyOf(each);
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [each]);
-    else group.push(each);
-  }
-  return groups;
-}

@@ -1,8 +1,9 @@
 import type { ClusterStatus } from '@tserf/agent/plugin';
+import { groupBy } from '../../shared/group-by.js';
 import type { Closing, Opening } from './alerter.js';
 import type { Outcome } from './assessment.js';
 import { keyOf, type Subject } from './subject.js';
-import { groupBy, nameList, plainName } from './text.js';
+import { nameList, plainName } from './text.js';
 
 /** Check failure reasons and warning messages, by subject key. */
 export type Reasons = ReadonlyMap<string, string>;

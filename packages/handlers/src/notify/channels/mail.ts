@@ -3,6 +3,7 @@ import { unescape as percentDecode } from 'node:querystring';
 import {
   connectTcp,
   escapeCredentials,
+  joinHostPort,
   localPath,
   reasonOf,
   TserfError,
@@ -81,7 +82,7 @@ export function mail(options: MailOptions, node: string): Channel {
   const { host, port, from, to, subject, password } = options;
   return {
     type: 'mail',
-    name: `mail (${host.includes(':') ? `[${host}]` : host}:${port})`,
+    name: `mail (${joinHostPort(host, port)})`,
     isIncident: false,
     publicId: JSON.stringify([to].flat().sort()),
     async send({ lines }, { isShort = false, signal }) {

@@ -17,7 +17,7 @@ import {
   readJson,
   z,
 } from '@tserf/agent/plugin';
-import { type LedgerData, ledgerSchema } from '../alerts/ledger.js';
+import { type Ledger, type LedgerData, ledgerSchema, withoutFuture } from '../alerts/ledger.js';
 import { byTurn, fitnesses, type Peer } from './turns.js';
 
 const stateSchema = z.object({
@@ -39,8 +39,7 @@ export interface PeersHost extends Pick<HandlerContext, 'members' | 'request'> {
   /** The name under which the request is registered. */
   readonly requestName: string;
   state(): SenderState;
-  ledger(): LedgerData;
-  merge(ledger: LedgerData): void;
+  readonly ledger: Ledger;
 }
 
 /** What this node knows about another member. */
@@ -142,7 +141,7 @@ export class ChannelPeers {
       this.#contacts.set(from, peerContact(from, request));
       if (!isInSync && !request.isInReturn) this.#contactInBackground(from, true);
     }
-    return { ...own, ledger: isInSync ? undefined : ledger() };
+    return { ...own, ledger: isInSync ? undefined : ledger.toJSON() };
   }
 
   #liveMembers(): string[] {
@@ -184,13 +183,14 @@ export class ChannelPeers {
   }
 
   async #exchange(name: string, isInReturn: boolean): Promise<Contact> {
-    const { request, requestName, state, merge } = this.#host;
+    const { request, requestName, state, ledger } = this.#host;
     const body = JSON.stringify({ ...state(), isInReturn });
     const { text } = await request(name, requestName, body, { timeoutMs: requestLimitMs });
     const response = readJson(responseSchema, text);
     if (response === undefined)
       return { type: 'stranger', askAgainMs: performance.now() + strangerMs };
-    if (response.ledger !== undefined) merge(response.ledger);
+    if (response.ledger !== undefined)
+      ledger.merge(withoutFuture(response.ledger, Date.now()), Date.now());
     return peerContact(name, response);
   }
 }

@@ -10,7 +10,6 @@ import { Alerter, type Changes, noChanges } from '../alerts/alerter.js';
 import { assess, isInMaintenance } from '../alerts/assessment.js';
 import { ForgottenNodes } from '../alerts/forgotten-nodes.js';
 import { effectsOf } from '../alerts/incidents.js';
-import { withoutFuture } from '../alerts/ledger.js';
 import { type Notice, type NoticeBatch, NoticeQueue } from '../alerts/notices.js';
 import type { Now, Periods } from '../alerts/periods.js';
 import { Stopwatches } from '../alerts/stopwatches.js';
@@ -99,8 +98,7 @@ export class Sender {
         isSending: this.#isSending,
         digest: ledger.digest,
       }),
-      ledger: () => ledger.toJSON(),
-      merge: (data) => ledger.merge(withoutFuture(data, Date.now()), Date.now()),
+      ledger,
     });
     if (host.isShared)
       host.context.onRequest(host.requestName, (request) => this.#peers.respond(request));

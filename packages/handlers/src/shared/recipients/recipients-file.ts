@@ -1,22 +1,24 @@
 import { appendFile, mkdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { errorCode, errorText, expandHome } from '@tserf/agent/plugin';
-import type { Io, Patterns } from '@tserf/command';
+import { errorCode, errorText, expandHome, readJson, z } from '@tserf/agent/plugin';
+import type { Io } from '@tserf/command';
 import { CommandError } from '@tserf/command';
 
 /**
  * A line of the recipients file. It records that the user confirmed this key for the secrets with
  * this path, `-to` selector and cluster.
  */
-export interface Recipient {
-  readonly node: string;
-  readonly key: string;
+const recipientSchema = z.object({
+  node: z.string(),
+  key: z.string(),
   /** The path of a pushed file, or `APP/*` for the secrets of an app. */
-  readonly path: string;
-  readonly to: Patterns;
-  readonly cluster: string;
-}
+  path: z.string(),
+  to: z.record(z.string(), z.string()),
+  cluster: z.string(),
+});
+
+export type Recipient = Readonly<z.output<typeof recipientSchema>>;
 
 /** Returns the path of the recipients file. `given` is the value of the `-recipients` flag. */
 export function recipientsFile(given: string | undefined, { env }: Pick<Io, 'env'>): string {
@@ -28,11 +30,8 @@ export function recipientsFile(given: string | undefined, { env }: Pick<Io, 'env
 export async function readRecipients(file: string): Promise<Recipient[]> {
   return (await textOf(file)).split('\n').flatMap((line, index) => {
     if (/^\s*(#|$)/.test(line)) return [];
-    try {
-      const { node, key, path, to, cluster }: Recipient = JSON.parse(line);
-      const texts = [node, key, path, cluster, ...Object.values(to)];
-      if (texts.every((text) => typeof text === 'string')) return { node, key, path, to, cluster };
-    } catch {}
+    const recipient = readJson(recipientSchema, line);
+    if (recipient !== undefined) return recipient;
     const expected = 'expected JSON with node, key, path, to and cluster';
     throw new CommandError(`${file}, line ${index + 1}: ${expected}`);
   });

@@ -1,17 +1,18 @@
 import {
   askMembers,
+  defineProtocol,
   type HandlerContext,
   memberSelector,
   outputsOf,
-  type Reply,
   z,
 } from '@tserf/agent/plugin';
 import type { Spec } from '@tserf/rollout';
+import { specSchema } from '@tserf/rollout/protocol';
 
 export const publicKeySchema = z.string().regex(/^age1\w{58}$/);
 
 /** A member's claim about its secrets key. It is unverified. */
-export const claimSchema = z.object({
+const claimSchema = z.object({
   key: publicKeySchema,
   /** Signatures by the machine's SSH host keys, and their certificates, in base64. */
   proof: z
@@ -24,7 +25,7 @@ export const claimSchema = z.object({
 
 export type KeyClaim = z.output<typeof claimSchema>;
 
-export const claimedKeysSchema = z.object({
+const claimedKeysSchema = z.object({
   cluster: z.string(),
   claims: z.array(claimSchema.extend({ node: z.string() })),
   /** The live members that may accept the secret, but were silent or replied with an error. */
@@ -32,6 +33,31 @@ export const claimedKeysSchema = z.object({
 });
 
 export type ClaimedKeys = z.output<typeof claimedKeysSchema>;
+
+const { resource, to } = specSchema.shape;
+
+/** The calls with which a plugin that receives secrets makes its nodes' keys known. */
+export function keysProtocol(plugin: string) {
+  return defineProtocol({
+    plugin,
+    requests: {
+      /** The public key of this node. */
+      key: { permission: 'read', input: z.object({}), output: z.string() },
+      /** The keys of the live members that `to` selects and that accept the resource. */
+      keys: { permission: 'plugin', input: z.object({ resource, to }), output: claimedKeysSchema },
+    },
+    queries: {
+      /** Returns this node's key, or null if it does not accept the resource. */
+      claim: {
+        permission: 'member',
+        input: z.object({ resource }),
+        output: claimSchema.nullable(),
+      },
+    },
+  });
+}
+
+export type KeysProtocol = ReturnType<typeof keysProtocol>;
 
 /** The timeout allows for a member that has to sign its key first. */
 const timeoutMs = 10_000;
@@ -42,11 +68,8 @@ const timeoutMs = 10_000;
  */
 export async function askForKeys(
   context: HandlerContext,
-  to: Spec['to'],
-  ask: (options: {
-    nodes: readonly string[];
-    timeoutMs: number;
-  }) => AsyncIterable<Reply<KeyClaim | null>>,
+  { queries }: KeysProtocol,
+  { resource, to }: Pick<Spec, 'resource' | 'to'>,
 ): Promise<ClaimedKeys> {
   const isSelected = await memberSelector(to);
   const names = context
@@ -58,9 +81,9 @@ export async function askForKeys(
     (await context.inventory()).flatMap(({ name, plugins }) => (plugins ? name : [])),
   );
   const tries = (name: string) => (listed.has(name) ? 2 : 1);
-  const { outputs, unknown } = outputsOf(
-    await askMembers(names, (nodes) => ask({ nodes, timeoutMs }), { tries }),
-  );
+  const ask = (nodes: readonly string[]) =>
+    context.ask(queries.claim, { resource }, { nodes, timeoutMs });
+  const { outputs, unknown } = outputsOf(await askMembers(names, ask, { tries }));
   return {
     cluster: context.operators?.policy.trustDomain ?? '',
     claims: [...outputs].flatMap(([node, claim]) => (claim === null ? [] : { node, ...claim })),

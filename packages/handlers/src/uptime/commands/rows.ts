@@ -139,7 +139,6 @@ async function readWarnings(client: RpcClient, nodes: readonly NodeSummary[]): P
   const warned = nodes
     .filter(({ warnings }) => warnings.length > 0)
     .sort((one, other) => byCodePoint(one.name, other.name));
-  if (warned.length === 0) return [];
   const replies = await askNodes(
     client,
     warningsQuery,

@@ -69,7 +69,7 @@ beforeAll(async () => {
   // Warm up first. The first claim loads the age library and signs the key, which can time out on a
   // busy machine.
   const askForKeys = () =>
-    cluster.node('balancer').call(secretsProtocol.requests.secretKeys, { app: 'shop' });
+    cluster.node('balancer').call(secretsProtocol.requests.keys, { resource: 'shop', to: {} });
   await waitFor(async () => expect((await askForKeys()).claims).toHaveLength(1), timeoutMs);
 }, timeoutMs);
 afterAll(() => cluster.stop());

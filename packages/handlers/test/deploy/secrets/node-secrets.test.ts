@@ -136,7 +136,7 @@ class Node {
       },
     } as unknown as SecretsHost['context'];
     const rollouts = {
-      desired: () => [...desired.values()],
+      desired: (resource: string) => desired.get(resource),
       files: filesOf,
       refresh: this.refresh,
       async requireSpecs() {},

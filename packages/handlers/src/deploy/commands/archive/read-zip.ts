@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
 import { crc32 } from 'node:zlib';
 import { errorText, TserfError } from '@tserf/agent/plugin';
 import {
@@ -81,11 +82,8 @@ async function readEntry(zip: ZipFile, entry: Entry, { entries, spool }: Archive
       'INVALID',
       `${name} is not compressed with Deflate: extract it, and deploy the directory`,
     );
-  if (type === constants.S_IFLNK && entry.uncompressedSize <= linkLimitBytes) {
-    const parts: Buffer[] = [];
-    for await (const part of contentOf(zip, entry, name)) parts.push(part);
-    return entries.addLink(name, `${Buffer.concat(parts)}`);
-  }
+  if (type === constants.S_IFLNK && entry.uncompressedSize <= linkLimitBytes)
+    return entries.addLink(name, `${await buffer(contentOf(zip, entry, name))}`);
   if (type !== 0 && type !== constants.S_IFREG)
     throw new TserfError('INVALID', `${name} is not a file, directory or link`);
   for await (const part of contentOf(zip, entry, name)) spool.write(part);

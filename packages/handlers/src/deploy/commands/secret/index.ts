@@ -24,7 +24,7 @@ const keyCommand = defineAgentCommand({
   examples: [['tserf secret key', "Show this node's key."]],
   failure: 'Error retrieving the key',
   async run(_, client) {
-    const key = await client.call(secretsProtocol.requests.secretKey, {});
+    const key = await client.call(secretsProtocol.requests.key, {});
     return { text: showValue(key), json: { key } };
   },
 });

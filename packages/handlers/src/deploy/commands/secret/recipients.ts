@@ -25,7 +25,7 @@ export async function confirmRecipients(
   client: RpcClient,
   { app, nodes }: Overview,
 ): Promise<{ readonly all: readonly Recipient[]; readonly live: readonly Recipient[] }> {
-  const claimed = await client.call(secretsProtocol.requests.secretKeys, { app });
+  const claimed = await client.call(secretsProtocol.requests.keys, { resource: app, to: {} });
   const claimedKeys = new Map(claimed.claims.map(({ node, key }) => [node, key]));
   const silent = claimed.silent.find(({ node }) => nodes.includes(node));
   if (silent !== undefined)
