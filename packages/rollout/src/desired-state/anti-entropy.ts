@@ -1,7 +1,14 @@
 // See docs/internals/protocol/rollouts.md, "Anti-entropy".
 
 import { type InventoryNode, nodesWithPlugin } from '@tserf/agent/plugin';
-import { type NoReply, orTimeout, type RolloutHost, shuffled } from '../host/host.js';
+import {
+  type Answer,
+  askEach,
+  type NoReply,
+  orTimeout,
+  type RolloutHost,
+  shuffled,
+} from '../host/host.js';
 import { pageSizes } from '../protocol/messages.js';
 import { revisionOf } from '../protocol/spec.js';
 import type { SpecStore } from './spec-store.js';
@@ -18,6 +25,9 @@ const searchMs = 30_000;
 
 /** The number of peers that a sync tries before giving up. */
 const peerTries = 3;
+
+/** How many times to request a page, so that one lost message doesn't cost a whole round. */
+const pageTries = 3;
 
 /**
  * After an outdated or rejected spec is fetched from a member, wait this long before fetching it
@@ -221,13 +231,13 @@ export class SpecAntiEntropy {
    */
   async #fetchMissing(name: string): Promise<boolean> {
     for (let offset = 0; offset < idsLimit; offset += pageSizes.specIds) {
-      const { reply: ids } = await this.#host.ask(name, 'specIds', { offset });
+      const ids = await fetchPage(name, () => this.#host.ask(name, 'specIds', { offset }));
       if (ids === undefined) return false;
       const known = new Set(this.#store.all.map(revisionOf));
       const missing = ids.filter((id) => !known.has(id));
       for (let start = 0; start < missing.length; start += pageSizes.specs) {
         const page = missing.slice(start, start + pageSizes.specs);
-        const { reply: envelopes } = await this.#host.ask(name, 'specs', { ids: page });
+        const envelopes = await fetchPage(name, () => this.#host.ask(name, 'specs', { ids: page }));
         if (envelopes === undefined) return false;
         await this.#store.learn(envelopes);
       }
@@ -235,4 +245,12 @@ export class SpecAntiEntropy {
     }
     return true;
   }
+}
+
+async function fetchPage<Page>(
+  name: string,
+  ask: () => Promise<Answer<Page>>,
+): Promise<Page | undefined> {
+  const { replies } = await askEach([name], ask, { tries: pageTries });
+  return replies.get(name)?.reply;
 }

@@ -130,3 +130,23 @@ test('a node compares digests with a constant number of members', async () => {
   expect([...world.network.traffic.keys()]).toEqual(['digest']);
   expect(world.network.traffic.get('digest')?.count).toBeLessThan(13 * 10 * 2.2);
 });
+
+test.for(['specIds', 'specs'])('a lost %s query does not cost a whole round', async (lost) => {
+  const { world, clock, web, deploy } = await runningCluster(3);
+  web[2].crash();
+  await clock.run(minute);
+  await deploy('2');
+  await clock.run(minute);
+  let sent = 0;
+  world.network.drops = ({ from, name }) => {
+    if (from !== web[2] || name !== lost) return false;
+    sent += 1;
+    return sent === 1;
+  };
+
+  web[2].start();
+  await world.until(() => sent > 0);
+  await clock.run(4 * second);
+
+  expect(web[2].engine().parts.store.newest('shop')?.version).toBe('2');
+});
