@@ -113,7 +113,8 @@ function censusNode(
     const service = role === 'target' ? target?.service : undefined;
     return { name, role, service, offer: survey?.offer, reports: survey?.services };
   }
-  return { name, role, service: target ? target.service : likelyService, absence: absenceOf(node) };
+  const service = target ? target.service : likelyService;
+  return { name, role, service, offer: survey?.offer, absence: absenceOf(node) };
 }
 
 function absenceOf(node: Finding): NonNullable<CensusNode['absence']> {

@@ -63,6 +63,7 @@ export const participantSchema = z.object({
   /** Whether the node's service was already down before this rollout changed it. */
   wasDown: z.boolean().default(false),
   wasGone: z.boolean().default(false),
+  needsLease: z.boolean(),
   hasReported: z.boolean().default(false),
   token: z.string().optional(),
 });
@@ -106,6 +107,11 @@ export class Participant implements PlanNode {
   isCanary: boolean;
   isConfirmed: boolean;
   wasGone: boolean;
+  /**
+   * Whether the rollout keeps a lease on this node. A node that is skipped for maintenance counts as
+   * gone, but is leased if it responds, so that no other rollout can start there.
+   */
+  needsLease: boolean;
   /** Why the node rejected the spec. */
   rejection: Rejection | undefined;
   readonly #context: ParticipantContext;
@@ -134,6 +140,7 @@ export class Participant implements PlanNode {
     this.isCanary = record.isCanary;
     this.isConfirmed = record.isConfirmed;
     this.wasGone = record.wasGone;
+    this.needsLease = record.needsLease;
     this.lease = new NodeLease(host, record.name, scope, holder);
     this.lease.token = record.token;
     this.#context = context;
@@ -145,14 +152,14 @@ export class Participant implements PlanNode {
   }
 
   get record(): ParticipantRecord {
-    const { name, state, service, isCanary, isConfirmed, wasGone } = this;
+    const { name, state, service, isCanary, isConfirmed, wasGone, needsLease } = this;
     const own = {
       reason: this.#reason,
       wasDown: this.#wasDown,
       hasReported: this.#hasReported,
       token: this.lease.token,
     };
-    return { name, state, service, isCanary, isConfirmed, wasGone, ...own };
+    return { name, state, service, isCanary, isConfirmed, wasGone, needsLease, ...own };
   }
 
   /** Undefined for a bystander. */
@@ -223,7 +230,7 @@ export class Participant implements PlanNode {
 
   /** Renews the lease in the background until `stop` is called. */
   startRenewing(): void {
-    if (!this.wasGone) this.#renewContinuously();
+    if (this.needsLease) this.#renewContinuously();
   }
 
   /** Schedules an early refresh of the node's report. */

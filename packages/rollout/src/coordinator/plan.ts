@@ -296,7 +296,7 @@ class Servers {
 type ServerLists = Readonly<Record<'all' | 'out', readonly PlanNode[]>>;
 
 /** The nodes that run a service. A bystander without a release does not count. */
-function serversOf(nodes: readonly PlanNode[], service: string | undefined): PlanNode[] {
+export function serversOf(nodes: readonly PlanNode[], service: string | undefined): PlanNode[] {
   return nodes.filter((node) => {
     const availability = node.availability(service);
     return availability !== undefined && (availability !== 'empty' || node.state !== undefined);

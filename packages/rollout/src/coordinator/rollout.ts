@@ -257,6 +257,7 @@ export class Rollout {
   /** Resolves when the spec can be committed. */
   async #update(): Promise<void> {
     for (;;) {
+      await this.#roster.addNewServers();
       this.#throwIfStopped();
       const { error, isBusy } = this.#migration;
       if (error !== undefined) throw error;
@@ -275,7 +276,9 @@ export class Rollout {
 
   async #undo(): Promise<void> {
     const allowDowntime = this.#limits.allowDowntime || this.#state.isFirstRelease;
-    while (this.#stop?.outcome.result !== 'interrupted') {
+    for (;;) {
+      await this.#roster.addNewServers();
+      if (this.#stop?.outcome.result === 'interrupted') return;
       const decision = this.spec.isRestart
         ? decideStop(this.#roster.all)
         : decideUndo({ ...this.#limits, allowDowntime }, this.#roster.all);

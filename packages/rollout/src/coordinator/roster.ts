@@ -1,4 +1,4 @@
-import { leaseTtlMs, TserfError } from '@tserf/agent/plugin';
+import { leaseTtlMs, nodesWithRelease, TserfError } from '@tserf/agent/plugin';
 import { type Answer, askEach, type RolloutHost } from '../host/host.js';
 import type { Acknowledgment } from '../protocol/messages.js';
 import type { NodeState } from '../protocol/progress.js';
@@ -9,6 +9,7 @@ import {
   type ParticipantRecord,
   participantSchema,
 } from './participant.js';
+import { serversOf } from './plan.js';
 import { LeaseHeldError } from './rollout-error.js';
 
 /**
@@ -40,8 +41,8 @@ const repeatMs = 4_000;
 
 /** All nodes of a rollout: its targets, and the bystanders that run the same services. */
 export class Roster {
-  readonly all: readonly Participant[];
   readonly targets: readonly Participant[];
+  readonly #all: Participant[];
   readonly #context: ParticipantContext;
   readonly #host: RolloutHost;
 
@@ -53,16 +54,21 @@ export class Roster {
         token: offer,
         state: role === 'target' ? 'queued' : absence?.state,
         reason: absence?.reason,
-        wasGone: role !== 'target' && offer === undefined,
+        wasGone: role === 'absent' || (role === 'bystander' && offer === undefined),
+        needsLease: role === 'target' || offer !== undefined,
       }),
     );
   }
 
   constructor(context: ParticipantContext, records: readonly ParticipantRecord[]) {
-    this.all = records.map((record) => new Participant(context, record));
+    this.#all = records.map((record) => new Participant(context, record));
     this.targets = this.all.filter(({ state }) => state !== undefined);
     this.#context = context;
     this.#host = context.host;
+  }
+
+  get all(): readonly Participant[] {
+    return this.#all;
   }
 
   named(names: readonly string[]): Participant[] {
@@ -92,7 +98,7 @@ export class Roster {
    */
   async acquire(): Promise<void> {
     try {
-      const reachable = this.all.filter(({ wasGone }) => !wasGone);
+      const reachable = this.all.filter(({ needsLease }) => needsLease);
       let hasLost = false;
       // This sends no extra requests, because each node's first `keepLease` call in `#acquire`
       // shares the request started here.
@@ -116,6 +122,23 @@ export class Roster {
     } catch (error) {
       await this.release();
       throw error;
+    }
+  }
+
+  /**
+   * Adds bystanders for the nodes that have started to run a service since the census, if the service
+   * has only one node so far. That node would otherwise be restarted without a witness.
+   */
+  async addNewServers(): Promise<void> {
+    for (const service of this.#context.scope.services) {
+      if (serversOf(this.all, service).length !== 1) continue;
+      for (const { name, isAlive } of nodesWithRelease(await this.#host.inventory(), service)) {
+        if (this.all.some((node) => node.name === name)) continue;
+        const record = participantSchema.parse({ name, wasGone: !isAlive, needsLease: isAlive });
+        const node = new Participant(this.#context, record);
+        this.#all.push(node);
+        node.startRenewing();
+      }
     }
   }
 
@@ -183,7 +206,7 @@ export class Roster {
   }
 
   async release(): Promise<void> {
-    const reachable = this.all.filter((node) => !node.isGone);
+    const reachable = this.all.filter((node) => !node.isGone || node.lease.isFresh);
     for (const node of this.all) node.stop();
     await Promise.all(reachable.map(({ lease }) => lease.release()));
   }
@@ -209,6 +232,7 @@ export class Roster {
     }
     if (hasLost()) return;
     node.wasGone = true;
-    if (node.state !== undefined) node.skip();
+    node.needsLease = false;
+    if (node.state === 'queued') node.skip();
   }
 }

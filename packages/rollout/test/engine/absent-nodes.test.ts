@@ -179,3 +179,21 @@ test('a dead server keeps its release in the inventory when a first release is u
 
   expect(ops.agent?.inventory.status().services).toMatchObject([{ state: 'outage' }]);
 });
+
+test.for([
+  { state: 'serving', end: { result: 'succeeded' } },
+  { state: 'unhealthy', end: lastServing },
+  { state: 'dead', end: lastServing },
+])('a second server that arrives during a deploy counts: $state', async ({ state, end }) => {
+  const { world, clock, begin } = await runningCluster(1, { migrateMs: 2 * minute });
+  const deploy = begin('shop', '2');
+  await clock.run(5 * second);
+
+  const added = world.add({ ...autoscaled, name: 'web-2', isEphemeral: false });
+  await clock.run(minute);
+  expect(added.service().isServing).toBe(true);
+  if (state === 'unhealthy') added.service().sicken('lasting');
+  if (state === 'dead') added.crash();
+
+  expect((await world.finish(deploy)).end).toMatchObject(end);
+});

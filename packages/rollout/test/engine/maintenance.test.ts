@@ -113,3 +113,26 @@ test('maintenance does not take silence to mean that a member lacks the service'
     reason: expect.stringContaining('web-2 is not responding'),
   });
 });
+
+test('a deploy holds the lease of a node that it skips for maintenance, until it ends', async () => {
+  const { world, clock, web, begin } = await runningCluster(3, { migrateMs: 2 * minute });
+  await command('start', web[0]);
+
+  const deploy = begin('shop', '2');
+  await clock.run(minute);
+  const holder = () => web[0].agent?.leases.holderOf(['service:shop'])?.coordinator;
+  expect(holder()).toBe('ops');
+
+  expect((await world.finish(deploy)).end).toMatchObject({ result: 'succeeded' });
+  expect(holder()).not.toBe('ops');
+});
+
+test('a node in maintenance that does not grant its lease is still just skipped', async () => {
+  const { world, web, deploy } = await runningCluster(3);
+  await command('start', web[0]);
+  world.network.drops = ({ to, name }) => to === web[0] && name === 'acquire';
+
+  const progress = await deploy('2');
+
+  expect(statesOf(progress)).toEqual({ 'web-1': 'skipped', 'web-2': 'done', 'web-3': 'done' });
+});
