@@ -20,6 +20,9 @@ import { appOf } from './secrets/names.js';
 import { secretsProtocol } from './secrets/protocol.js';
 import { Secrets } from './secrets/secrets.js';
 
+/** Interval for checking that each app runs with its current secrets. */
+const refreshMs = 10_000;
+
 /**
  * Installs app releases on this node, and coordinates the deploys that `tserf deploy` starts on
  * this agent. Each app runs under systemd (`run`), through your own hooks (`dir`), or in a
@@ -103,9 +106,11 @@ export default defineRolloutPlugin({
       async reconfigure() {
         apps = await appsOf(context, secrets);
       },
-      // Refresh on startup, because the agent may have stopped after storing a missed secret but
-      // before restarting the app.
-      start: () => rollouts.refresh(),
+      start() {
+        void context.supervise('applying secrets', async () => rollouts.refresh(), {
+          wait: refreshMs,
+        });
+      },
       async stop() {
         await Promise.all([logs.stop(), removals.stop()]);
       },

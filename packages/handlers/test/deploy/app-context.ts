@@ -14,8 +14,7 @@ export function appContext(
     secrets: {
       missing: async () => undefined,
       values: async () => secrets,
-      wasMissed: async () => false,
-      markApplied: async () => {},
+      areDue: async () => true,
     },
   };
 }

@@ -72,6 +72,10 @@ test('a failed restart restores the settings that were healthy, so the change st
     secrets: { PASSWORD: 'first-password' },
   });
   expect(await settings.pendingChange()).toContain('secret PASSWORD');
+  expect(await settings.lacksDueSecrets()).toBe(true);
+
+  await start(settings, '1');
+  expect(await settings.lacksDueSecrets()).toBe(false);
 });
 
 test('undoing a deploy restores the settings of the previous version; a later rollback uses the current ones', async () => {

@@ -47,3 +47,18 @@ test('nodes keep committed secrets when the cluster loses its specs', async () =
 
   expect(secrets()).toEqual(['s1']);
 });
+
+test('a node that crashes between storing secrets and restarting its app restarts it later', async () => {
+  const { world, clock, web, client, secrets } = await clusterWithSecrets();
+  const rollout = client.follow(client.setSecrets('shop', 's1', { plan: { maxFailures: 1 } }));
+  await world.until(() => web[2].service().secrets.stored === 's1');
+  await clock.run(second / 2);
+  web[2].crash();
+  expect((await world.finish(rollout)).end).toMatchObject({ result: 'succeeded' });
+  expect(secrets()).toEqual(['s1', undefined]);
+
+  web[2].start();
+  await clock.run(minute);
+
+  expect(secrets()).toEqual(['s1']);
+});

@@ -37,12 +37,10 @@ export interface AppSecrets {
   /** Resolves to the secrets' values, keyed by name. */
   values(): Promise<Readonly<Record<string, string>>>;
   /**
-   * Whether a secret changed while the node was offline, in which case the node must restart the
-   * app outside a rollout.
+   * Whether the node must restart the app on its own if it runs with other values. False until the
+   * values are committed, and if they were set with `-no-restart`.
    */
-  wasMissed(): Promise<boolean>;
-  /** Records that the app has been started with the current values, successfully or not. */
-  markApplied(): Promise<void>;
+  areDue(): Promise<boolean>;
 }
 
 /** The context that the plugin provides to each app. */

@@ -228,7 +228,7 @@ export class App implements Resource {
   }
 
   isStale(): Promise<boolean> {
-    return this.#context.secrets.wasMissed();
+    return this.#settings.lacksDueSecrets();
   }
 
   async difference(spec: AcceptedSpec): Promise<string | undefined> {

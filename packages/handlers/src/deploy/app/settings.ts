@@ -143,7 +143,6 @@ export class AppSettings {
       const replaced = isRepeated ? active.replaced : current?.name;
       return { active: { ...settings, replaced }, healthy };
     });
-    await this.#context.secrets.markApplied();
   }
 
   /** Records that a rollback is about to start the app with these settings. Never rejects. */
@@ -183,6 +182,14 @@ export class AppSettings {
     ];
     if (changes.length === 0) return undefined;
     return `restart pending: ${changes.join(', ')} changed (${remedy})`;
+  }
+
+  /** Whether a restart for the current secrets was missed, cut short or rolled back. */
+  async lacksDueSecrets(): Promise<boolean> {
+    const { secrets } = this.#context;
+    const { active } = this;
+    if (active === undefined || !(await secrets.areDue())) return false;
+    return changedNames(active.secrets, await secrets.values()).length > 0;
   }
 
   clear(): Promise<void> {

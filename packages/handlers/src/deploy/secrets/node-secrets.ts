@@ -7,6 +7,7 @@ import { type FileKeyRequest, isGranted, verdictOn, wrapFileKey } from './grants
 import type { ListedSecret } from './manifest.js';
 import { grantResourceOf, listNames, secretsResourceOf } from './names.js';
 import {
+  type ChangeCause,
   type FileKey,
   type OpenedSecrets,
   type StoredSecrets,
@@ -63,20 +64,16 @@ export class NodeSecrets implements AppSecrets {
     return (await this.current())?.values ?? {};
   }
 
-  async wasMissed(): Promise<boolean> {
-    return (await this.#file()).value.isMissed && (await this.missing()) === undefined;
+  async areDue(): Promise<boolean> {
+    const isCommitted = (await this.current())?.manifest === manifestOf(this.desired);
+    return isCommitted && (await this.#file()).value.restartsApp;
   }
 
-  async markApplied(): Promise<void> {
-    const file = await this.#file();
-    if (file.value.isMissed) await file.update((stored) => ({ ...stored, isMissed: false }));
-  }
-
-  /** Replaces all values. If the change is unattended, the app then restarts when it is safe. */
-  async store(next: OpenedSecrets | undefined, isUnattended: boolean): Promise<void> {
-    await (await this.#file()).update((stored) => withSecrets(stored, next, isUnattended));
+  /** Replaces all values. After a reconciliation, the app restarts as soon as that is safe. */
+  async store(next: OpenedSecrets | undefined, cause: ChangeCause): Promise<void> {
+    await (await this.#file()).update((stored) => withSecrets(stored, next, cause));
     this.preparedKeys = [];
-    if (await this.wasMissed()) this.host.rollouts.refresh();
+    if (cause === 'reconciliation') this.host.rollouts.refresh();
   }
 
   /** Returns why this node cannot take a spec, as far as the `listing` tells. */

@@ -13,7 +13,7 @@ import { type EncryptedSecret, fetchSecretFiles, fetchTimeoutMs, readSecrets } f
 import { listNames, totalLimitBytes, valueLabel, valueProblem } from './names.js';
 import type { NodeSecrets } from './node-secrets.js';
 import { grantContentSchema, secretsContentSchema } from './protocol.js';
-import type { FileKey, OpenedSecrets } from './stored-secrets.js';
+import type { ChangeCause, FileKey, OpenedSecrets } from './stored-secrets.js';
 
 /** A grant changes nothing on a node. It takes effect when it is committed. */
 export const grantResource: Resource = {
@@ -56,14 +56,14 @@ export class SecretsResource implements Resource {
   }
 
   async activate(spec: AcceptedSpec | undefined, step: StepContext): Promise<void> {
-    await this.#secrets.store(spec && (await this.#open(spec, step)), step.isReconciling ?? false);
+    await this.#secrets.store(spec && (await this.#open(spec, step)), causeOf(spec, step));
   }
 
   /** Erases the values after `forget`. */
   async prune(): Promise<void> {
     const { desired } = this.#secrets;
     if (desired !== undefined && desired.content === undefined && (await this.isEmpty()))
-      await this.#secrets.store(undefined, true);
+      await this.#secrets.store(undefined, 'reconciliation');
   }
 
   /** If the stored values were lost, reporting this makes the node decrypt them again. */
@@ -121,4 +121,10 @@ export class SecretsResource implements Resource {
     if (problem !== undefined) throw new StepError(problem);
     return Buffer.from(value).toString();
   }
+}
+
+function causeOf(spec: AcceptedSpec | undefined, step: StepContext): ChangeCause {
+  if (step.isReconciling) return 'reconciliation';
+  if (step.isRollingBack) return 'undo';
+  return spec?.restartsOwner ? 'rollout' : 'rollout-without-restart';
 }

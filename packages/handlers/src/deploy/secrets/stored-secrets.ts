@@ -30,8 +30,8 @@ const storedSchema = z.object({
    * decrypt it again.
    */
   previous: keysSchema.optional(),
-  /** Whether a value changed outside a rollout, and the app has not been started since. */
-  isMissed: z.boolean(),
+  /** Whether the last change includes a restart of the app, which may or may not have happened. */
+  restartsApp: z.boolean(),
 });
 
 export type StoredSecrets = Readonly<z.output<typeof storedSchema>>;
@@ -41,24 +41,27 @@ export const storedSecretsFormat: StateFormat<StoredSecrets> = {
   version: 1,
   kind: 'cache',
   schema: storedSchema,
-  empty: { isMissed: false },
+  empty: { restartsApp: false },
 };
 
-/**
- * Replaces all values at once. Without `next`, it also drops the file keys.
- *
- * @param isUnattended True if no rollout decides whether the app restarts for this change.
- */
+export type ChangeCause = 'rollout' | 'rollout-without-restart' | 'undo' | 'reconciliation';
+
+/** Replaces all values at once. Without `next`, it also drops the file keys. */
 export function withSecrets(
-  { current, previous, isMissed }: StoredSecrets,
+  { current, previous, restartsApp }: StoredSecrets,
   next: OpenedSecrets | undefined,
-  isUnattended: boolean,
+  cause: ChangeCause,
 ): StoredSecrets {
   const replaced = current?.manifest === next?.manifest ? previous : current;
   const hasChanged = !isDeepStrictEqual(current?.values ?? {}, next?.values ?? {});
   return {
     current: next,
     previous: next && replaced && keysSchema.parse(replaced),
-    isMissed: isMissed || (isUnattended && hasChanged),
+    restartsApp: {
+      rollout: true,
+      'rollout-without-restart': false,
+      undo: restartsApp,
+      reconciliation: restartsApp || hasChanged,
+    }[cause],
   };
 }

@@ -194,16 +194,36 @@ test('a version that is not committed yet does not count as missing', async () =
 test('a node that missed several changes gets them together, and restarts once', async () => {
   const web = new Node();
   await web.apply(await set({ A: 'one', B: 'one' }, [web]));
-  expect(await web.secrets.wasMissed()).toBe(false);
+  expect(await web.secrets.areDue()).toBe(false);
 
   await set({ A: 'two' }, [web]);
   await web.apply(await set({ C: 'three' }, [web]), true);
   expect(await web.secrets.values()).toEqual({ A: 'two', B: 'one', C: 'three' });
   expect(web.refresh).toHaveBeenCalledOnce();
-  expect(await web.open().wasMissed()).toBe(true);
+  expect(await web.open().areDue()).toBe(true);
+});
 
-  await web.secrets.markApplied();
-  expect(await web.open().wasMissed()).toBe(false);
+test('the values of a rollout with a restart are due once they are committed', async () => {
+  const web = new Node();
+  const spec = await draft({ A: 'one' }, [web]);
+  await web.apply({ ...spec, restartsOwner: true });
+  expect(await web.open().areDue()).toBe(false);
+
+  commit(spec);
+  expect(await web.open().areDue()).toBe(true);
+
+  await web.apply(await set({ A: 'without a restart' }, [web]));
+  expect(await web.open().areDue()).toBe(false);
+});
+
+test.for([true, false])('an undo restarts the app if its rollout does: %s', async (restarts) => {
+  const web = new Node();
+  const spec = await draft({ A: 'one' }, [web]);
+  await web.apply(restarts ? { ...spec, restartsOwner: true } : spec);
+
+  await web.resource.activate(undefined, { isRollingBack: true } as StepContext);
+
+  expect(await web.open().areDue()).toBe(restarts);
 });
 
 test('forgotten secrets leave no trace, and can be set again', async () => {
@@ -213,7 +233,7 @@ test('forgotten secrets leave no trace, and can be set again', async () => {
 
   expect(await web.secrets.values()).toEqual({});
   await web.resource.prune();
-  expect(await web.secrets.wasMissed()).toBe(true);
+  expect(await web.secrets.areDue()).toBe(true);
   expect(readFileSync(join(web.dir, 'secrets-shop.json'), 'utf8')).not.toMatch(/sword|fileKey/);
 
   await web.apply(await draft({ A: 'new' }, [web]));

@@ -77,7 +77,8 @@ export class Agent {
           this.#stopping.signal,
         );
       await engine.start();
-      if (plugin === 'deploy') engine.refresh();
+      if (plugin === 'deploy')
+        void this.supervise('applying secrets', async () => engine.refresh(), { wait: 10_000 });
     }
     this.isStarted = true;
   }

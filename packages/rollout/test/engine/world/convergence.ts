@@ -110,13 +110,11 @@ export class Convergence {
   #unsettledSecrets(): [string, string][] {
     const apps = this.#places().filter(({ plugin }) => plugin === 'deploy');
     return apps.flatMap(({ machine, service }): [string, string][] => {
-      const { stored, applied, isMissed, mayAwaitRestart } = service.secrets;
+      const { stored, applied } = service.secrets;
       const committed = machine.engine().parts.store.newest(secretsOf(service.name))?.version;
       const detail = `${service.name} on ${machine.name} has ${stored} and uses ${applied}, not ${committed}`;
       if (stored !== committed) return [['a node lacks the committed secrets', detail]];
-      const mustWait =
-        service.installed.deploy === undefined ||
-        (isMissed ? this.#isLastServing(service) : mayAwaitRestart);
+      const mustWait = service.installed.deploy === undefined || this.#isLastServing(service);
       return applied === stored || mustWait ? [] : [['an app uses outdated secrets', detail]];
     });
   }

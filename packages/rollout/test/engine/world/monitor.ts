@@ -223,7 +223,8 @@ export class Monitor {
       !step.isReconciling && (change.admitted?.isRestart || change.admitted?.restartsOwner);
     if (isRestart && spec?.version !== service.installed[plugin])
       world.violate('a restart changes the version', `${spec?.version} on ${nameOf(service)}`);
-    const isRefresh = service.secrets.isMissed && spec?.version === service.installed[plugin];
+    const { applied, stored } = service.secrets;
+    const isRefresh = applied !== stored && spec?.version === service.installed[plugin];
     const isForward = !step.isRollingBack && !isRestart && !isRefresh;
     if (isForward && (step.isReconciling ? 0 : minute) < change.beganMs - abortedMs)
       world.violate('a failed version returns', `${spec?.version} on ${nameOf(service)}`);

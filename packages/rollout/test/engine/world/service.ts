@@ -4,7 +4,7 @@ import { StepError } from '../../../src/resource/resource.js';
 import type { Agent } from './agent.js';
 import { second } from './clock.js';
 import type { Machine, PluginName } from './machine.js';
-import { Secrets } from './secrets.js';
+import { Secrets, secretsOf } from './secrets.js';
 
 /** Versions that start with `bad` either never become healthy or stay healthy only briefly. */
 export const isBad = (version: string | undefined) => version?.startsWith('bad') ?? false;
@@ -103,6 +103,8 @@ export class Service {
       await agent.pause(verifyMs ?? 0);
       return damage;
     };
+    const committedSecrets = () =>
+      agent.engines.get('deploy')?.parts.store.newest(secretsOf(this.name))?.version;
     const hasNewSettings = () => plugin === 'deploy' && this.settings !== this.appliedSettings;
     return {
       service: this.name,
@@ -155,7 +157,7 @@ export class Service {
       },
       isStale: async () =>
         (this.refreshesSettings && hasNewSettings()) ||
-        (plugin === 'deploy' && this.secrets.isMissed),
+        (plugin === 'deploy' && this.secrets.isStale(committedSecrets())),
       ...(plugin === 'deploy' && verifyMs !== undefined && { verify }),
       preview: async ({ version }) => ({
         changes:
