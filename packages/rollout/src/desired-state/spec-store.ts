@@ -199,6 +199,16 @@ export class SpecStore {
   }
 
   /**
+   * Forgets a spec with an expired signer if `proof` aborts its rollout, because there is then
+   * nothing to sign again. If a member did store the spec, anti-entropy delivers it again.
+   */
+  abortExpired(resource: string, proof: string): void {
+    const spec = this.#expired.get(resource)?.spec;
+    if (spec !== undefined && authorize({ type: 'abort', proof }, { spec }) === undefined)
+      this.#expired.delete(resource);
+  }
+
+  /**
    * Verifies untrusted specs, and stores each one that has a valid signature and commit. Resolves
    * to one reply per envelope, once the specs have been written to disk.
    */

@@ -26,6 +26,13 @@ interface Selection {
   readonly after?: string | undefined;
 }
 
+interface ResourceFacts {
+  readonly resource: string;
+  readonly holders: ReadonlySet<string>;
+  /** A newer spec that this node has rejected because its signer has expired. */
+  readonly missed: Spec | undefined;
+}
+
 /** Returns this node's contribution to the output of `status`. */
 export async function localStatus(
   { host, executors, store }: EngineParts,
@@ -93,8 +100,9 @@ export async function clusterStatus(
       host.kind.plugin,
       states.map(({ service }) => service),
     );
+    const missed = (await store.expiredFor(resource))?.spec;
     const lines = expected.flatMap(
-      (node) => lineOf(parts, { resource, holders }, node, answers.get(node.name)) ?? [],
+      (node) => lineOf(parts, { resource, holders, missed }, node, answers.get(node.name)) ?? [],
     );
     const nodes = (await withRemovedSigners(parts, resource, lines)).map((line) =>
       isInMaintenance(host, line.name) ? { ...line, isInMaintenance: true } : line,
@@ -119,7 +127,7 @@ export async function clusterStatus(
  */
 function lineOf(
   { host, store }: EngineParts,
-  { resource, holders }: { readonly resource: string; readonly holders: ReadonlySet<string> },
+  { resource, holders, missed }: ResourceFacts,
   member: ExpectedNode,
   answer: Answer<MessageReply<'status'>> | undefined,
 ): NodeStatus | undefined {
@@ -130,6 +138,8 @@ function lineOf(
   const state = answer?.reply?.states.find((each) => each.resource === resource);
   if (state !== undefined) {
     const { resource: _resource, service: _service, ...reported } = state;
+    // In this case, it is this node's store that is behind, and not the member's.
+    if (missed !== undefined && state.desired === missed.version) return { name, ...reported };
     const isCurrent = state.isCurrent && (desired ?? state.version) === state.version;
     return { name, ...reported, desired: desired ?? state.desired, isCurrent };
   }

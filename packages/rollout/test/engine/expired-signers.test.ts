@@ -13,11 +13,13 @@ const bob = new TestOperator('bob');
 
 const expired = { code: 'unauthorized', message: expect.stringContaining('of bob expired at') };
 
+const sshTime = (atMs: number) => new Date(atMs).toISOString().replace(/[-:T]|\.\d+/g, '');
+
 /** Starts a cluster with version 1 on two servers. The key of `expiring` will expire soon. */
 async function startCluster(expiring = bob, validMs = 3 * minute) {
   const cluster = await runningCluster(2);
   const { world, clock, web, ops } = cluster;
-  const time = new Date(ops.clockMs() + validMs).toISOString().replace(/[-:T]|\.\d+/g, '');
+  const time = sshTime(ops.clockMs() + validMs);
   const lines = [ada, bob].map((each) =>
     each === expiring ? each.line.replace(' ', ` valid-before="${time}",`) : each.line,
   );
@@ -110,6 +112,11 @@ test.for([
   expect(await problems()).toEqual([
     undefined,
     expect.stringMatching(/^2 must be signed again: the key of ada expired.*deploy sign shop/),
+  ]);
+  const viaLateNode = await cluster.world.finish(new Client(web[1]).requests.status({}));
+  expect(viaLateNode.resources[0]?.nodes).toMatchObject([
+    { desired: '2', isCurrent: true },
+    { desired: '2', isCurrent: false },
   ]);
 
   await signAgain();
@@ -226,6 +233,22 @@ test('a rollout whose signer expires fails, and its nodes return to the stored s
   expect(end?.result).not.toBe('succeeded');
   expect(web.flatMap((each) => each.service().started)).toContain('2');
   expect(versions()).toEqual(['1', '1']);
+});
+
+test('a spec whose signer expires just before the commit leaves nothing to sign', async () => {
+  const { world, clock, web, begin, versions, problems } = await startCluster();
+  const line = ada.line.replace(' ', ` valid-before="${sshTime(web[0].clockMs() + 2 * second)}",`);
+  const progress = begin('shop', '2');
+  await world.until(() => versions().every((version) => version === '2'));
+  world.trust = parseTrust({ operators: line });
+
+  expect((await world.finish(progress)).end?.reason).toMatch(/commit was rejected.*expired/);
+  await clock.run(minute);
+
+  expect(versions()).toEqual(['1', '1']);
+  expect(await problems()).toEqual([undefined, undefined]);
+  const listed = new Client(web[0]).requests.expiring({ resource: 'shop' });
+  expect(await world.finish(listed)).toMatchObject([{ version: '1' }]);
 });
 
 test('a node reconciles with a spec that it stored before the expiry', async () => {
