@@ -98,11 +98,14 @@ export async function chooseRecipients(
     if (!skips) throw new CommandError(showValue(`${warning} ${remedy}`));
     printNote(warning);
   }
-  for (const { node } of known)
-    if (!claimed.claims.some((each) => each.node === node))
-      printNote(
-        `${node} did not respond, but will still be able to read the secret. To revoke its access, remove the node from ${file}`,
-      );
+  for (const { node } of known) {
+    if (claimed.claims.some((each) => each.node === node)) continue;
+    const isSilent = claimed.silent.some((each) => each.node === node);
+    const absence = isSilent ? 'did not respond' : 'is offline or no longer a target';
+    printNote(
+      `${node} ${absence}, but will still be able to read the secret. To revoke its access, remove the node from ${file}`,
+    );
+  }
   if (unknown.length > 0) {
     const proofs = skips ? [] : await checkHosts(context, cluster, unknown);
     const heading = skips ? 'Skipping new' : 'New';

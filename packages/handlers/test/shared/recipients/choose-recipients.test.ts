@@ -73,7 +73,7 @@ test.each(['y', 'n'])('shows a new recipient, and respects the answer %s', async
   if (answer === 'y') expect((await chosen).added).toMatchObject([{ key: 'age1new' }]);
   else await expect(chosen).rejects.toThrow('nothing was sent');
   expect(terminal.stderr()).toContain('age1new  db-2\\x1b[2K\\u0020x');
-  expect(terminal.stderr()).toContain('db-1 did not respond');
+  expect(terminal.stderr()).toContain('db-1 is offline or no longer a target');
 });
 
 test('a second key cannot hide behind the name of a new node', async () => {
