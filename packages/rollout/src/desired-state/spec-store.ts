@@ -82,6 +82,8 @@ export class SpecStore {
    * because anti-entropy delivers these specs again after a restart.
    */
   readonly #expired = new Map<string, ExpiredSpec>();
+  /** Like `#expired`, for the specs that target only other nodes. */
+  readonly #expiredElsewhere = new Map<string, ExpiredSpec>();
   #digest: string | undefined;
 
   static async open(host: RolloutHost, verifier: Verifier): Promise<SpecStore> {
@@ -198,14 +200,28 @@ export class SpecStore {
     return undefined;
   }
 
+  /** The specs, for any node, that this store lacks only because their signers have expired. */
+  async missed(): Promise<ExpiredSpec[]> {
+    for (const [resource, { spec }] of this.#expiredElsewhere) {
+      const known = this.of(resource);
+      const isReplaced = remember(known, spec) === known;
+      if (isReplaced || (await this.#verifier.signatureRejection(spec)) !== undefined)
+        this.#expiredElsewhere.delete(resource);
+    }
+    const own = await Promise.all(this.expiredResources.map((name) => this.expiredFor(name)));
+    return [...own.flatMap((each) => each ?? []), ...this.#expiredElsewhere.values()];
+  }
+
   /**
    * Forgets a spec with an expired signer if `proof` aborts its rollout, because there is then
    * nothing to sign again. If a member did store the spec, anti-entropy delivers it again.
    */
   abortExpired(resource: string, proof: string): void {
-    const spec = this.#expired.get(resource)?.spec;
-    if (spec !== undefined && authorize({ type: 'abort', proof }, { spec }) === undefined)
-      this.#expired.delete(resource);
+    for (const specs of [this.#expired, this.#expiredElsewhere]) {
+      const spec = specs.get(resource)?.spec;
+      if (spec !== undefined && authorize({ type: 'abort', proof }, { spec }) === undefined)
+        specs.delete(resource);
+    }
   }
 
   /**
@@ -278,10 +294,11 @@ export class SpecStore {
 
   async #noteIfExpired(spec: Spec, { message }: Rejection): Promise<void> {
     const isAuthentic = (await this.#verifier.signatureRejection(spec)) === undefined;
-    if (!isAuthentic || !(await this.#isTarget(spec))) return;
-    const other = this.#expired.get(spec.resource)?.spec;
-    if (other ? compare(spec, other) > 0 : this.#expired.size < expiredLimit)
-      this.#expired.set(spec.resource, { spec, message });
+    if (!isAuthentic) return;
+    const specs = (await this.#isTarget(spec)) ? this.#expired : this.#expiredElsewhere;
+    const other = specs.get(spec.resource)?.spec;
+    if (other ? compare(spec, other) > 0 : specs.size < expiredLimit)
+      specs.set(spec.resource, { spec, message });
   }
 
   async #isTarget({ resource, to }: Spec): Promise<boolean> {

@@ -17,12 +17,11 @@ export async function expiringSpecs(parts: EngineParts, owner: string) {
   const { host, store, verifier, coordinator } = parts;
   await coordinator.catchUp(owner);
   const isAuxiliary = (name: string) => ownerOf(host.kind, name) === owner;
-  for (const name of [owner, ...store.expiredResources.filter(isAuxiliary)]) {
-    const missed = await store.expiredFor(name);
-    if (missed === undefined) continue;
+  for (const { spec, message } of await store.missed()) {
+    if (spec.resource !== owner && !isAuxiliary(spec.resource)) continue;
     throw new TserfError(
       'CONFLICT',
-      `this agent has not accepted ${name} ${missed.spec.version}, because ${missed.message}: connect to a node that has it (if none does, it may be forged, so revoke that key)`,
+      `this agent has not accepted ${spec.resource} ${spec.version}, because ${message}: connect to a node that has it (if none does, it may be forged, so revoke that key)`,
     );
   }
   const names = [...store.resources.filter(isAuxiliary), owner];

@@ -90,6 +90,7 @@ export async function clusterStatus(
     .slice(0, limit);
 
   const expected = await expectedNodes(host);
+  const allMissed = await store.missed();
   const resources: Status = [];
   for (const resource of names) {
     const states = replies.flatMap((reply) =>
@@ -100,7 +101,7 @@ export async function clusterStatus(
       host.kind.plugin,
       states.map(({ service }) => service),
     );
-    const missed = (await store.expiredFor(resource))?.spec;
+    const missed = allMissed.find(({ spec }) => spec.resource === resource)?.spec;
     const lines = expected.flatMap(
       (node) => lineOf(parts, { resource, holders, missed }, node, answers.get(node.name)) ?? [],
     );

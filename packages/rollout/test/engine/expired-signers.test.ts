@@ -236,7 +236,7 @@ test('a rollout whose signer expires fails, and its nodes return to the stored s
 });
 
 test('a spec whose signer expires just before the commit leaves nothing to sign', async () => {
-  const { world, clock, web, begin, versions, problems } = await startCluster();
+  const { world, clock, web, ops, begin, versions, problems } = await startCluster();
   const line = ada.line.replace(' ', ` valid-before="${sshTime(web[0].clockMs() + 2 * second)}",`);
   const progress = begin('shop', '2');
   await world.until(() => versions().every((version) => version === '2'));
@@ -247,8 +247,28 @@ test('a spec whose signer expires just before the commit leaves nothing to sign'
 
   expect(versions()).toEqual(['1', '1']);
   expect(await problems()).toEqual([undefined, undefined]);
-  const listed = new Client(web[0]).requests.expiring({ resource: 'shop' });
-  expect(await world.finish(listed)).toMatchObject([{ version: '1' }]);
+  for (const machine of [web[0], ops]) {
+    const listed = new Client(machine).requests.expiring({ resource: 'shop' });
+    expect(await world.finish(listed)).toMatchObject([{ version: '1' }]);
+  }
+});
+
+test('an agent that is not a target knows that it has missed an expired spec', async () => {
+  const { world, clock, web, ops, expire, versions } = await startCluster();
+  ops.crash(4 * minute);
+  await clock.run(minute);
+  const client = Object.assign(new Client(web[0]), { signer: bob });
+  await world.finish(client.follow(client.update('shop', '2', { to: { role: 'web' } })));
+  await expire();
+  await clock.run(minute);
+  expect(versions()).toEqual(['2', '2']);
+
+  const { requests } = new Client(ops);
+  const { resources } = await world.finish(requests.status({}));
+  expect(resources[0]?.nodes.map(({ isCurrent }) => isCurrent)).toEqual([true, true]);
+  await expect(world.finish(requests.expiring({ resource: 'shop' }))).rejects.toThrow(
+    'connect to a node that has it',
+  );
 });
 
 test('a node reconciles with a spec that it stored before the expiry', async () => {
