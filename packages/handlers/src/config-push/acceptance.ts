@@ -106,9 +106,11 @@ export async function requireRoles(
 function notAllowed(path: string, context: Context): TserfError {
   const allowed = context.options.files.map((each) => each.path).join(', ') || 'none';
   const operators = context.operators?.policy.files.operators;
+  const { root } = context.options;
+  const rootHint = root === '/' ? '' : `, but -path must be relative to the 'root' option, ${root}`;
   const hint =
     operators && basename(operators) === basename(path)
-      ? `; the operators file on this node is ${operators}`
+      ? `; the operators file on this node is ${operators}${rootHint}`
       : '';
   return new TserfError(
     'DENIED',

@@ -13,8 +13,13 @@ export function diffLines(input: {
   const patch = structuredPatch('', '', input.before, input.after, '', '', options);
   return patch?.hunks
     .flatMap(({ oldStart, oldLines, newStart, newLines, lines }) => [
-      `@@ -${oldStart},${oldLines} +${newStart},${newLines} @@`,
+      `@@ -${range(oldStart, oldLines)} +${range(newStart, newLines)} @@`,
       ...lines,
     ])
     .join('\n');
+}
+
+/** An empty range is named after the line before it. */
+function range(start: number, count: number): string {
+  return `${count === 0 ? start - 1 : start},${count}`;
 }
