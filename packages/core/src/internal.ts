@@ -31,6 +31,7 @@ export {
   splitHostPort,
   suggestHostPort,
 } from './common/host-port.js';
+export { firstItems, plural, shortList } from './common/list-text.js';
 export {
   type MemberMismatch,
   type MemberSelector,

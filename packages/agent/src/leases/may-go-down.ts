@@ -1,5 +1,6 @@
 // The availability rule. See docs/internals/protocol/rollouts.md, "The last serving node".
 
+import { shortList } from '@tserf/core/internal';
 import type { ObservedAvailability } from '../health/vocabulary.js';
 import type { NodeRecord } from '../node/node-record.js';
 
@@ -74,15 +75,9 @@ export function describeOtherNodes(others: readonly OtherNode[]): string {
     others.map(
       ({ name, availability, recordType }) => `${name} ${stateTexts[recordType ?? availability]}`,
     ),
+    3,
   );
 }
-
-export function shortList(texts: readonly string[]): string {
-  const more = texts.length > shownLimit ? ` and ${texts.length - shownLimit} more` : '';
-  return texts.slice(0, shownLimit).join(', ') + more;
-}
-
-const shownLimit = 3;
 
 const stateTexts: Record<ObservedAvailability | NodeRecord['type'], string> = {
   maintenance: 'is in maintenance',

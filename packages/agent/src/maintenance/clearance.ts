@@ -1,10 +1,10 @@
 // See docs/internals/protocol/rollouts.md, "Maintenance".
 
-import { byCodePoint } from '@tserf/core/internal';
+import { byCodePoint, shortList } from '@tserf/core/internal';
 import type { ObservedAvailability, ServiceAvailability } from '../health/vocabulary.js';
 import { type LeaseAsker, type LeaseScope, NodeLease, serviceKey } from '../leases/holder.js';
 import { leaseLimits } from '../leases/limits.js';
-import { describeOtherNodes, mayGoDown, type OtherNode, shortList } from '../leases/may-go-down.js';
+import { describeOtherNodes, mayGoDown, type OtherNode } from '../leases/may-go-down.js';
 import { type LeaseHolder, leaseProtocol } from '../leases/protocol.js';
 import { nodesWithRelease } from '../status/find-nodes.js';
 import { askEach, askOne, liveNames, type MaintenanceHost } from './host.js';
@@ -187,7 +187,7 @@ function lastServing(node: string, services: readonly ServiceNodes[]): Obstacle 
     ({ service, others }) =>
       `${service} (${describeOtherNodes(others) || 'no other live node runs it'})`,
   );
-  const reason = `${node} is the last node that serves ${shortList(described)}. Bring another node up first, or repeat the command with -allow-downtime`;
+  const reason = `${node} is the last node that serves ${shortList(described, 3)}. Bring another node up first, or repeat the command with -allow-downtime`;
   return { status: 'refused', reason };
 }
 

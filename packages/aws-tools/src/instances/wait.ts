@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
 import { DescribeInstanceStatusCommand } from '@aws-sdk/client-ec2';
-import { OperationError, pause, throwIfAborted } from '@tserf/core/internal';
+import { firstItems, OperationError, pause, throwIfAborted } from '@tserf/core/internal';
 import { isTransient, toOperationError } from '../api/aws-error.js';
 import { type Aws, abortBy, chunksOf } from '../api/client.js';
 import { instancesById } from './find.js';
@@ -51,7 +51,7 @@ export async function waitForInstances(
       if (missing.length === 0) return instances;
       const leftMs = deadlineMs - performance.now();
       if (leftMs <= 0) {
-        const text = `not ${goal} after ${timeoutMs / 1000} s: ${firstLines(missing)}`;
+        const text = `not ${goal} after ${timeoutMs / 1000} s: ${firstItems(missing, maxShownLines).join('; ')}`;
         throw new OperationError('TIMEOUT', text);
       }
       await pause(Math.min(pauseMs, leftMs), signal);
@@ -79,11 +79,6 @@ function tolerateTransient(error: unknown): View {
 }
 
 const maxShownLines = 10;
-
-function firstLines(lines: readonly string[]): string {
-  const more = lines.length - maxShownLines;
-  return `${lines.slice(0, maxShownLines).join('; ')}${more > 0 ? `; and ${more} more` : ''}`;
-}
 
 async function poll(
   aws: Pick<Aws, 'ec2'>,

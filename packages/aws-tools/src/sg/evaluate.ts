@@ -1,4 +1,4 @@
-import type { Severity } from '@tserf/core/internal';
+import { firstItems, type Severity } from '@tserf/core/internal';
 import type { RuleFinding } from '../network/audit.js';
 import { worstFirst } from '../network/audit.js';
 import { containsPorts, hasPorts, trafficText } from '../network/ports.js';
@@ -84,8 +84,7 @@ function shareText({ share, version }: Opening): string {
 function because(rules: readonly GroupRule[]): string {
   const texts = rules.map((rule) => `${rule.id}, ${permissionText(rule)}`);
   if (texts.length === 1) return ` (rule ${texts[0]})`;
-  const shown = texts.slice(0, 4).join('; ');
-  return ` (rules ${shown}${texts.length > 4 ? `; and ${texts.length - 4} more` : ''})`;
+  return ` (rules ${firstItems(texts, 4).join('; ')})`;
 }
 
 function evaluateGroup(group: SecurityGroup, view: GroupView): RuleFinding<GroupChange>[] {

@@ -1,7 +1,7 @@
 import type { ClusterStatus, NodeSummary, ServiceSummary } from '@tserf/agent/plugin';
 import { countNodes, fitTable, showDuration, showValue, wrapWords } from '@tserf/command';
 import type { Paint } from '@tserf/command/terminal';
-import { shellWord } from '@tserf/core/internal';
+import { shellWord, shortList } from '@tserf/core/internal';
 
 export interface StatusReport {
   readonly status: ClusterStatus;
@@ -79,6 +79,7 @@ export function statusLines(
   const hasVersions = status.services.some(({ versions }) => versions.length > 0);
   const attention = attentionRows(report);
   const unlisted = attention.length - nodeLimit;
+  const silenceNote = `No response from ${shortList(silent, 1)}, so a running rollout may be missing.`;
   const sections = [
     paragraph(status.headline.text, levelColors[status.headline.level]).map(paint.bold),
     table(status.services.map((service) => serviceRow(service, hasVersions))),
@@ -90,7 +91,7 @@ export function statusLines(
       paragraph(`${node}: ${message}`, 'yellow'),
     ),
     rollouts.flatMap((rollout) => paragraph(rolloutText(rollout, status.atMs), 'cyan')),
-    silent.length > 0 ? paragraph(silenceText(silent), 'dim') : [],
+    silent.length > 0 ? paragraph(silenceNote, 'dim') : [],
     isSerfAgent ? paragraph(serfNote, 'dim') : [],
     !isSerfAgent && status.services.length === 0 ? paragraph(noServicesNote, 'dim') : [],
   ];
@@ -179,9 +180,4 @@ function rolloutText({ description, coordinator, sinceMs }: RunningRollout, nowM
  */
 function command(words: string, node: string): string {
   return `tserf ${words} ${node.startsWith('-') ? '-- ' : ''}${shellWord(node)}`;
-}
-
-function silenceText([first, ...others]: readonly string[]): string {
-  const more = others.length > 0 ? ` and ${others.length} more` : '';
-  return `No response from ${first}${more}, so a running rollout may be missing.`;
 }

@@ -1,5 +1,6 @@
 import { KeyError, type KeyReport } from '@tserf/client';
 import { CommandError, type RpcClient, showValue, sortedEntries } from '@tserf/command';
+import { plural } from '@tserf/core/internal';
 
 export interface Rotation {
   readonly client: RpcClient;
@@ -43,7 +44,7 @@ export async function rotateKey(rotation: Rotation, key: string): Promise<number
     await Promise.allSettled([client.removeKey(key)]);
     throw error;
   }
-  progress(`Installed a new key on ${nodes.length} ${nodes.length === 1 ? 'member' : 'members'}`);
+  progress(`Installed a new key on ${plural(nodes.length, 'member')}`);
 
   await step('the switch', 'Both keys are still valid', () => client.useKey(key));
   progress('Switched to the new key');
@@ -58,7 +59,7 @@ export async function rotateKey(rotation: Rotation, key: string): Promise<number
     throw new CommandError(
       'the new key is in use, but other keys are still valid. Make sure that nobody else is changing keys, and run this command again.',
     );
-  progress(`Removed ${oldKeys.length} old ${oldKeys.length === 1 ? 'key' : 'keys'}`);
+  progress(`Removed ${plural(oldKeys.length, 'old key')}`);
   return oldKeys.length;
 }
 

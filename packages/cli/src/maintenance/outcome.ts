@@ -8,7 +8,7 @@ import {
   type RpcClient,
   showValue,
 } from '@tserf/command';
-import { pause } from '@tserf/core/internal';
+import { firstItems, pause } from '@tserf/core/internal';
 import type { Delivery } from './submit.js';
 
 export const allowDowntimeFlag = {
@@ -56,16 +56,12 @@ export interface Effect {
 export function resultOf(delivery: Delivery, { isComplete, lines, json }: Effect): Result {
   const { storedOn, problems, unreached } = delivery;
   const ok = isComplete && problems.length === 0;
-  const more = (list: readonly unknown[]) =>
-    list.length > shownLimit ? [`and ${list.length - shownLimit} more`] : [];
-  const names = [...unreached.slice(0, shownLimit).map(showValue), ...more(unreached)].join(', ');
-  const problemLines = problems
-    .slice(0, shownLimit)
-    .map(({ node, reason }) => showValue(`${node}: ${reason}`));
+  const names = firstItems(unreached.map(showValue), shownLimit).join(', ');
+  const problemLines = problems.map(({ node, reason }) => showValue(`${node}: ${reason}`));
   const report = [
     `Stored on ${countNodes(storedOn)}.`,
     ...(names === '' ? [] : [`Not reached (tserf agents will catch up later): ${names}`]),
-    ...[...problemLines, ...more(problems)].map((line) => `Problem: ${line}`),
+    ...firstItems(problemLines, shownLimit).map((line) => `Problem: ${line}`),
   ];
   return {
     text: [lines[0], ...report, ...lines.slice(1)].join('\n'),

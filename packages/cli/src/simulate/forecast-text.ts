@@ -1,4 +1,4 @@
-import { alignColumns, type JsonValue, showDuration, toJson } from '@tserf/command';
+import { alignColumns, type JsonValue, showCount, showDuration, toJson } from '@tserf/command';
 import type { Forecast, Phase, Plan, Spread, Traffic } from '@tserf/simulator';
 
 export const phaseNames: Readonly<Record<Phase, string>> = {
@@ -36,7 +36,7 @@ export function forecastText(plan: Plan, forecast: Forecast): string {
         return sent === undefined ? [] : [[phaseNames[phase], ...ratesOf(sent)]];
       }),
     ]),
-    `Live nodes were reported as failed ${count(falseFailures)} times in ${showDuration(clusterMs)}.`,
+    `Live nodes were reported as failed ${showCount(falseFailures)} times in ${showDuration(clusterMs)}.`,
   ].join('\n\n');
 }
 
@@ -71,7 +71,7 @@ function spreadOf({ expected, missed, p50Ms, p99Ms, allMs, curve }: Spread) {
 
 function title({ nodes, profile, loss, latencyMs, join, kill, seed }: Plan): string {
   const network = `${showDuration(latencyMs)} latency, ${Number((100 * loss).toFixed(2))} % loss`;
-  return `${count(nodes)} nodes, profile ${profile}, ${network}, ${count(join)} joining, ${count(kill)} killed, seed ${seed}`;
+  return `${showCount(nodes)} nodes, profile ${profile}, ${network}, ${showCount(join)} joining, ${showCount(kill)} killed, seed ${seed}`;
 }
 
 function timesOf({ p50Ms, p99Ms, allMs }: Spread): string[] {
@@ -95,8 +95,4 @@ function curveOf({ curve }: Spread): string {
 
 function lastTime({ curve }: Spread): string {
   return showDuration(curve.stepMs * curve.shares.length);
-}
-
-function count(value: number): string {
-  return value.toLocaleString('en');
 }

@@ -1,4 +1,4 @@
-import { byCodePoint } from '@tserf/core/internal';
+import { byCodePoint, plural } from '@tserf/core/internal';
 
 /** Nodes that share a value. */
 interface NodeGroup<Value> {
@@ -22,5 +22,5 @@ export function groupNodes<Value>(
 
 /** Formats a node count, such as `1 node` or `3 nodes`. */
 export function countNodes(count: number): string {
-  return count === 1 ? '1 node' : `${count} nodes`;
+  return plural(count, 'node');
 }

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { cpus, loadavg, release, type, uptime } from 'node:os';
-import { diskUsage, memoryUsage, type z } from '@tserf/agent/plugin';
+import { diskUsage, memoryUsage, plural, type z } from '@tserf/agent/plugin';
 import type { machineSchema, Usage } from './protocol.js';
 
 /** All tserf packages share one version. */
@@ -70,5 +70,5 @@ function duration(seconds: number): string {
   const days = Math.floor(seconds / 86_400);
   const hours = Math.floor((seconds % 86_400) / 3_600);
   const minutes = String(Math.floor((seconds % 3_600) / 60)).padStart(2, '0');
-  return `${days > 0 ? `${days} ${days === 1 ? 'day' : 'days'} ` : ''}${hours}:${minutes}`;
+  return `${days > 0 ? `${plural(days, 'day')} ` : ''}${hours}:${minutes}`;
 }

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { countNodes, type JsonValue, type Result, showCount, showValue } from '@tserf/command';
 import type { DryRun } from '../protocol/dry-run.js';
-import type { NodeSample } from '../protocol/limits.js';
+import { type NodeSample, sampleText } from '../protocol/limits.js';
 import { outputLines } from './progress-text.js';
 import type { Staged } from './submit.js';
 
@@ -63,7 +63,7 @@ function groupLines(group: Group, all: readonly Group[]): string[] {
   const first = all.find((each) => isDeepStrictEqual(each.changes, group.changes)) ?? group;
   const isRepeated = first !== group && changes.length > 1;
   return [
-    showValue(`${namesOf(nodes)}${now}: ${resultTexts[result]}${why}`),
+    showValue(`${sampleText(nodes)}${now}: ${resultTexts[result]}${why}`),
     ...outputLines(output),
     ...(isRepeated ? [showValue(`  the same changes as on ${first.nodes.names[0]}`)] : changes),
   ];
@@ -84,7 +84,7 @@ function changeLines({ counts, changes }: Group): string[] {
 
 function batchLines({ batches, laterCount, lastServingNode }: DryRun): string[] {
   const lines = batches.map(({ nodes, isCanary }, index) =>
-    showValue(`  ${index + 1}. ${namesOf(nodes)}${isCanary ? ' (canary)' : ''}`),
+    showValue(`  ${index + 1}. ${sampleText(nodes)}${isCanary ? ' (canary)' : ''}`),
   );
   const heading = lines.length > 0 ? ['Batches:'] : [];
   if (lastServingNode !== undefined) {
@@ -122,9 +122,4 @@ function dryRunJson(dryRun: DryRun): Readonly<Record<string, JsonValue>> {
     migration: dryRun.migration ?? null,
     behind: dryRun.behind ?? null,
   };
-}
-
-function namesOf({ count, names }: NodeSample): string {
-  const more = count > names.length ? ` and ${showCount(count - names.length)} more` : '';
-  return names.join(', ') + more;
 }

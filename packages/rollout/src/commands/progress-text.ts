@@ -1,6 +1,7 @@
 import type { Io, TextSink } from '@tserf/command';
 import { alignColumns, countNodes, printLine, showText, showValue } from '@tserf/command';
 import type { RolloutKind } from '../protocol/kind.js';
+import { sampleText } from '../protocol/limits.js';
 import type { NodeProgress, NodeState, Progress } from '../protocol/progress.js';
 import { failureLimit } from '../protocol/spec.js';
 
@@ -139,11 +140,9 @@ export function resultText(progress: Progress): string {
  */
 export function unknownNote({ action, end, unknown }: Progress): string | undefined {
   if (end?.result !== 'succeeded' || unknown.count === 0) return undefined;
-  const more =
-    unknown.count > unknown.names.length ? ` and ${unknown.count - unknown.names.length} more` : '';
   const outlook =
     action === 'restart' ? 'not restarted' : 'will be updated later if they have the plugin';
-  return `Not reached, and ${outlook}: ${unknown.names.map(showValue).join(', ')}${more}`;
+  return `Not reached, and ${outlook}: ${showValue(sampleText(unknown))}`;
 }
 
 /** Returns a function that prints a line if it differs from the last one with the same key. */

@@ -1,6 +1,6 @@
 // See docs/internals/protocol/content.md, "Transfer".
 
-import { z } from '@tserf/agent/plugin';
+import { shortList, z } from '@tserf/agent/plugin';
 import { batchChunksLimit } from '../manifest/batches.js';
 
 /**
@@ -59,6 +59,5 @@ export function noHolderText({ unknown }: HolderSearch, version: string): string
 }
 
 export function unknownText(unknown: readonly string[]): string {
-  const more = unknown.length > 3 ? ` and ${unknown.length - 3} more` : '';
-  return `${unknown.slice(0, 3).join(', ')}${more} did not respond`;
+  return `${shortList(unknown, 3)} did not respond`;
 }

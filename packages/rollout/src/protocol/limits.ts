@@ -1,6 +1,6 @@
 // See docs/internals/protocol/rollouts.md, "Limits".
 
-import { printable, z } from '@tserf/agent/plugin';
+import { printable, shortList, z } from '@tserf/agent/plugin';
 
 /** Maximum size of an envelope as JSON. A message is limited to 60,000 bytes. */
 export const envelopeLimitBytes = 40_000;
@@ -40,10 +40,13 @@ export function sampleOf(names: readonly string[]): NodeSample {
   return { count: names.length, names: names.slice(0, sampleLimit) };
 }
 
+export function sampleText({ count, names }: NodeSample): string {
+  return shortList(names, names.length, count);
+}
+
 /** Says that these nodes did not reply. Returns undefined if there are none. */
-export function noResponseFrom({ count, names }: NodeSample): string | undefined {
-  const more = count > names.length ? ` and ${count - names.length} more` : '';
-  return count === 0 ? undefined : clipReason(`no response from ${names.join(', ')}${more}`);
+export function noResponseFrom(nodes: NodeSample): string | undefined {
+  return nodes.count === 0 ? undefined : clipReason(`no response from ${sampleText(nodes)}`);
 }
 
 /**

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { InputOf } from '@tserf/client';
-import type { Timer } from '@tserf/core/internal';
+import { shortList, type Timer } from '@tserf/core/internal';
 import { serviceLimit } from '../../health/protocol.js';
 import type { LocalService } from '../../health/service-report.js';
 import type { NodeRecord } from '../../node/node-record.js';
@@ -230,12 +230,11 @@ export class Inventory {
    */
   #warnOfUnchecked(kept: readonly LocalService[], current: readonly LocalService[]): void {
     const checked = new Set(current.map(({ name }) => name));
-    const [first, ...others] = releasesOf({ services: kept }).filter((name) => !checked.has(name));
+    const names = releasesOf({ services: kept }).filter((name) => !checked.has(name));
     const nowMs = this.#host.clock.nowMs();
-    this.#uncheckedSinceMs = first === undefined ? undefined : (this.#uncheckedSinceMs ?? nowMs);
+    this.#uncheckedSinceMs = names.length === 0 ? undefined : (this.#uncheckedSinceMs ?? nowMs);
     const isLasting = nowMs - (this.#uncheckedSinceMs ?? nowMs) >= uncheckedMs;
-    const names = others.length === 0 ? first : `${first} and ${others.length} more`;
-    const message = `no health checks are running for ${names} because a plugin is not running: see "tserf handlers"`;
+    const message = `no health checks are running for ${shortList(names, 1)} because a plugin is not running: see "tserf handlers"`;
     this.#host.warn(isLasting ? message : undefined);
   }
 

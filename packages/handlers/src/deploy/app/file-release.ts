@@ -1,5 +1,6 @@
 // Helpers shared by the runtimes that install files.
 
+import { firstItems } from '@tserf/agent/plugin';
 import type { FileChange, Files } from '@tserf/rollout';
 
 /**
@@ -22,7 +23,5 @@ export function describeDamage(
   count = findings.length,
 ): string | undefined {
   if (count === 0) return undefined;
-  const named = findings.slice(0, 3);
-  const more = count > named.length ? [`and ${count - named.length} more`] : [];
-  return `the release is damaged: ${[...named, ...more].join(', ')}`;
+  return `the release is damaged: ${firstItems(findings, 3, count).join(', ')}`;
 }

@@ -8,6 +8,7 @@ import {
   removeDir,
   replaceFile,
   runCommand,
+  shortList,
   syncDir,
   TserfError,
   withDiskFullContext,
@@ -175,9 +176,8 @@ export class ReleaseDirs {
     for (const path of paths) if (await this.exists(path)) present.push(path);
     const [first] = present;
     if (first === undefined) return undefined;
-    const more = present.length > 1 ? ` and ${present.length - 1} more` : '';
     const reason = this.#leftovers.get(first);
-    return `left over: ${first}${more} (delete it as root)${reason ? `: ${reason}` : ''}`;
+    return `left over: ${shortList(present, 1)} (delete it as root)${reason ? `: ${reason}` : ''}`;
   }
 
   async #noteManifest(version: string, manifest: string): Promise<void> {

@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import { shortList } from '@tserf/agent/plugin';
 
 /**
  * The signed action for secret and grant specs. The corresponding role for one app is
@@ -67,7 +68,5 @@ export function valueProblem(name: string, value: Uint8Array): string | undefine
 
 /** Lists the first few names, for a message. */
 export function listNames(names: readonly string[]): string {
-  const limit = 5;
-  const more = names.length > limit ? ` and ${names.length - limit} more` : '';
-  return `${names.toSorted().slice(0, limit).join(', ')}${more}`;
+  return shortList(names.toSorted(), 5);
 }

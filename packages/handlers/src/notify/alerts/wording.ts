@@ -1,4 +1,4 @@
-import type { ClusterStatus } from '@tserf/agent/plugin';
+import { type ClusterStatus, plural } from '@tserf/agent/plugin';
 import { groupBy } from '../../shared/group-by.js';
 import type { Closing, Opening } from './alerter.js';
 import type { Outcome } from './assessment.js';
@@ -195,5 +195,5 @@ const largerUnits = [
 function durationText(ms: number): string {
   const unit = largerUnits.find((each) => ms >= each.ms) ?? second;
   const count = Math.max(0, Math.floor(ms / unit.ms));
-  return `${count} ${unit.name}${count === 1 ? '' : 's'}`;
+  return plural(count, unit.name);
 }

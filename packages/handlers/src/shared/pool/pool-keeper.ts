@@ -3,6 +3,7 @@ import {
   type HandlerContext,
   type HandlerFunctions,
   memberSelector,
+  plural,
   problemText,
   type Timer,
 } from '@tserf/agent/plugin';
@@ -142,5 +143,5 @@ function withoutTimestamps(text: string): string {
 function describeServers(backEnds: readonly BackEnd[]): string {
   const names = backEnds.slice(0, namesLimit).map(({ name }) => name);
   if (backEnds.length > namesLimit) names.push('…');
-  return `${backEnds.length} server${backEnds.length === 1 ? '' : 's'} (${names.join(', ')})`;
+  return `${plural(backEnds.length, 'server')} (${names.join(', ')})`;
 }
