@@ -1,12 +1,8 @@
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { joinHostPort, parsePort, splitHostPort, systemErrorText } from '@tserf/core/internal';
+import { systemErrorText } from '@tserf/core/internal';
 import type { Agent } from '../node/agent.js';
 import type { Service } from '../node/service.js';
 import { AgentStartError } from '../system/start-error.js';
-import { logAcceptErrors } from './accept-errors.js';
-import { Connections } from './connections.js';
+import { openListener } from './listener.js';
 import { type ProbeTarget, sendText, serveProbe } from './probes.js';
 import type { HttpConfig } from './settings.js';
 
@@ -16,24 +12,15 @@ import type { HttpConfig } from './settings.js';
  */
 export async function startHealth(agent: Agent<HttpConfig>, probes: ProbeTarget): Promise<Service> {
   const { healthAddr } = agent.config;
-  const server = createServer({ requestTimeout: 10_000, connectionsCheckingInterval: 10_000 });
-  const connections = new Connections();
-  server.on('connection', (socket) => connections.add(socket));
+  const { server, address } = await openListener(healthAddr, agent.log).catch((cause) => {
+    const message = `Error starting health listener at ${healthAddr}: ${systemErrorText(cause)}`;
+    const remedy = 'choose another HOST:PORT with TSERF_HEALTH_ADDR or -health-addr';
+    throw new AgentStartError('HTTP_FAILED', message, { cause, remedy });
+  });
   server.on('request', async (request, response) => {
     if (await serveProbe(probes, request, response)) return;
     sendText(response, 404, 'no such page: try /healthz or /readyz');
   });
-  try {
-    const { host, port } = splitHostPort(healthAddr);
-    await once(server.listen({ host: host || undefined, port: parsePort(port) }), 'listening');
-  } catch (cause) {
-    const message = `Error starting health listener at ${healthAddr}: ${systemErrorText(cause)}`;
-    const remedy = 'choose another HOST:PORT with TSERF_HEALTH_ADDR or -health-addr';
-    throw new AgentStartError('HTTP_FAILED', message, { cause, remedy });
-  }
-  logAcceptErrors(agent, server);
-  const { address: host, port } = server.address() as AddressInfo;
-  const address = joinHostPort(host, port);
   agent.log('INFO', `agent: Serving health checks at http://${address}`);
   return {
     stats: () => ({ health: { address } }),

@@ -1,22 +1,18 @@
 import { once } from 'node:events';
-import { createServer } from 'node:http';
-import { type AddressInfo, createServer as createListener } from 'node:net';
+import { createServer as createListener } from 'node:net';
 import {
   errorCode,
   errorText,
   isLoopback,
   joinHostPort,
-  parsePort,
-  splitHostPort,
   systemErrorText,
 } from '@tserf/core/internal';
 import type { Agent } from '../node/agent.js';
 import type { Service } from '../node/service.js';
 import { dataDirOf } from '../system/data-dir.js';
 import { AgentStartError } from '../system/start-error.js';
-import { logAcceptErrors } from './accept-errors.js';
 import type { HttpHost, StartHttpApp } from './app.js';
-import { Connections } from './connections.js';
+import { logAcceptErrors, openListener } from './listener.js';
 import type { ProbeTarget } from './probes.js';
 import type { HttpConfig } from './settings.js';
 import type { Site } from './site.js';
@@ -37,16 +33,10 @@ export async function startHttp(
   startApp?: StartHttpApp,
 ): Promise<Service> {
   const { httpAddr } = agent.config;
-  const server = createServer({ requestTimeout: 10_000, connectionsCheckingInterval: 10_000 });
-  const connections = new Connections();
-  server.on('connection', (socket) => connections.add(socket));
-  try {
-    const { host, port } = splitHostPort(httpAddr);
-    await once(server.listen({ host: host || undefined, port: parsePort(port) }), 'listening');
-  } catch (cause) {
+  const listener = await openListener(httpAddr, agent.log).catch((cause) => {
     throw startError(httpAddr, cause);
-  }
-  const { address: host, port } = server.address() as AddressInfo;
+  });
+  const { server, connections, host, port, address } = listener;
   const second = createListener({ allowHalfOpen: true, noDelay: true });
   second.on('connection', (socket) => server.emit('connection', socket));
   const other = otherLoopback[host];
@@ -57,9 +47,7 @@ export async function startHttp(
       server.close();
       throw startError(joinHostPort(other, port), cause);
     });
-  logAcceptErrors(agent, server);
-  logAcceptErrors(agent, second);
-  const address = joinHostPort(host, port);
+  logAcceptErrors(second, agent.log);
   const close = () => {
     second.close();
     server.close();
