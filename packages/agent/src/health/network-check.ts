@@ -1,8 +1,8 @@
-import { formatGoDuration, withSignal } from '@tserf/core/internal';
+import { formatGoDuration, isLoopback, withSignal } from '@tserf/core/internal';
 import { connectTcp, httpRequest } from '../http-client/client.js';
 import type { AddressRefusal } from '../http-client/tcp.js';
 import type { HttpResponse } from '../http-client/types.js';
-import { endpointOf, hostOf, isLoopbackHost } from '../http-client/urls.js';
+import { endpointOf, hostOf, isLocalhostName } from '../http-client/urls.js';
 import type { CheckDetails, CheckSettings } from './check-schema.js';
 import { isExpectedStatus } from './expected-status.js';
 
@@ -55,6 +55,7 @@ async function checkTcp(address: string, _: CheckSettings, options: Options): Pr
 async function checkHttp(url: string, check: CheckSettings, options: Options): Promise<Measured> {
   const { contains, certificate_warning_days: warningDays = defaultWarningDays } = check;
   const isExpected = (status: number) => isExpectedStatus(status, check.status);
+  const host = hostOf(new URL(url));
   const response = await httpRequest(url, {
     ...options,
     headers: check.headers,
@@ -64,7 +65,7 @@ async function checkHttp(url: string, check: CheckSettings, options: Options): P
     insecure: check.insecure,
     // Bypass the proxy for loopback hosts. Otherwise the check would reach the proxy's own loopback
     // interface instead of this node's.
-    direct: isLoopbackHost(hostOf(new URL(url))),
+    direct: isLocalhostName(host) || isLoopback(host),
   });
   try {
     if (!isExpected(response.status)) throw new Error(statusProblem(response));

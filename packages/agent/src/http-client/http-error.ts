@@ -22,8 +22,8 @@ export class HttpError extends Error {
   override readonly name = 'HttpError';
   readonly code: HttpErrorCode;
 
-  constructor(code: HttpErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
+  constructor(code: HttpErrorCode, message: string) {
+    super(message);
     this.code = code;
   }
 }
@@ -52,8 +52,4 @@ export function toHttpError(error: unknown, code: HttpErrorCode = 'CONNECTION'):
   // this client already uses that store.
   const reason = systemErrorText(error).replace(/; if the root CA .*/, '');
   return new HttpError(code, printable(reason));
-}
-
-export function incompleteResponse(): HttpError {
-  return new HttpError('CONNECTION', 'connection closed before the response was complete');
 }

@@ -2,13 +2,14 @@ import { isIP } from 'node:net';
 import { Networks } from '@tserf/core/internal';
 import { HttpError } from './http-error.js';
 import { escapeCredentials } from './url-credentials.js';
-import { type Endpoint, hostOf, type Login, loginOf } from './urls.js';
+import { basicAuthorization, type Endpoint, hostOf } from './urls.js';
 
 const schemes = ['http', 'https'] as const;
 
 export interface ProxyServer extends Endpoint {
   readonly scheme: (typeof schemes)[number];
-  readonly login: Login | undefined;
+  /** The credentials to send to the proxy, if any. */
+  readonly headers: Readonly<Record<string, string>>;
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -42,7 +43,13 @@ function parseProxy(variable: string, value: string): ProxyServer {
     );
   }
   const port = Number(url.port || (scheme === 'https' ? 443 : 1080));
-  return { scheme, host: hostOf(url), port, login: loginOf(url) };
+  const login = basicAuthorization(url);
+  return {
+    scheme,
+    host: hostOf(url),
+    port,
+    headers: login ? { 'proxy-authorization': login } : {},
+  };
 }
 
 /**

@@ -1,16 +1,12 @@
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import type { Socket } from 'node:net';
-import { joinHostPort } from '@tserf/core/internal';
+import { abortable, joinHostPort } from '@tserf/core/internal';
 import { HttpError, toHttpError } from './http-error.js';
 import { parserOptions } from './http1.js';
 import type { ProxyServer } from './proxy-settings.js';
 import { connectTcp } from './tcp.js';
-import { basicAuthorization, type Endpoint } from './urls.js';
-
-export function proxyHeaders({ login }: ProxyServer): Record<string, string> {
-  return login === undefined ? {} : { 'proxy-authorization': basicAuthorization(login) };
-}
+import type { Endpoint } from './urls.js';
 
 export async function connectToProxy(proxy: ProxyServer, signal?: AbortSignal): Promise<Socket> {
   try {
@@ -31,17 +27,12 @@ export async function openTunnel(
   signal?: AbortSignal,
 ): Promise<Socket> {
   const socket = await connectToProxy(proxy, signal);
-  const abort = () => socket.destroy();
-  signal?.addEventListener('abort', abort);
   try {
-    signal?.throwIfAborted();
-    await requestConnect(socket, proxy, target, userAgent);
+    await abortable(signal, () => requestConnect(socket, proxy, target, userAgent));
     return socket;
   } catch (error) {
     socket.destroy();
     throw proxyError(proxy, error);
-  } finally {
-    signal?.removeEventListener('abort', abort);
   }
 }
 
@@ -61,7 +52,7 @@ async function requestConnect(
       Host: authority,
       'User-Agent': userAgent,
       Connection: 'keep-alive',
-      ...proxyHeaders(proxy),
+      ...proxy.headers,
     },
   });
   const [{ statusCode = 0 }] = (await once(connect.end(), 'connect')) as [IncomingMessage];

@@ -1,12 +1,10 @@
 import type { HttpRequestOptions, HttpResponse } from './types.js';
-import { basicAuthorization, loginOf, queryOf } from './urls.js';
+import { basicAuthorization } from './urls.js';
 
 /** One request in a redirect chain. */
 export interface Hop {
   /** The URL to connect to, without credentials. */
   readonly url: URL;
-  /** The query string including its `?`, or empty. It is sent instead of the one in `url`. */
-  readonly query: string;
   readonly method: string;
   /** By lowercase name. */
   readonly headers: Readonly<Record<string, string>>;
@@ -17,12 +15,12 @@ const redirectStatuses = new Set([301, 302, 303, 307, 308]);
 
 /** Moves a URL's credentials into the `authorization` header, unless that is already set. */
 export function withLoginAsHeader(hop: Hop): Hop {
-  const login = loginOf(hop.url);
-  if (login === undefined) return hop;
+  const authorization = basicAuthorization(hop.url);
+  if (authorization === undefined) return hop;
   const url = new URL(hop.url);
   url.username = '';
   url.password = '';
-  return { ...hop, url, headers: { authorization: basicAuthorization(login), ...hop.headers } };
+  return { ...hop, url, headers: { authorization, ...hop.headers } };
 }
 
 /** Returns the URL as the server sees it, which differs from `url` if a `host` header is set. */
@@ -61,11 +59,10 @@ export function nextHop(
     if (isSameOrigin) url.port = hop.url.port;
   }
 
-  const query = queryOf(location, url);
   const becomesGet = status === 303 ? hop.method !== 'HEAD' : status < 303 && hop.method === 'POST';
-  if (!becomesGet) return withLoginAsHeader({ ...hop, url, query, headers });
+  if (!becomesGet) return withLoginAsHeader({ ...hop, url, headers });
   delete headers['content-type'];
-  return withLoginAsHeader({ url, query, method: 'GET', headers, body: undefined });
+  return withLoginAsHeader({ url, method: 'GET', headers, body: undefined });
 }
 
 function parseLocation(location: string, base: URL): URL | undefined {

@@ -1,16 +1,16 @@
-import { STATUS_CODES, validateHeaderName, validateHeaderValue } from 'node:http';
+import { validateHeaderName, validateHeaderValue } from 'node:http';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { errorCode } from '@tserf/core/internal';
-import { HttpError, incompleteResponse, toHttpError } from './http-error.js';
+import { HttpError, toHttpError } from './http-error.js';
 import { sendHttp1, type WireRequest } from './http1.js';
-import { connectToProxy, openTunnel, proxyHeaders } from './proxy.js';
+import { connectToProxy, openTunnel } from './proxy.js';
 import { proxyFor } from './proxy-settings.js';
 import { type Hop, nextHop, siteOf, withLoginAsHeader } from './redirects.js';
 import { connectTcp } from './tcp.js';
 import type { HttpRequestOptions, HttpResponse } from './types.js';
 import { ambiguousUrl, escapeCredentials } from './url-credentials.js';
-import { endpointOf, hostOf, queryOf } from './urls.js';
+import { endpointOf, hostOf } from './urls.js';
 
 const redirectLimit = 20;
 
@@ -50,10 +50,8 @@ function firstHop(given: string, { method = 'GET', headers = {}, body }: HttpReq
   if (text === undefined) throw new HttpError('INVALID_REQUEST', `the URL ${ambiguousUrl}`);
   if (!/^https?:/i.test(text) || !URL.canParse(text))
     throw new HttpError('INVALID_REQUEST', 'not a valid http:// or https:// URL');
-  const url = new URL(text);
   return withLoginAsHeader({
-    url,
-    query: queryOf(text, url),
+    url: new URL(text),
     method: method.toUpperCase(),
     headers: Object.fromEntries(Object.entries(headers).map(checkedHeader)),
     body: typeof body === 'string' ? Buffer.from(body) : body,
@@ -100,10 +98,9 @@ async function send(hop: Hop, options: HttpRequestOptions): Promise<HttpResponse
     const certificateExpiresAtMs = secure && expiryOf(secure);
     if (socket.destroyed) throw socket.errored ?? new Error('connection closed without a response');
     const response = await sendHttp1(socket, wire);
-    const { statusCode: status = 0, statusMessage, headers } = response;
+    const { statusCode: status = 0, headers } = response;
     return {
       status,
-      statusText: statusMessage || (STATUS_CODES[status] ?? ''),
       headers: Object.fromEntries(
         Object.entries(headers).map(([name, value]) => [name, [value].flat().join(', ')]),
       ),
@@ -133,7 +130,7 @@ async function connect(
   const proxy = direct || refusal ? undefined : proxyFor(url, process.env);
   if (proxy !== undefined && url.protocol === 'http:') {
     const target = `${url.origin}${wire.target}`;
-    const headers = { ...wire.headers, ...proxyHeaders(proxy) };
+    const headers = { ...wire.headers, ...proxy.headers };
     return { socket: await connectToProxy(proxy, signal), wire: { ...wire, target, headers } };
   }
 
@@ -154,10 +151,10 @@ async function prepareTls(hop: Hop, options: HttpRequestOptions) {
     startTls(socket, { ...settings, ALPNProtocols: ['http/1.1'] }, options.signal);
 }
 
-function wireRequest({ url, query, method, headers, body }: Hop): WireRequest {
+function wireRequest({ url, method, headers, body }: Hop): WireRequest {
   return {
     method,
-    target: `${url.pathname}${query}`,
+    target: `${url.pathname}${url.search}`,
     headers: {
       host: url.host,
       'user-agent': userAgent,
@@ -185,7 +182,8 @@ async function* readBody(
   } catch (error) {
     signal?.throwIfAborted();
     const isCut = ['ECONNRESET', 'ERR_STREAM_PREMATURE_CLOSE'].includes(errorCode(error) ?? '');
-    throw isCut ? incompleteResponse() : toHttpError(error);
+    if (!isCut) throw toHttpError(error);
+    throw new HttpError('CONNECTION', 'connection closed before the response was complete');
   } finally {
     close();
   }

@@ -36,8 +36,6 @@ export interface HttpRequestOptions extends TrustOptions {
 
 export interface HttpResponse {
   readonly status: number;
-  /** The reason phrase, such as `Not Found`. */
-  readonly statusText: string;
   /** By lowercase name. Repeated headers are joined with commas. */
   readonly headers: Readonly<Record<string, string | undefined>>;
   /** The final URL after redirects, without credentials. Use `redactUrl` to display it. */

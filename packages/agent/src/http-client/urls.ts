@@ -22,35 +22,16 @@ export function redactUrl(url: string | URL): string {
   return `${protocol}//${host}${pathname}${search === '' ? '' : parameters.join('&')}`;
 }
 
-/**
- * Percent-decoded credentials. They are kept as bytes because a password may not be valid UTF-8.
- */
-export interface Login {
-  readonly user: Buffer;
-  readonly password: Buffer;
-}
-
-export function loginOf({ username, password }: URL): Login | undefined {
+/** Returns the value of an `Authorization` header for a URL's credentials, if it has any. */
+export function basicAuthorization({ username, password }: URL): string | undefined {
   if (username === '' && password === '') return undefined;
-  return { user: percentDecode(username), password: percentDecode(password) };
+  return `Basic ${percentDecode(`${username}:${password}`).toString('base64')}`;
 }
 
 /** A `%` that doesn't start a valid escape is kept as is. */
 function percentDecode(ascii: string): Buffer {
   const byteOf = (_: string, hex: string) => String.fromCharCode(Number.parseInt(hex, 16));
   return Buffer.from(ascii.replace(/%([\da-f]{2})/gi, byteOf), 'latin1');
-}
-
-export function basicAuthorization({ user, password }: Login): string {
-  return `Basic ${Buffer.concat([user, Buffer.from(':'), password]).toString('base64')}`;
-}
-
-/**
- * Returns the query string verbatim if it is safe to send, because `URL` would encode quotes and
- * thereby invalidate a signed URL.
- */
-export function queryOf(text: string, { search }: URL): string {
-  return /^[^?#]*(\?[!"$-~]*)(?:#|$)/.exec(text)?.[1] ?? search;
 }
 
 /** A host name or an IP address without brackets, and a port. */
@@ -70,9 +51,4 @@ export function endpointOf(url: URL): Endpoint {
 /** `localhost` and its subdomains always refer to this machine (RFC 6761 §6.3). */
 export function isLocalhostName(host: string): boolean {
   return /(^|\.)localhost\.?$/i.test(host);
-}
-
-/** Whether a host, as `hostOf` returns it, is this machine's loopback interface. */
-export function isLoopbackHost(host: string): boolean {
-  return isLocalhostName(host) || host === '::1' || /^127(\.\d+){3}$/.test(host);
 }

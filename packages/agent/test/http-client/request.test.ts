@@ -65,12 +65,6 @@ describe('a request', () => {
     expect(headers.authorization).toBe(`Basic ${btoa(decoded)}`);
   });
 
-  test('sends a signed query string unchanged', async () => {
-    const target = `/a%2Fb?name=UTF-8''a&b="c"`;
-
-    expect((await received(`http://${await echoHost()}${target}#x`)).url).toBe(target);
-  });
-
   test('reaches internationalized names and subdomains of localhost', async () => {
     const port = await listen(createServer(echo));
 
