@@ -112,7 +112,7 @@ export class HandlerQueue {
     this.#run = run;
     this.#host = host;
     this.#label = `${options.kind} '${options.name}'`;
-    this.#rareLog = new RareLog((level, text) => host.log(level, text));
+    this.#rareLog = new RareLog(host.log);
   }
 
   get state(): HandlerState {

@@ -1,6 +1,5 @@
 import { join } from 'node:path';
 import type { ReloadReport } from '@tserf/client';
-import type { Logger } from '@tserf/core';
 import { KeyringFileError, readKeyringFile } from '@tserf/core/internal';
 import { isPlugin } from '../handlers/handler-config.js';
 import type { StartHttpApp } from '../http/app.js';
@@ -12,7 +11,7 @@ import { TagsFileError } from '../node/tags/tags-file.js';
 import { RpcListener } from '../rpc/rpc-listener.js';
 import { AgentStateFiles } from '../state/agent-state-files.js';
 import { dataDirOf } from '../system/data-dir.js';
-import { type Log, type LogRecord, logRecord } from '../system/log/log-record.js';
+import { type Log, type LogRecord, loggerOf, logRecord } from '../system/log/log-record.js';
 import { LogRing } from '../system/log/log-ring.js';
 import { AgentStartError } from '../system/start-error.js';
 import { type AgentConfig, defaultConfig, reloadableOf } from './config/agent-config.js';
@@ -90,7 +89,7 @@ export async function startAgent(
       keepsState && records.save(),
       startCluster(
         { ...config, tags: tags.current },
-        { onEvent: (event) => events.take(event), logger: engineLogger(log), startOffline },
+        { onEvent: (event) => events.take(event), logger: loggerOf(log), startOffline },
       ),
       // Load the services while the engine's thread is starting.
       ...services
@@ -117,15 +116,6 @@ export async function startAgent(
     await (agent?.shutdown() ?? rpcListener.close());
     throw error;
   }
-}
-
-function engineLogger(log: Log): Logger {
-  return {
-    debug: (text) => log('DEBUG', text),
-    info: (text) => log('INFO', text),
-    warn: (text) => log('WARN', text),
-    error: (text) => log('ERR', text),
-  };
 }
 
 /** The node's tags, from the tags file if there is one. */

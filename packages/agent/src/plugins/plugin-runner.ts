@@ -31,6 +31,7 @@ import { StateFiles, stateWarning } from '../state/state-files.js';
 import type { InventoryOptions } from '../status/facts.js';
 import type { ClusterStatus, InventoryNode } from '../status/protocol.js';
 import { createDir } from '../system/create-dir.js';
+import { loggerOf } from '../system/log/log-record.js';
 import { reasonOf, stackOf, withPlace } from '../system/reason-of.js';
 import { Supervisor } from '../system/supervisor.js';
 import {
@@ -133,14 +134,9 @@ export class PluginRunner {
     this.#host = host;
     // Every event adds a listener, and Node.js warns of a leak when there are more than ten.
     setMaxListeners(0, this.#ending.signal);
-    const write = (level: LogLevel) => (text: string) =>
-      host.log(level, `agent: ${name}: ${printable(String(text))}`);
-    const log = {
-      debug: write('DEBUG'),
-      info: write('INFO'),
-      warn: write('WARN'),
-      error: write('ERR'),
-    };
+    const log = loggerOf((level, text) =>
+      host.log(level, `agent: ${name}: ${printable(String(text))}`),
+    );
     this.#supervisor = new Supervisor({
       signal: this.#ending.signal,
       logError: log.error,

@@ -16,7 +16,7 @@ import {
   type Unsigned64,
   unsigned64,
 } from '@tserf/client/protocol';
-import { type KeyReport, KeysError, type LogLevel } from '@tserf/core';
+import { type KeyReport, KeysError } from '@tserf/core';
 import { freeBytes } from '@tserf/core/free-bytes';
 import { errorText, GoRegexError, printable, wireMember } from '@tserf/core/internal';
 import { maySee } from '../auth/actions.js';
@@ -25,7 +25,7 @@ import type { Permissions } from '../auth/permissions.js';
 import type { Agent } from '../node/agent.js';
 import { type EventFilter, parseEventFilter } from '../node/events/event-pattern.js';
 import type { PluginRequest } from '../node/service.js';
-import type { Log } from '../system/log/log-record.js';
+import { isLogLevel, type Log } from '../system/log/log-record.js';
 import { filterMembers } from './member-filter.js';
 import type { Subscriptions } from './subscriptions.js';
 
@@ -381,10 +381,4 @@ function isReserved(name: string, payload: Uint8Array | undefined): boolean {
 function respondError(reason: string): string {
   const prefix = 'failed to respond to key query: ';
   return reason.startsWith(prefix) ? reason : prefix + reason;
-}
-
-const logLevels: readonly string[] = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERR'] satisfies LogLevel[];
-
-function isLogLevel(level: string): level is LogLevel {
-  return logLevels.includes(level);
 }

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { LogLevel, MemberEvent } from '@tserf/core';
+import type { MemberEvent } from '@tserf/core';
 import type { Warning } from '../health/protocol.js';
 import type { Warnings } from '../health/warnings.js';
 import type { Agent } from '../node/agent.js';
@@ -8,6 +8,7 @@ import { askerOf } from '../node/declared-queries.js';
 import { stateWarning } from '../state/state-files.js';
 import { realClock } from '../system/clock.js';
 import { dataDirOf } from '../system/data-dir.js';
+import { loggerOf } from '../system/log/log-record.js';
 import { clusterStatus, inventoryNodes } from './cluster-status.js';
 import type { InventoryOptions, StatusFacts } from './facts.js';
 import type { Inventory, InventoryHost } from './inventory/inventory.js';
@@ -146,9 +147,8 @@ export class NodeStatus {
   async #openWarnings(): Promise<Warnings> {
     const agent = this.#agent;
     const { Warnings } = await import('../health/warnings.js');
-    const logAt = (level: LogLevel) => (text: string) => agent.log(level, `agent: ${text}`);
     return new Warnings({
-      log: { debug: logAt('DEBUG'), info: logAt('INFO'), warn: logAt('WARN'), error: logAt('ERR') },
+      log: loggerOf((level, text) => agent.log(level, `agent: ${text}`)),
       // Gauges belong to plugins.
       gauge() {},
       setTag: (name, value) => agent.setPluginTag(this, name, value),

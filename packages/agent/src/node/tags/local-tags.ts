@@ -1,5 +1,5 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
-import type { LogLevel, TagChanges, Tags } from '@tserf/core';
+import type { TagChanges, Tags } from '@tserf/core';
 import {
   byCodePoint,
   changeTags,
@@ -8,13 +8,13 @@ import {
   tagsProblem,
   withRemedy,
 } from '@tserf/core/internal';
+import type { Log } from '../../system/log/log-record.js';
 import type { NodeConfig } from '../settings.js';
 import { downTag } from './down-tag.js';
 import { drainTag, mergedDrain } from './drain-tag.js';
 import { readTagsFile, TagsFileError, writeTagsFile } from './tags-file.js';
 
 type TagSettings = Pick<NodeConfig, 'tags' | 'tagsFile' | 'protocol'>;
-type Log = (level: LogLevel, text: string) => void;
 /** Sends changes to the cluster. */
 type Announce = (changes: TagChanges) => Promise<void>;
 

@@ -1,4 +1,4 @@
-import type { LogLevel } from '@tserf/core';
+import type { Logger, LogLevel } from '@tserf/core';
 
 /** Writes a log record. */
 export type Log = (level: LogLevel, text: string) => void;
@@ -61,4 +61,18 @@ const ranks: { readonly [level in LogLevel]: number } = {
 
 export function isAtLeast(level: LogLevel, minimum: LogLevel): boolean {
   return ranks[level] >= ranks[minimum];
+}
+
+export function isLogLevel(text: string): text is LogLevel {
+  return Object.hasOwn(ranks, text);
+}
+
+/** Returns an object with one function for each level. */
+export function loggerOf(log: Log): Logger {
+  return {
+    debug: (text) => log('DEBUG', text),
+    info: (text) => log('INFO', text),
+    warn: (text) => log('WARN', text),
+    error: (text) => log('ERR', text),
+  };
 }

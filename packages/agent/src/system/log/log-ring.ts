@@ -52,8 +52,7 @@ export class LogRing {
    * because they contain payloads and script output.
    */
   recentLines(): string[] {
-    const { replay, stop } = this.follow('INFO', () => {});
-    stop();
-    return replay.slice(-recent.lines).map(({ line }) => line.slice(0, recent.characters));
+    const records = this.#records.filter(({ level }) => isAtLeast(level, 'INFO'));
+    return records.slice(-recent.lines).map(({ line }) => line.slice(0, recent.characters));
   }
 }
