@@ -16,15 +16,18 @@ import type { Agent } from '../node/agent.js';
 import { agentPlugin } from '../node/declared-queries.js';
 import { keyringQuery } from '../node/keyring-protocol.js';
 import { timelineQuery } from '../node/timeline-protocol.js';
-import { builtInTarget, type QueryTarget } from '../plugins/answer-query.js';
+import { builtInTarget } from '../plugins/answer-query.js';
 import { inventoryQueries } from '../status/inventory/inventory.js';
 import { inventoryProtocol } from '../status/inventory/protocol.js';
 import type { NodeStatus } from '../status/node-status.js';
+import { statusProtocol } from '../status/protocol.js';
 import { dataDirOf } from '../system/data-dir.js';
 import { UsageSampler } from '../system/usage-sampler.js';
 
 const agentProtocol = defineProtocol({
   plugin: agentPlugin,
+  // These are requests, because a large cluster's status exceeds the size limit of a query.
+  requests: statusProtocol.requests,
   queries: {
     services: servicesQuery,
     warnings: warningsQuery,
@@ -42,17 +45,22 @@ const agentProtocol = defineProtocol({
 const logNotShared =
   '[WARN] This node does not share its log (disable_log_sharing). To read the log, open the dashboard of that node or run "tserf monitor" there.';
 
-/** Serves the declared queries that are addressed to the agent itself. */
+/** Serves the declared requests and queries that are addressed to the agent itself. */
 export function agentTarget(
   agent: Agent,
   handlers: Handlers,
   leases: LeaseTable,
   status: NodeStatus,
   startedAtMs: number,
-): QueryTarget {
+) {
   const cores = cpus().length;
   const usage = new UsageSampler(dataDirOf(agent.config));
   return builtInTarget(agentProtocol, {
+    requests: {
+      status: () => status.read(),
+      inventory: () => status.nodes(),
+      removeMissing: () => status.removeMissing(),
+    },
     queries: {
       ...leases.queries,
       ...inventoryQueries(() => status.inventory()),

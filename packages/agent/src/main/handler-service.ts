@@ -21,10 +21,11 @@ import type { RecordStore } from '../maintenance/record-store.js';
 import type { Agent } from '../node/agent.js';
 import { agentPlugin, maintenancePlugin } from '../node/declared-queries.js';
 import type { PluginRequest, Service } from '../node/service.js';
-import { answerQuery, type QueryTarget } from '../plugins/answer-query.js';
+import { answerQuery } from '../plugins/answer-query.js';
 import { NodeStatus } from '../status/node-status.js';
 import type { StatusConfig } from '../status/settings.js';
 import { dataDirOf } from '../system/data-dir.js';
+import type { agentTarget } from './agent-queries.js';
 
 /** Connects the handlers with health checks, leases, the status and maintenance, and starts them. */
 export async function startHandlers(
@@ -93,8 +94,8 @@ export async function startHandlers(
   agent.onQuery(eventResultsQuery, (query) => handlers.results.answer(query));
   agent.peers.onRequest(progressRequest, (request) => handlers.schedules.respond(request));
   const startedAtMs = Date.now();
-  let own: Promise<QueryTarget> | undefined;
-  // Loaded on the first query, because its schemas need zod.
+  let own: Promise<ReturnType<typeof agentTarget>> | undefined;
+  // Loaded on first use, because its schemas need zod.
   const ownTarget = () => {
     own ??= import('./agent-queries.js').then(({ agentTarget }) =>
       agentTarget(agent, handlers, leases, status, startedAtMs),
@@ -148,7 +149,7 @@ export async function startHandlers(
     async answerRequest(request) {
       const responder = request.plugin === maintenancePlugin ? maintenance : handlers.plugins;
       const outcome = isStatusRequest(request)
-        ? await (await import('./status-request.js')).answerStatusRequest(request, status)
+        ? await (await ownTarget()).answer({ ...request, kind: 'request', from: agent.config.node })
         : await responder.answerRequest(request);
       return outcome.status === 'ok' ? outcome.reply : encodeFailure(outcome);
     },

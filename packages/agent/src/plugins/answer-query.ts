@@ -23,8 +23,8 @@ export interface QueryTarget {
   answer(call: IncomingCall, declared: CallShape): Promise<Outcome>;
 }
 
-/** Serves the agent's built-in queries, none of which is signed. */
-export function builtInTarget(protocol: Protocol, functions: Implementation): QueryTarget {
+/** Serves the agent's built-in requests and queries, none of which is signed. */
+export function builtInTarget(protocol: Protocol, functions: Implementation) {
   const dispatch = dispatcher(protocol, functions);
   const hooks = {
     signal: new AbortController().signal,
@@ -32,7 +32,7 @@ export function builtInTarget(protocol: Protocol, functions: Implementation): Qu
   };
   return {
     protocol: protocolShape(protocol),
-    async answer(call) {
+    async answer(call: IncomingCall): Promise<Outcome> {
       if (isExpired(call))
         return failure('BUSY', 'the query expired before the agent could respond');
       return dispatch(call, hooks).catch((error) => failure('FAILED', reasonOf(error)));
