@@ -10,6 +10,15 @@ export function located(error: ConfigError, layers: readonly Layer[]): ConfigErr
   return new ConfigError(code, `${message} in ${originText(origin)}${other}`, { cause, path });
 }
 
+/** Adds the setting's location to any ConfigError that `work` throws. */
+export async function locating<T>(layers: readonly Layer[], work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    throw error instanceof ConfigError ? located(error, layers) : error;
+  }
+}
+
 /** Formats the error with its location first, like a compiler diagnostic. */
 export function diagnosticOf(error: ConfigError, layers: readonly Layer[]): string {
   const { origin, message, other } = placed(error, layers);
@@ -83,8 +92,9 @@ function sets(settings: object, path: SettingPath): boolean {
   return Boolean(value);
 }
 
-function valueAt(settings: object, path: SettingPath): unknown {
-  let value: unknown = settings;
+/** Returns the value at a path of keys, or undefined if there is none. */
+export function valueAt(root: unknown, path: readonly string[]): unknown {
+  let value = root;
   for (const step of path) value = (value as Record<string, unknown> | undefined)?.[step];
   return value;
 }

@@ -47,28 +47,12 @@ export async function* handlerProblems(
   }
 }
 
-/**
- * Returns the roles that plugins require for signed commands. Plugins that fail to load are
- * skipped; `handlerProblems` reports them.
- */
-export async function pluginRoles(
-  configs: readonly HandlerConfig[],
-  isolatesPlugins: boolean,
-): Promise<string[]> {
-  const results = await Promise.allSettled(loadShapes(configs, isolatesPlugins));
-  return results.flatMap((result) => (result.status === 'fulfilled' && result.value?.roles) || []);
-}
-
-/**
- * Returns the plugins' notes about their options. Plugins that fail to load are skipped;
- * `handlerProblems` reports them.
- */
-export async function pluginNotes(
-  configs: readonly HandlerConfig[],
-  isForOtherHost: boolean,
-): Promise<string[]> {
-  const results = await Promise.allSettled(loadShapes(configs, true, isForOtherHost));
-  return results.flatMap((result) => (result.status === 'fulfilled' && result.value?.notes) || []);
+/** Returns the plugins that can be loaded. `handlerProblems` reports the others. */
+export async function loadablePlugins(
+  ...args: Parameters<typeof loadShapes>
+): Promise<PluginShape[]> {
+  const results = await Promise.allSettled(loadShapes(...args));
+  return results.flatMap((result) => (result.status === 'fulfilled' && result.value) || []);
 }
 
 /**

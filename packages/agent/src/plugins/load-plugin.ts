@@ -7,6 +7,7 @@ import { errorCode, isFilePath, nearestWord, within } from '@tserf/core/internal
 import { resolve as resolveModule } from 'import-meta-resolve';
 import type { z } from 'zod';
 import { kindOf, typeText } from '../config/issue-text.js';
+import { valueAt } from '../config/layers.js';
 import { shareInstallation, trustedParentUrl } from '../system/installation.js';
 import { placeIn, reasonOf } from '../system/reason-of.js';
 import type { HandlerDefinition } from './define-handler.js';
@@ -241,7 +242,7 @@ export function moduleUrl(use: string, dir: string): string {
     try {
       url = resolveModule(use, from);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ERR_PACKAGE_PATH_NOT_EXPORTED') continue;
+      if (errorCode(error) !== 'ERR_PACKAGE_PATH_NOT_EXPORTED') continue;
     }
     // Built-in Node.js modules don't resolve to `file:` URLs.
     if (url?.startsWith('file:') && existsSync(fileURLToPath(url))) return url;
@@ -312,12 +313,6 @@ function optionProblems(
   const isMisspelled = (path: readonly string[]) =>
     misspelled.some((meant) => isDeepStrictEqual(path.slice(0, meant.length), meant));
   return [...unknown, ...others.filter(({ path }) => !isMisspelled(path))];
-}
-
-function valueAt(given: unknown, path: readonly string[]): unknown {
-  let value = given;
-  for (const step of path) value = Object(value)[step];
-  return value;
 }
 
 /** Rewrites Zod's type errors, which are aimed at programmers. Other messages are kept. */

@@ -3,18 +3,13 @@ import { byCodePoint } from '@tserf/core/internal';
 import type { ConfigError, ConfigErrorCode } from '../../config/config-error.js';
 import { type ReadFile, readConfigFiles, temporaryPrefix } from '../../config/config-files.js';
 import { diagnosticOf, mergeLayers, originOf } from '../../config/layers.js';
+import { loadablePlugins } from '../../handlers/check-settings.js';
 import { mergeHandlerEntries } from '../../handlers/merge-entries.js';
 import type { Settings, SettingsLayer } from './agent-config.js';
 import { addressProblems, hostProblems } from './check-host.js';
-import {
-  type CheckOptions,
-  notesOf,
-  roleWarnings,
-  settingsProblems,
-  warningsOf,
-} from './check-settings.js';
+import { type CheckOptions, roleWarnings, settingsProblems, warningsOf } from './check-settings.js';
 import { exposedSecrets } from './exposed-secrets.js';
-import { joinLists } from './make-config.js';
+import { handlersOf, joinLists } from './make-config.js';
 import { agentFormat } from './read-layers.js';
 
 /** The result for one file. Each entry is a single line that starts with its location. */
@@ -88,11 +83,11 @@ export async function checkConfigFiles(
     return code === 'MISSING_SETTING' && hasOtherFiles ? 'warning' : 'problem';
   };
   const withOperators = layers.findLast(({ settings }) => settings.operators);
-  const roleProblems = isForOtherHost
-    ? []
-    : await roleWarnings(mergeHandlerEntries(layers).layers, { isolatesPlugins: true });
+  const merged = mergeHandlerEntries(layers).layers;
+  const roleProblems = isForOtherHost ? [] : await roleWarnings(merged, { isolatesPlugins: true });
   const withHandlers = layers.findLast(({ settings }) => settings.handlers);
-  const notes = await notesOf(mergeHandlerEntries(layers).layers, isForOtherHost);
+  const plugins = await loadablePlugins(handlersOf(merged), true, isForOtherHost);
+  const notes = plugins.flatMap((plugin) => plugin.notes ?? []);
   const reports: FileReport[] = [];
   for (const { file, layer, error } of files) {
     const own = findings.filter((finding) => (finding.file ?? files.at(-1)?.file) === file);

@@ -75,21 +75,13 @@ export async function hostProblems(settings: Settings): Promise<ConfigError[]> {
     ...settingRows
       .filter(([key, { type }]) => type === 'file' && !checkedElsewhere.includes(key))
       .map(([key]) => [key, settings[key], () => checkDir(String(settings[key]))] as const),
+    // Its errors name the `ec2` setting that failed.
+    ['ec2.tags', true, () => instanceLayer(settings)],
     ['enable_syslog', enable_syslog && !isWindows, checkSyslog],
   ];
   const found = checks.map(([key, isSet, check]) => (isSet ? problemsOf([key], check) : []));
-  found.push(...scriptProblems(settings), instanceProblems(settings));
+  found.push(...scriptProblems(settings));
   return [...interfaceProblems(settings), ...(await Promise.all(found)).flat()];
-}
-
-async function instanceProblems(settings: Settings): Promise<ConfigError[]> {
-  try {
-    await instanceLayer(settings);
-    return [];
-  } catch (error) {
-    if (!(error instanceof ConfigError)) throw error;
-    return [error];
-  }
 }
 
 /**

@@ -10,12 +10,7 @@ import { operatorProblems, operatorWarnings } from '../../auth/operators/check-s
 import { badStart, badValue, type ConfigError, type Problems } from '../../config/config-error.js';
 import { mergeLayers } from '../../config/layers.js';
 import { discoveryProblems } from '../../discovery/mdns/check-settings.js';
-import {
-  handlerProblems,
-  pluginNotes,
-  pluginRoles,
-  repeatedPlugin,
-} from '../../handlers/check-settings.js';
+import { handlerProblems, loadablePlugins, repeatedPlugin } from '../../handlers/check-settings.js';
 import { healthProblems, httpProblems } from '../../http/check-settings.js';
 import { secretKeysIn } from '../../node/provider-address.js';
 import { tagProblems } from '../../node/tags/check-settings.js';
@@ -183,14 +178,6 @@ export function warningsOf(layers: readonly SettingsLayer[], fromFlags?: Setting
   return warnings;
 }
 
-/** Returns notes about consequences of the plugins' options that the user should know about. */
-export function notesOf(
-  layers: readonly SettingsLayer[],
-  isForOtherHost: boolean,
-): Promise<string[]> {
-  return pluginNotes(handlersOf(layers), isForOtherHost);
-}
-
 /** Returns warnings about roles in the operators file that don't match any command. */
 export async function roleWarnings(
   layers: readonly SettingsLayer[],
@@ -198,5 +185,7 @@ export async function roleWarnings(
 ): Promise<string[]> {
   const { operators } = mergeLayers(layers);
   if (!operators) return [];
-  return operatorWarnings(operators, await pluginRoles(handlersOf(layers), isolatesPlugins));
+  const plugins = await loadablePlugins(handlersOf(layers), isolatesPlugins);
+  const roles = plugins.flatMap((plugin) => plugin.roles);
+  return operatorWarnings(operators, roles);
 }

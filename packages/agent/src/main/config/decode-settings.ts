@@ -2,6 +2,7 @@ import type { z } from 'zod';
 import { tokenSchema } from '../../auth/token-schema.js';
 import type { Decoded } from '../../config/config-files.js';
 import { describeIssue, type IssueContext, nameOf } from '../../config/describe-issue.js';
+import { valueAt } from '../../config/layers.js';
 import type { SettingPath } from '../../config/setting.js';
 import { isUnset } from '../../config/setting.js';
 import {
@@ -82,9 +83,7 @@ function withoutInvalidKeys(file: object, issues: readonly z.core.$ZodIssue[]): 
 function flat(file: object): Settings {
   return Object.fromEntries(
     settingRows.flatMap(([key, setting]) => {
-      let value: unknown = file;
-      for (const step of key.split('.'))
-        value = (value as Record<string, unknown> | undefined)?.[step];
+      const value = valueAt(file, key.split('.'));
       return isUnset(setting, value) ? [] : [[key, value]];
     }),
   );

@@ -1,6 +1,6 @@
 import { ConfigError, throwAll } from '../../config/config-error.js';
 import { type ConfigFormat, readConfigFiles } from '../../config/config-files.js';
-import { located, mergeLayers } from '../../config/layers.js';
+import { located, locating, mergeLayers } from '../../config/layers.js';
 import type { Origin } from '../../config/origin.js';
 import { flagOf, type SettingPath } from '../../config/setting.js';
 import { mergeHandlerEntries } from '../../handlers/merge-entries.js';
@@ -37,12 +37,8 @@ export async function readLayers(
   const { layers, conflicts } = mergeHandlerEntries(ofFiles);
   throwAll(conflicts.map((conflict) => located(conflict, ofFiles)));
   const given = [...layers, fromFlags];
-  try {
-    const instance = await instanceLayer(mergeLayers(given));
-    return instance === undefined ? given : [instance, ...given];
-  } catch (error) {
-    throw error instanceof ConfigError ? located(error, given) : error;
-  }
+  const instance = await locating(given, () => instanceLayer(mergeLayers(given)));
+  return instance === undefined ? given : [instance, ...given];
 }
 
 function refuseUntrusted(paths: readonly string[]): void {

@@ -1,5 +1,5 @@
-import { ConfigError, throwAll } from '../../config/config-error.js';
-import { located, mergeLayers } from '../../config/layers.js';
+import { type ConfigError, throwAll } from '../../config/config-error.js';
+import { located, locating, mergeLayers } from '../../config/layers.js';
 import { resolveAddresses } from './addresses.js';
 import type { AgentConfig, Settings, SettingsLayer } from './agent-config.js';
 import { roleWarnings, settingsProblems, warningsOf } from './check-settings.js';
@@ -101,13 +101,4 @@ export async function reloadConfig(
 
 function refuse(problem: ConfigError): never {
   throw problem;
-}
-
-/** Adds the setting's location to any ConfigError that `work` throws. */
-async function locating<T>(layers: readonly SettingsLayer[], work: () => Promise<T>): Promise<T> {
-  try {
-    return await work();
-  } catch (error) {
-    throw error instanceof ConfigError ? located(error, layers) : error;
-  }
 }
