@@ -63,9 +63,7 @@ export class HostJoiner {
     while (!signal.aborted) {
       waiting = waiting.filter((host) => !this.isKnown(host));
       if (waiting.length === 0) break;
-      const next = waiting.slice(0, joinBatchSize);
-      waiting = waiting.slice(joinBatchSize);
-      joined += await this.#join(next);
+      joined += await this.#join(waiting.splice(0, joinBatchSize));
     }
     if (joined > 0) log('INFO', `${component}: Joined ${joined} hosts`);
   }

@@ -1,5 +1,5 @@
 import { hostname } from 'node:os';
-import { networkInterfaces, pause } from '@tserf/core/internal';
+import { errorText, networkInterfaces, pause } from '@tserf/core/internal';
 import type { Agent } from '../../node/agent.js';
 import type { NodeConfig } from '../../node/settings.js';
 import { RareLog } from '../../system/log/rare-log.js';
@@ -82,38 +82,30 @@ export async function discover({
   const { signal } = stopped;
   const joiner = new HostJoiner({ ...parts, component: 'agent.mdns', replay, signal });
 
-  async function search(): Promise<void> {
-    const asked = families.filter(
-      ({ type }) => !(type === 'udp4' ? config.mdnsDisableIPv4 : config.mdnsDisableIPv6),
-    );
-    const failed = 'agent.mdns: Failed to poll for new hosts';
-    if (asked.length === 0) {
-      const reason = 'Must enable at least one of IPv4 and IPv6 querying';
-      rareLog.write('ERR', `${failed}: ${reason}`);
-      return;
-    }
-    let hasFound = false;
-    async function pollOnce(): Promise<void> {
-      const { found, failures } = await poll({
-        families: asked,
-        interface: name,
-        serviceName: offered.name,
-        isNew: (host) => !joiner.isKnown(host),
-        signal,
-      });
-      const reasons = [...new Set(failures.map(({ message }) => message))].join('; ');
-      // Many hosts support only one IP family, so log an error only if every family failed.
-      const level = failures.length < asked.length ? 'DEBUG' : 'ERR';
-      if (failures.length > 0) rareLog.write(level, `${failed}: ${reasons}`);
-      const others = found.filter((host) => !isSame(host, self));
-      hasFound ||= others.length > 0;
-      await joiner.joinAll(others);
-    }
-    const wait = () => pause(hasFound ? pollIntervalMs : initialPollIntervalMs, signal);
-    await supervise('mDNS discovery', pollOnce, { wait, signal });
+  const asked = families.filter(
+    ({ type }) => !(type === 'udp4' ? config.mdnsDisableIPv4 : config.mdnsDisableIPv6),
+  );
+  const failed = 'agent.mdns: Failed to poll for new hosts';
+  let hasFound = false;
+  async function pollOnce(): Promise<void> {
+    const { found, failures } = await poll({
+      families: asked,
+      interface: name,
+      serviceName: offered.name,
+      isNew: (host) => !joiner.isKnown(host),
+      signal,
+    });
+    const reasons = [...new Set(failures.map(errorText))].join('; ');
+    // Many hosts support only one IP family, so log an error only if every family failed.
+    const level = failures.length < asked.length ? 'DEBUG' : 'ERR';
+    if (failures.length > 0) rareLog.write(level, `${failed}: ${reasons}`);
+    const others = found.filter((host) => !isSame(host, self));
+    hasFound ||= others.length > 0;
+    await joiner.joinAll(others);
   }
-
-  void search();
+  const wait = () => pause(hasFound ? pollIntervalMs : initialPollIntervalMs, signal);
+  if (asked.length > 0) void supervise('mDNS discovery', pollOnce, { wait, signal });
+  else log('ERR', `${failed}: Must enable at least one of IPv4 and IPv6 querying`);
   return {
     stop() {
       stopped.abort();

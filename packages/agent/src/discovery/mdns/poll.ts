@@ -1,5 +1,5 @@
 import type { Socket } from 'node:dgram';
-import { after, pause, type Timer } from '@tserf/core/internal';
+import { after, pause, type Timer, withSignal } from '@tserf/core/internal';
 import type { FoundHost } from '../host-joiner.js';
 import { queryFor, readFoundHosts } from './message.js';
 import { type Family, LocalLinks, queryGroup } from './multicast.js';
@@ -30,7 +30,7 @@ export interface PollResult {
   /** The hosts that were found, without duplicates. */
   readonly found: readonly FoundHost[];
   /** One error for each IP family that could not send a query. */
-  readonly failures: readonly Error[];
+  readonly failures: readonly unknown[];
 }
 
 /**
@@ -41,7 +41,7 @@ export async function poll(options: PollOptions): Promise<PollResult> {
   const { serviceName, signal } = options;
   const links = new LocalLinks();
   const found = new Map<string, FoundHost>();
-  const failures: Error[] = [];
+  const failures: unknown[] = [];
   const sockets: Socket[] = [];
   const enough = new AbortController();
   let quiet: Timer | undefined;
@@ -64,10 +64,11 @@ export async function poll(options: PollOptions): Promise<PollResult> {
       });
       sockets.push(socket);
     } catch (error) {
-      failures.push(error instanceof Error ? error : new Error(String(error)));
+      failures.push(error);
     }
   }
-  if (sockets.length > 0) await pause(listenMs, AbortSignal.any([signal, enough.signal]));
+  if (sockets.length > 0)
+    await withSignal([signal, enough.signal], Infinity, (either) => pause(listenMs, either));
   quiet?.cancel();
   for (const socket of sockets) socket.close();
   return { found: [...found.values()], failures };

@@ -1,5 +1,5 @@
 import type { RemoteInfo, Socket } from 'node:dgram';
-import { errorCode, withRemedy } from '@tserf/core/internal';
+import { errorCode, errorText, withRemedy } from '@tserf/core/internal';
 import { readQuery, replyTo } from './message.js';
 import { families, LocalLinks, listenToGroup } from './multicast.js';
 import { answersTo, DiscoveryError, type Service } from './service.js';
@@ -50,7 +50,7 @@ export async function startResponder(options: ResponderOptions): Promise<{ stop(
     });
   };
 
-  const failures: Error[] = [];
+  const failures: unknown[] = [];
   for (const family of families) {
     try {
       const socket: Socket = await listenToGroup(family, options.interface, {
@@ -59,11 +59,11 @@ export async function startResponder(options: ResponderOptions): Promise<{ stop(
       });
       sockets.push(socket);
     } catch (error) {
-      failures.push(error instanceof Error ? error : new Error(String(error)));
+      failures.push(error);
     }
   }
   if (sockets.length === 0) {
-    const reasons = failures.map(({ message }) => message).join('; ');
+    const reasons = failures.map(errorText).join('; ');
     const isTaken = failures.some((error) => errorCode(error) === 'EADDRINUSE');
     throw withRemedy(
       new DiscoveryError(reasons, { cause: failures[0] }),

@@ -131,10 +131,6 @@ function sanitize(text: string, maxBytes: number): string {
 }
 
 function truncate(text: string, maxBytes: number): string {
-  let kept = '';
-  for (const character of text) {
-    if (Buffer.byteLength(kept) + Buffer.byteLength(character) > maxBytes) break;
-    kept += character;
-  }
-  return kept;
+  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(Math.max(0, maxBytes)));
+  return text.slice(0, read);
 }
