@@ -26,6 +26,7 @@ export { payloadHash, unwrapPayload, wrapPayload } from './commands/signed-paylo
 export { newTickets, ticketRefusal } from './commands/tickets.js';
 export { fingerprintOf, isSignedBy, readKey, readKeyLine, type SshKey } from './ssh/key.js';
 export { describePrivateKey } from './ssh/private-key.js';
+export { sshStrings } from './ssh/reader.js';
 export { readSignature, signatureWithKey } from './ssh/signature.js';
 export { roleProblems } from './trust/role-problems.js';
 export {

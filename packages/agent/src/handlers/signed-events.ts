@@ -1,4 +1,5 @@
 import { type ClusterEvent, QueryEvent, UserEvent } from '@tserf/core';
+import { createMutex } from '@tserf/core/internal';
 import type { Operators, Verdict } from '@tserf/signing';
 import { payloadHash, unwrapPayload } from '@tserf/signing';
 import { resultOf } from './event-results.js';
@@ -38,7 +39,7 @@ function copyOf(event: Message, fields: Partial<Pick<Message, 'payload' | 'signe
  */
 export class SignedEvents {
   readonly #operators: () => Operators | undefined;
-  #checking: Promise<unknown> = Promise.resolve();
+  readonly #inOrder = createMutex();
   #waiting = 0;
 
   constructor(operators: () => Operators | undefined) {
@@ -52,9 +53,7 @@ export class SignedEvents {
       return [];
     }
     this.#waiting += 1;
-    const checked = this.#checking.then(() => this.#accept(event, text));
-    this.#checking = checked;
-    const { refusal, signer, key } = await checked;
+    const { refusal, signer, key } = await this.#inOrder(() => this.#accept(event, text));
     this.#waiting -= 1;
     if (refusal !== undefined) {
       if (event.type === 'query') await event.respond(`refused: ${refusal}`).catch(() => undefined);

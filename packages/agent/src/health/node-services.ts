@@ -16,27 +16,7 @@ import {
   serviceReport,
 } from './service-report.js';
 import type { ServiceCondition } from './vocabulary.js';
-
-/** The checks of one plugin. */
-export interface ServiceChecks {
-  /** The services that the plugin watches or reports. */
-  names(): readonly string[];
-  /** Whether the service is within its startup grace period and has not passed a check yet. */
-  isStarting(name: string): boolean;
-  /** Resolves once every starting service has been checked once. */
-  firstChecks(): Promise<void>;
-  /** Undefined if the plugin neither watches nor reports the service. */
-  stateOf(name: string): CheckState | undefined;
-  /**
-   * Runs the check now without recording the result. Resolves to undefined if there is no check or
-   * it is inconclusive. Never rejects.
-   */
-  checkNow(name: string): Promise<CheckResult | undefined>;
-  /** Records the result of an unscheduled check. */
-  record(name: string, result: CheckResult, forMs: number): void;
-  /** Notes that a rollout has changed the service. */
-  changed(name: string): void;
-}
+import type { Watcher } from './watcher.js';
 
 export interface NodeServicesHost {
   /** Rejects with a `TagsSizeError` if the value doesn't fit. */
@@ -61,9 +41,9 @@ const firstChecksLimitMs = 2_000;
  */
 export class NodeServices {
   readonly #host: NodeServicesHost;
-  readonly #plugins = new Set<ServiceChecks>();
+  readonly #plugins = new Set<Watcher>();
   /** Declarations by plugin. During a reload, this also contains those of stopped plugins. */
-  readonly #declarations = new Map<ServiceChecks, ReadonlyMap<string, ServiceDeclaration>>();
+  readonly #declarations = new Map<Watcher, ReadonlyMap<string, ServiceDeclaration>>();
   readonly #fresh = new FreshChecks((name) => this.#checkForLease(name));
   #reloads = 0;
   #isInMaintenance = false;
@@ -143,7 +123,7 @@ export class NodeServices {
     return [...this.#declarations.values()].some((each) => each.get(name)?.isExpected);
   }
 
-  add(plugin: ServiceChecks): void {
+  add(plugin: Watcher): void {
     this.#plugins.add(plugin);
   }
 
@@ -151,7 +131,7 @@ export class NodeServices {
    * Removes a stopped plugin. During a reload, its declarations are kept until its successor has
    * started.
    */
-  async remove(plugin: ServiceChecks): Promise<void> {
+  async remove(plugin: Watcher): Promise<void> {
     this.#plugins.delete(plugin);
     if (this.#reloads === 0) await this.declare(plugin, []);
   }
@@ -172,7 +152,7 @@ export class NodeServices {
    * Replaces a plugin's declarations. Resolves once the `drain` tag has been sent, and never
    * rejects.
    */
-  declare(plugin: ServiceChecks, services: readonly ServiceDeclaration[]): Promise<void> {
+  declare(plugin: Watcher, services: readonly ServiceDeclaration[]): Promise<void> {
     const before = this.#declarations.get(plugin);
     const now = new Map(services.map((service) => [service.name, service]));
     if (now.size === 0) this.#declarations.delete(plugin);
@@ -190,7 +170,7 @@ export class NodeServices {
    * Drops a crashed plugin's declarations, except `empty` ones. The plugin is no longer changing
    * any service, but an empty service is still empty.
    */
-  keepOnlyEmpty(plugin: ServiceChecks): Promise<void> {
+  keepOnlyEmpty(plugin: Watcher): Promise<void> {
     const declared = [...(this.#declarations.get(plugin)?.values() ?? [])];
     return this.declare(
       plugin,
@@ -215,7 +195,7 @@ export class NodeServices {
 
   /** All services that a plugin watches, reports or declares, sorted. */
   names(): string[] {
-    const declared = [...this.#declarations.values()].flatMap((each) => [...each.keys()]);
+    const declared = this.#allDeclarations().map(({ name }) => name);
     const watched = [...this.#plugins].flatMap((plugin) => plugin.names());
     return [...new Set([...declared, ...watched])].sort(byCodePoint);
   }

@@ -107,6 +107,7 @@ export class Watcher {
     this.#starting.set(name, untilMs);
   }
 
+  /** Whether the service is within its startup grace period and has not passed a check yet. */
   isStarting(name: string): boolean {
     return this.#starting.has(name);
   }

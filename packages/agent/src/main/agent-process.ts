@@ -63,10 +63,9 @@ export interface AgentProcessParts {
  * `serf agent`.
  */
 export class AgentProcess {
-  readonly #flags: AgentFlags;
+  readonly #parts: AgentProcessParts;
   readonly #console: Console;
   readonly #signals: SignalQueue;
-  readonly #httpApp: StartHttpApp | undefined;
   readonly #stopRetrying = new AbortController();
   /** Aborted if a signal interrupts startup, which suppresses any remaining startup output. */
   readonly #abandoned = new AbortController();
@@ -76,27 +75,14 @@ export class AgentProcess {
   #reloader: Reloader | undefined;
   #reloadsAfterStart = false;
   #isRetired = false;
-  readonly #ownsProcess: boolean;
   #endGuard: (() => void) | undefined;
 
-  constructor({
-    flags,
-    stdout,
-    stderr,
-    signals,
-    httpApp,
-    rpcListener,
-    ownsProcess,
-  }: AgentProcessParts) {
-    this.#flags = flags;
-    this.#console = new Console(stdout);
-    this.#signals = signals;
-    this.#httpApp = httpApp;
-    this.#rpcListener = rpcListener;
-    this.#ownsProcess = ownsProcess;
-    signals.onMetricsRequest = () => {
-      void this.#dumpMetrics(stderr);
-    };
+  constructor(parts: AgentProcessParts) {
+    this.#parts = parts;
+    this.#console = new Console(parts.stdout);
+    this.#signals = parts.signals;
+    this.#rpcListener = parts.rpcListener;
+    this.#signals.onMetricsRequest = () => void this.#dumpMetrics(parts.stderr);
   }
 
   /** Resolves to the exit code when the agent stops. */
@@ -148,7 +134,7 @@ export class AgentProcess {
         { ...config, healthAddr },
         {
           onLog: (record) => this.#log(record),
-          httpApp: this.#httpApp,
+          httpApp: this.#parts.httpApp,
           rpcListener,
           reload: () => this.#reloadForClient(),
         },
@@ -164,7 +150,7 @@ export class AgentProcess {
       await agent.online;
       signal.throwIfAborted();
       this.#showBanner(agent);
-      if (this.#ownsProcess && process.pid === 1) agent.log('WARN', pidOneWarning);
+      if (this.#parts.ownsProcess && process.pid === 1) agent.log('WARN', pidOneWarning);
       await this.#startJoin(agent);
       signal.throwIfAborted();
       this.#console.info('');
@@ -221,9 +207,9 @@ export class AgentProcess {
    * any of them is loaded, because merely importing a plugin can do harm.
    */
   async #readLayers(): Promise<SettingsLayer[]> {
-    const layers = await readLayers(this.#flags, { runsScripts: true });
+    const layers = await readLayers(this.#parts.flags, { runsScripts: true });
     const hasPlugins = handlersOf(layers).some(({ runs }) => isPlugin(runs));
-    if (!this.#ownsProcess || !hasPlugins || this.#endGuard !== undefined) return layers;
+    if (!this.#parts.ownsProcess || !hasPlugins || this.#endGuard !== undefined) return layers;
     this.#endGuard = guardProcess((text) => void this.#logPluginError(text));
     // Loading plugins and relaying files would grow V8's young generation to as much as 40 MB. This
     // stops that growth, at the cost of about a sixth more CPU time during an event flood.

@@ -278,7 +278,7 @@ const context: HandlerContext = {
       send(() => agent.watchService(name, options));
     },
     report(name, { problem, warning, responseMs } = {}) {
-      checkedWatch(name, {});
+      checkName(name);
       send(() => agent.reportService(name, { problem, warning, responseMs }));
     },
     warn(name, message) {

@@ -67,11 +67,9 @@ async function load(config: PluginConfig): Promise<ThreadedPlugin> {
   }
 }
 
-function definitionOf({ name, on, privileged }: PluginShape): HandlerDefinition {
+function definitionOf({ name }: PluginShape): HandlerDefinition {
   return {
     name,
-    privileged,
-    ...(on && { on: on as NonNullable<HandlerDefinition['on']> }),
     async setup(context) {
       const threads = await PluginThreads.start(context as HandlerContext<ThreadedOptions>);
       const onEvent = (event: HandlerEvent, { eventId, signal }: EventContext) =>

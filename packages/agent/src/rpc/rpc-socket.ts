@@ -4,7 +4,7 @@ import { chmod, lstat, mkdir, mkdtemp, rename, rm, stat } from 'node:fs/promises
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { basename, dirname, join, resolve } from 'node:path';
 import { isPrivateDir, privateDirs, privateSocketName } from '@tserf/client/protocol';
-import { errorCode, errorText, systemErrorText } from '@tserf/core/internal';
+import { errorCode, systemErrorText } from '@tserf/core/internal';
 
 /**
  * Maximum length of a socket path on macOS; Linux allows four more bytes. Node.js silently
@@ -41,8 +41,7 @@ export class RpcSocket {
       return socket;
     } catch (cause) {
       socket.server.close();
-      const reason = errorCode(cause) === undefined ? errorText(cause) : systemErrorText(cause);
-      throw new Error(`listen unix ${path}: ${reason}`, { cause });
+      throw new Error(`listen unix ${path}: ${systemErrorText(cause)}`, { cause });
     }
   }
 

@@ -1,4 +1,5 @@
 import { createHash, createPublicKey, generateKeyPairSync, randomBytes, sign } from 'node:crypto';
+import { sshStrings } from '@tserf/signing';
 
 const keyType = 'ssh-ed25519';
 
@@ -10,7 +11,7 @@ export class TestKey {
   readonly #point = createPublicKey(this.#privateKey)
     .export({ format: 'der', type: 'spki' })
     .subarray(-32);
-  readonly #publicKey = strings(keyType, this.#point);
+  readonly #publicKey = sshStrings(keyType, this.#point);
 
   /** The public key, as in a `.pub` file. */
   get line(): string {
@@ -20,15 +21,19 @@ export class TestKey {
   /** The binary signature (PROTOCOL.sshsig of OpenSSH). */
   sign(message: string, namespace: string): Buffer {
     const magic = Buffer.from('SSHSIG');
-    const fields = strings(namespace, '', 'sha512');
+    const fields = sshStrings(namespace, '', 'sha512');
     const digest = createHash('sha512').update(message).digest();
-    const signature = sign(null, Buffer.concat([magic, fields, strings(digest)]), this.#privateKey);
+    const signature = sign(
+      null,
+      Buffer.concat([magic, fields, sshStrings(digest)]),
+      this.#privateKey,
+    );
     return Buffer.concat([
       magic,
       uint32(1),
-      strings(this.#publicKey),
+      sshStrings(this.#publicKey),
       fields,
-      strings(strings(keyType, signature)),
+      sshStrings(sshStrings(keyType, signature)),
     ]);
   }
 
@@ -36,13 +41,13 @@ export class TestKey {
   privateFile(): string {
     const check = randomBytes(4);
     const secret = Buffer.concat([this.#seed, this.#point]);
-    const body = Buffer.concat([check, check, strings(keyType, this.#point, secret, '')]);
+    const body = Buffer.concat([check, check, sshStrings(keyType, this.#point, secret, '')]);
     const padding = Buffer.of(1, 2, 3, 4, 5, 6, 7).subarray(0, (8 - (body.length % 8)) % 8);
     const file = Buffer.concat([
       Buffer.from('openssh-key-v1\0'),
-      strings('none', 'none', ''),
+      sshStrings('none', 'none', ''),
       uint32(1),
-      strings(this.#publicKey, Buffer.concat([body, padding])),
+      sshStrings(this.#publicKey, Buffer.concat([body, padding])),
     ]);
     const lines = file.toString('base64').replace(/.{1,70}/g, '$&\n');
     const label = 'OPENSSH PRIVATE KEY';
@@ -54,11 +59,4 @@ function uint32(value: number): Buffer {
   const bytes = Buffer.alloc(4);
   bytes.writeUInt32BE(value);
   return bytes;
-}
-
-/** Concatenates the parts, each prefixed with its length (RFC 4251 §5). */
-function strings(...parts: readonly (string | Buffer)[]): Buffer {
-  return Buffer.concat(
-    parts.flatMap((part) => [uint32(Buffer.byteLength(part)), Buffer.from(part)]),
-  );
 }

@@ -1,5 +1,5 @@
 import type { ReloadReport } from '@tserf/client';
-import { printable } from '@tserf/core/internal';
+import { createMutex, printable } from '@tserf/core/internal';
 import { ConfigError } from '../../config/config-error.js';
 import { isPlugin } from '../../handlers/handler-config.js';
 import type { SettingsLayer } from '../config/agent-config.js';
@@ -36,7 +36,7 @@ export class Reloader {
   readonly #parts: ReloaderParts;
   /** The configuration that the next reload is compared against. */
   #inUse: ConfigInUse;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #withLock = createMutex();
   #waiting: Promise<ReloadReport> | undefined;
 
   constructor(inUse: ConfigInUse, parts: ReloaderParts) {
@@ -46,11 +46,10 @@ export class Reloader {
 
   /** Resolves when the reload has finished, even if it failed. */
   reload(): Promise<ReloadReport> {
-    this.#waiting ??= this.#last.then(() => {
+    this.#waiting ??= this.#withLock(() => {
       this.#waiting = undefined;
       return this.#reload();
     });
-    this.#last = this.#waiting;
     return this.#waiting;
   }
 

@@ -1,6 +1,12 @@
 import { readFile, stat } from 'node:fs/promises';
 import type { Tags } from '@tserf/core';
-import { replaceFile, systemErrorText, withRemedy } from '@tserf/core/internal';
+import {
+  byCodePoint,
+  errorCode,
+  replaceFile,
+  systemErrorText,
+  withRemedy,
+} from '@tserf/core/internal';
 import { withDiskTimeout } from '../../system/disk.js';
 
 /** The tags file cannot be used. The message is Serf's (protocol/agent §5.3, §17). */
@@ -45,7 +51,7 @@ async function textOf(path: string): Promise<string | undefined> {
     // The decoder removes a byte order mark, which some editors write.
     if (size <= sizeLimitBytes) return new TextDecoder().decode(await readFile(path));
   } catch (cause) {
-    const code = cause instanceof Error && 'code' in cause ? cause.code : undefined;
+    const code = errorCode(cause);
     if (code === 'ENOENT') return undefined;
     const step = code === 'EISDIR' ? 'read' : 'open';
     const reason = `${step} ${path}: ${systemErrorText(cause)}`;
@@ -98,7 +104,7 @@ function unusable(message: string, cause?: unknown): TagsFileError {
  * newline.
  */
 export function formatTags(tags: Tags): string {
-  const names = Object.keys(tags).sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
+  const names = Object.keys(tags).sort(byCodePoint);
   if (names.length === 0) return '{}';
   const lines = names.map((name) => `  ${goText(name)}: ${goText(tags[name] ?? '')}`);
   return `{\n${lines.join(',\n')}\n}`;
