@@ -129,7 +129,6 @@ export {
   leaseHolderSchema,
   leaseProtocol,
   leasesQuery,
-  serviceReportSchema,
 } from './leases/protocol.js';
 
 // Maintenance and retirement.
@@ -206,7 +205,6 @@ export {
   isDirRefusal,
   joinHostPort,
   type MemberSelector,
-  memberMismatch,
   memberSelector,
   Networks,
   parseNetwork,
@@ -215,7 +213,6 @@ export {
   printable,
   readJson,
   replaceFile,
-  shellPath,
   shellWord,
   shortList,
   syncDir,

@@ -25,7 +25,6 @@ export {
   AddressError,
   type HostPort,
   isLoopback,
-  isMissingPort,
   joinHostPort,
   parsePort,
   splitHostPort,

@@ -1,7 +1,8 @@
 import { createReadStream } from 'node:fs';
 import { readdir, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { errorCode, systemErrorText } from '@tserf/core/internal';
+import { buffer } from 'node:stream/consumers';
+import { byCodePoint, errorCode, systemErrorText } from '@tserf/core/internal';
 import { ConfigError } from './config-error.js';
 import type { Layer } from './origin.js';
 import { placeText } from './origin.js';
@@ -108,7 +109,7 @@ async function configFilesAt(path: string): Promise<string[]> {
     .filter((entry) => !entry.isDirectory() && /(?<!\.schema)\.(json|yaml|yml)$/.test(entry.name))
     .map((entry) => entry.name)
     .filter((name) => !temporaryPrefix.test(name) && !npmFiles.includes(name))
-    .sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)))
+    .sort(byCodePoint)
     .map((name) => join(path, name));
 }
 
@@ -151,7 +152,8 @@ function badFile(path: string, problems: readonly Problem[], cause?: Error): Con
 }
 
 async function textOf(path: string): Promise<string> {
-  const bytes = await bytesOf(path);
+  // Read as a stream, because a pipe or a device has no size and may never end.
+  const bytes = await reading(path, () => buffer(createReadStream(path, { end: sizeLimitBytes })));
   if (bytes.length > sizeLimitBytes) {
     throw new ConfigError(
       'UNREADABLE_FILE',
@@ -163,30 +165,12 @@ async function textOf(path: string): Promise<string> {
   return new TextDecoder(isUtf16 ? 'utf-16le' : 'utf-8').decode(bytes);
 }
 
-/**
- * Reads the file, stopping one byte past the size limit. The size cannot be checked up front,
- * because the path may be a pipe or a device.
- */
-async function bytesOf(path: string): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  try {
-    for await (const chunk of createReadStream(path, { end: sizeLimitBytes })) chunks.push(chunk);
-    return Buffer.concat(chunks);
-  } catch (error) {
-    throw unreadable(path, error);
-  }
-}
-
 async function reading<T>(path: string, read: () => Promise<T>): Promise<T> {
   try {
     return await read();
-  } catch (error) {
-    throw unreadable(path, error);
+  } catch (cause) {
+    const [verb, step] = errorCode(cause) === 'EISDIR' ? ['decoding', 'read'] : ['reading', 'open'];
+    const message = `Error ${verb} '${path}': ${step} ${path}: ${systemErrorText(cause)}`;
+    throw new ConfigError('UNREADABLE_FILE', message, { cause });
   }
-}
-
-function unreadable(path: string, cause: unknown): ConfigError {
-  const [verb, step] = errorCode(cause) === 'EISDIR' ? ['decoding', 'read'] : ['reading', 'open'];
-  const message = `Error ${verb} '${path}': ${step} ${path}: ${systemErrorText(cause)}`;
-  return new ConfigError('UNREADABLE_FILE', message, { cause });
 }

@@ -50,8 +50,8 @@ export class SourceSyntaxError extends Error {
   override readonly name = 'SourceSyntaxError';
   readonly at: Position;
 
-  constructor(message: string, at: Position, options?: ErrorOptions) {
-    super(message, options);
+  constructor(message: string, at: Position) {
+    super(message);
     this.at = at;
   }
 }

@@ -38,7 +38,7 @@ export const leaseHolderSchema = z.object({
 export type LeaseHolder = Readonly<z.output<typeof leaseHolderSchema>>;
 
 /** The schema of a `ServiceReport`. */
-export const serviceReportSchema = z.object({
+const serviceReportSchema = z.object({
   name: serviceName,
   availability: z.enum(availabilities),
   reason: z.string().max(reportReasonLimit).optional(),

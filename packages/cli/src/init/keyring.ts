@@ -2,6 +2,7 @@ import { chown, mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { AgentConfig } from '@tserf/agent';
 import type { ServiceUser } from '@tserf/agent/installation';
+import { replaceFile } from '@tserf/core/internal';
 import { asUser } from './service-user.js';
 
 /**
@@ -24,7 +25,6 @@ export async function writeKeyring(
   key: string,
   user: ServiceUser | undefined,
 ): Promise<void> {
-  const { replaceFile } = await import('@tserf/agent/plugin');
   await asUser(user, () => replaceFile(path, JSON.stringify([key]), 0o600));
 }
 
