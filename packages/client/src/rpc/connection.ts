@@ -411,12 +411,15 @@ export function limit(
 ): () => void {
   const abort = () => giveUp(signal?.reason);
   signal?.addEventListener('abort', abort, { once: true });
-  const timer =
-    timeoutMs === undefined
-      ? undefined
-      : setTimeout(() => giveUp(), Math.min(timeoutMs, maxTimerMs));
-  return () => {
+  const stop = () => {
     signal?.removeEventListener('abort', abort);
     clearTimeout(timer);
   };
+  const expire = () => {
+    stop();
+    giveUp();
+  };
+  const timer =
+    timeoutMs === undefined ? undefined : setTimeout(expire, Math.min(timeoutMs, maxTimerMs));
+  return stop;
 }

@@ -1,6 +1,8 @@
+import { getEventListeners } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
 import { Client } from '../../src/index.js';
+import { limit } from '../../src/rpc/connection.js';
 import { header, ok, type Script, say, startFakeAgent } from '../fake-agent.js';
 
 const emptyList = '81a74d656d6265727390';
@@ -146,4 +148,12 @@ test('times out if the agent accepts the connection but does not respond', async
     code: 'TIMEOUT',
   });
   server.close();
+});
+
+test('a wait that times out, such as a backoff, leaves no listener on its signal', async () => {
+  const { signal } = new AbortController();
+
+  await new Promise((resolve) => limit({ signal, timeoutMs: 1 }, resolve));
+
+  expect(getEventListeners(signal, 'abort')).toEqual([]);
 });
