@@ -34,7 +34,9 @@ export function openScreen(
   let isOpen = true;
   const redraw = () => {
     if (!isOpen) return;
-    const { columns = DEFAULT_SIZE.columns, rows = DEFAULT_SIZE.rows } = stdout;
+    // Some terminals report a size of 0.
+    const columns = stdout.columns || DEFAULT_SIZE.columns;
+    const rows = stdout.rows || DEFAULT_SIZE.rows;
     const lines = render({ columns, rows });
     if (lines === undefined) return;
     // Use a single write so that the screen does not flicker.
