@@ -52,6 +52,8 @@ export function handlerEntry(handler: HandlerConfig): SettingValue {
     where: handler.where,
     ...(handler.from === undefined ? {} : { from: handler.from }),
     ...(handler.permissions === undefined ? {} : { permissions: handler.permissions }),
+    ...(isPlugin(runs) && runs.threads > 0 && { thread: true }),
+    ...(handler.signed && { signed: true }),
     once: handler.once,
     single: handler.single,
     ...(timeoutMs === undefined ? {} : { timeout: formatGoDuration(timeoutMs) }),

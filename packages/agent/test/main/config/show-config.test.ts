@@ -3,7 +3,10 @@ import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
+import { handlerConfig } from '../../../src/handlers/handler-config.js';
+import { handlerSchema } from '../../../src/handlers/handler-schema.js';
 import { settingRows } from '../../../src/main/config/agent-config.js';
+import { handlerEntry } from '../../../src/main/config/effective-settings.js';
 import type { AgentFlags } from '../../../src/main/config/flags.js';
 import { resolveConfig } from '../../../src/main/config/resolve-config.js';
 import { type ShowOptions, showConfig } from '../../../src/main/config/show-config.js';
@@ -176,4 +179,10 @@ test('every setting that has a field is shown', async () => {
     const shown = (inner === undefined ? settings : settings[outer]) ?? {};
     expect(Object.hasOwn(shown, inner ?? key), key).toBe(field !== undefined);
   }
+});
+
+test.each(['signed', 'thread'])('a handler that is shown keeps %s: true', (key) => {
+  const handler = handlerConfig({ use: './plugin.js', [key]: true });
+
+  expect(handlerConfig(handlerSchema.parse(handlerEntry(handler)))).toEqual(handler);
 });
