@@ -11,7 +11,7 @@ import {
 
 const permissionsFlag = list(
   'PERMISSIONS',
-  'Comma-separated permissions for the token: read (the default), monitor, event[:NAME], query[:NAME], respond[:NAME], tags[:NAME], plugin[:NAME], join, leave, force-leave, reload, keys or all.',
+  'Comma-separated permissions for the token: read (the default), monitor, event[:NAME], query[:NAME], respond[:NAME], tags[:NAME], plugin[:NAME], join, leave, force-leave, maintenance, reload, keys or all.',
 );
 
 const parsePermissions = (given: readonly string[]) =>
