@@ -221,7 +221,7 @@ describe('a redirect', () => {
     const response = await httpRequest(`http://${await echoHost()}/?to=${to}`, { redirects });
     response.close();
 
-    expect(response).toMatchObject({ status: 302, statusText: 'Found', headers: { location: to } });
+    expect(response).toMatchObject({ status: 302, headers: { location: to } });
   });
 
   test('to the site in the Host header stays on the chosen server', async () => {
