@@ -21,6 +21,12 @@
  */
 
 export { freeBytes } from '@tserf/core/free-bytes';
-export { errorCode, errorText, syncDirSync, systemErrorText } from '@tserf/core/internal';
+export {
+  errorCode,
+  errorText,
+  firstItems,
+  syncDirSync,
+  systemErrorText,
+} from '@tserf/core/internal';
 export { isDiskFull, withDiskFullContext } from './system/disk-full.js';
 export { TserfError, type TserfErrorCode } from './system/tserf-error.js';

@@ -200,7 +200,6 @@ export {
   errorCode,
   errorText,
   expandHome,
-  firstItems,
   formatGoDuration,
   isDirRefusal,
   joinHostPort,

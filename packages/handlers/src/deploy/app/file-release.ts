@@ -1,6 +1,6 @@
 // Helpers shared by the runtimes that install files.
 
-import { firstItems } from '@tserf/agent/plugin';
+import { firstItems } from '@tserf/agent/job';
 import type { FileChange, Files } from '@tserf/rollout';
 
 /**
