@@ -130,5 +130,8 @@ function escapeField(text: string): string {
 
 function withLineEnd(payload: Uint8Array): Uint8Array {
   if (payload.length === 0 || payload.at(-1) === lineFeed) return payload;
-  return Uint8Array.from([...payload, lineFeed]);
+  const line = new Uint8Array(payload.length + 1);
+  line.set(payload);
+  line[payload.length] = lineFeed;
+  return line;
 }
