@@ -28,13 +28,15 @@ export function recipientsFile(given: string | undefined, { env }: Pick<Io, 'env
 
 /** Reads the recipients file. A missing file is treated as empty. */
 export async function readRecipients(file: string): Promise<Recipient[]> {
-  return (await textOf(file)).split('\n').flatMap((line, index) => {
+  const recipients = (await textOf(file)).split('\n').flatMap((line, index) => {
     if (/^\s*(#|$)/.test(line)) return [];
     const recipient = readJson(recipientSchema, line);
     if (recipient !== undefined) return recipient;
     const expected = 'expected JSON with node, key, path, to and cluster';
     throw new CommandError(`${file}, line ${index + 1}: ${expected}`);
   });
+  // Concurrent commands, and merges of a shared file, repeat lines.
+  return [...new Map(recipients.map((each) => [JSON.stringify(each), each])).values()];
 }
 
 export async function addRecipients(file: string, recipients: readonly Recipient[]): Promise<void> {

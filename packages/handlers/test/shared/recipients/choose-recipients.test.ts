@@ -92,3 +92,8 @@ test('a damaged line is an error, so that a changed key does not pass as a new o
   await appendFile(recipients, '# a comment\n{"node":');
   await expect(choose({})).rejects.toThrow('line 3');
 });
+
+test('a node that two commands have confirmed at the same time counts once', async () => {
+  await addRecipients(recipients, [db]);
+  expect(await choose({})).toEqual({ known: [db], added: [] });
+});
