@@ -9,6 +9,7 @@ import {
   signerFlags,
 } from '@tserf/command';
 import { NoReleaseError } from '../client/operator.js';
+import { ownerOf } from '../protocol/auxiliary.js';
 import type { ControlVerb } from '../protocol/control.js';
 import type { Content, RolloutKind } from '../protocol/kind.js';
 import { rollbackPlan } from '../protocol/requests.js';
@@ -143,7 +144,11 @@ function restartCommand(kind: RolloutKind, definition: Definition): Command {
     flags: restartFlags,
     examples: example(kind, definition, 'restart', 'Restart on all nodes, one batch at a time.'),
     failure: 'Error restarting',
-    check: ({ flags }) => planProblem(planOf(flags)),
+    check({ args: [resource = ''], flags }) {
+      const owner = ownerOf(kind, resource);
+      if (owner === undefined) return planProblem(planOf(flags));
+      return showValue(`${resource} cannot be restarted: restart ${owner} instead`);
+    },
     async run(context, client) {
       const [resource = ''] = context.args;
       const { flags } = context;

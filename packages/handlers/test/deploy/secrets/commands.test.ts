@@ -218,6 +218,7 @@ test('an agent cannot make a command sign old, missing or other files', {
     expect(await secret('set lied B', { input: 'b' }, relay)).toMatchObject(exitsWith(1, message));
   }
   expect(await deploy('rollback', 'lied/secrets')).toMatchObject({ code: 1 });
+  expect(await deploy('restart', 'lied/secrets')).toMatchObject({ code: 1 });
   expect(await read()).toEqual(newest);
 
   const amnesic: Relay = async (name, send) => (name === 'secrets' ? none : send());
