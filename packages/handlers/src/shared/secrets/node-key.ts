@@ -46,16 +46,29 @@ export function nodeKeyIn(dir: string): () => Promise<NodeKey> {
   };
 }
 
+/** Whether a file has the form of a key. Unlike loading the key, this needs no library. */
+export async function looksLikeNodeKey(path: string): Promise<boolean> {
+  const identity = await readIdentity(path).catch(() => '');
+  return /^AGE-SECRET-KEY-1[A-Z\d]{58}$/.test(identity);
+}
+
 async function openKey(dir: string): Promise<NodeKey> {
   const { identityToRecipient } = await import('age-encryption');
   const path = await ensureNodeKey(dir);
+  const identity = await readIdentity(path);
+  // Discard the library's error, because it quotes the key.
+  const publicKey = await identityToRecipient(identity).catch(() => undefined);
+  if (publicKey !== undefined) return { identity, publicKey };
+  throw new TserfError(
+    'DAMAGED',
+    `${path} is damaged (delete it, restart the agent, and send the secrets again)`,
+  );
+}
+
+async function readIdentity(path: string): Promise<string> {
   // Read only a small regular file. `tserf init` also runs this code, and must not block on a FIFO
   // planted by the agent's user.
   const stats = await stat(path);
   const text = stats.isFile() && stats.size < 4_096 ? await readFile(path, 'utf8') : '';
-  const identity = text.replace(/^#.*/gm, '').trim();
-  // Discard the library's error, because it quotes the key.
-  const publicKey = await identityToRecipient(identity).catch(() => undefined);
-  if (publicKey !== undefined) return { identity, publicKey };
-  throw new TserfError('DAMAGED', `${path} is damaged (delete it, and send the secrets again)`);
+  return text.replace(/^#.*/gm, '').trim();
 }

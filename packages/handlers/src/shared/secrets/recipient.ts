@@ -1,8 +1,10 @@
 import { dirname } from 'node:path';
-import type { HandlerContext } from '@tserf/agent/plugin';
+import { type HandlerContext, reasonOf } from '@tserf/agent/plugin';
 import type { KeyClaim } from './claims.js';
 import { hostProofIn, keyStatement } from './host-proof.js';
-import { ensureNodeKey, type NodeKey, nodeKeyIn } from './node-key.js';
+import { ensureNodeKey, looksLikeNodeKey, type NodeKey, nodeKeyIn } from './node-key.js';
+
+const keyWarning = 'secret-key';
 
 /** This node as a recipient of secrets. */
 export interface NodeRecipient {
@@ -18,8 +20,11 @@ export interface NodeRecipient {
 export async function openRecipient(context: HandlerContext): Promise<NodeRecipient> {
   const dir = dirname(context.dir);
   // If this fails, for example on a full disk, the first use retries and reports the error.
-  await ensureNodeKey(dir).catch(() => {});
+  const path = await ensureNodeKey(dir).catch(() => undefined);
   const key = nodeKeyIn(dir);
+  const warn = (error: unknown) => context.services.warn(keyWarning, reasonOf(error));
+  // Report damage now, instead of when someone needs to change a secret.
+  if (path !== undefined && !(await looksLikeNodeKey(path))) await key().catch(warn);
   const proofOf = hostProofIn(dir);
   return {
     key,
