@@ -14,6 +14,7 @@ export function appContext(
     secrets: {
       missing: async () => undefined,
       values: async () => secrets,
+      awaitCommit: async () => {},
       areDue: async () => true,
     },
   };

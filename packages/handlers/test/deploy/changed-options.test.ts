@@ -1,5 +1,5 @@
 // @module-tag slow
-import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { TestCluster, TestOperator } from '@tserf/agent/testing';
 import { beforeEach, expect, test, vi } from 'vitest';
@@ -55,6 +55,21 @@ test.for(['after', 'health'])("a rollback uses the previous release's '%s'", asy
   expect(await site.release('2')).toMatchObject(failure('(rolled back to 1)'));
 
   expect(await site.command('status')).toMatchObject(failure(`pending: '${option}' changed`));
+});
+
+test.for(['replaced', 'removed'])("a 'health' that was %s does not come back", async (how) => {
+  const oldPort = join(root, 'old-port');
+  writeFileSync(oldPort, '');
+  await using site = await deployed({ health: `test -e ${oldPort}`, after: 'grep 1 version' });
+  const health =
+    how === 'replaced' ? { command: `echo >> ${root}/checked`, every: '1s' } : undefined;
+  await site.change({ health });
+  if (health) await vi.waitFor(() => expect(read('checked').length).toBeGreaterThan(1), 120_000);
+  rmSync(oldPort);
+
+  expect(await site.release('2')).toMatchObject(failure('(rolled back to 1)'));
+
+  expect(await site.command('status')).toMatchObject({ code: 0 });
 });
 
 test("a rollback returns to the previous release's 'dir'", async () => {

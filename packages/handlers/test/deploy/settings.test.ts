@@ -147,3 +147,11 @@ test('masking a line does not read the file', async () => {
 
   expect((await open().masking.masker())('first-password')).toBe('***');
 });
+
+test('a check that has passed stays in effect when another change is pending', async () => {
+  await startHealthy(open({ health: './old' }), '1');
+  const changed = open({ health: './new' });
+  await changed.confirmCheck(changed.active, changed.inEffect.health);
+
+  expect(open({ health: './new', env: {} }).inEffect).toEqual(changed.inEffect);
+});

@@ -1,4 +1,5 @@
 import type { HandlerLog } from '@tserf/agent/plugin';
+import type { StepContext } from '@tserf/rollout';
 
 export interface LogOptions {
   /** The number of recent lines to start with. */
@@ -34,6 +35,8 @@ export interface AppSecrets {
    * undefined if no secret is missing.
    */
   missing(): Promise<string | undefined>;
+  /** Waits while this node has values whose rollout has been neither committed nor undone. */
+  awaitCommit(step: StepContext): Promise<void>;
   /** Resolves to the secrets' values, keyed by name. */
   values(): Promise<Readonly<Record<string, string>>>;
   /**

@@ -91,6 +91,8 @@ export class App implements Resource {
   async prepare(spec: AcceptedSpec, context: StepContext): Promise<void> {
     this.#settings.assertReadable();
     const step = { ...context, spec };
+    // A build or a migration can't be undone, so it must not run with uncommitted secrets.
+    if (await this.#isNew(spec)) await this.#context.secrets.awaitCommit(step);
     const settings = await this.#settings.desired(await this.#releaseFor(spec));
     const runtime = this.#runtimeAt(settings.location);
     if (!this.#isGood(settings)) await this.#list.recover(await runtime.discover?.());
@@ -209,12 +211,19 @@ export class App implements Resource {
   }
 
   get health(): ResourceHealth | undefined {
-    const { masking, inEffect } = this.#settings;
+    const { masking, inEffect, active } = this.#settings;
     const health = this.#runtime.health(inEffect.health, () => this.#runningSettings());
     if (health === undefined) return undefined;
     return {
       ...health,
-      check: (signal) => masking.masked(health.check(signal)),
+      check: async (signal) => {
+        const result = await masking.masked(health.check(signal));
+        // A full or slow disk must not fail the check. The next one tries again.
+        this.#settings.confirmCheck(active, inEffect.health).catch((error) => {
+          this.#context.log.debug(`${this.service}: cannot record a check: ${reasonOf(error)}`);
+        });
+        return result;
+      },
       output: async (signal) => (await masking.masker())(await health.output(signal)),
     };
   }
@@ -344,6 +353,13 @@ export class App implements Resource {
   #isGood(release: Release): boolean {
     const known = this.#list.find(release);
     return known?.state === 'good' && isSameVersion(known, release);
+  }
+
+  /** False for a rollback, and for the restart that is part of a change of secrets. */
+  async #isNew(spec: Version): Promise<boolean> {
+    const known = [this.#settings.active, ...this.#list.good];
+    if (known.some((release) => release?.version === spec.version)) return false;
+    return (await this.#runtime.current())?.version !== spec.version;
   }
 
   async #isCurrent(release: Release): Promise<boolean> {

@@ -106,7 +106,8 @@ export class AppSettings {
     const isBehind =
       active !== undefined && (active.isRestored || this.#pendingOptions(active).length > 0);
     const { after, health } = isBehind ? active : this.#options;
-    return { after, health };
+    // A check that has been removed from the options never comes back.
+    return { after, health: this.#options.health && health };
   }
 
   assertReadable(): void {
@@ -164,6 +165,27 @@ export class AppSettings {
     const isRestart = last !== undefined && isSameVersion(last, active);
     const kept = isRestart ? previous.map((each) => withoutUnset(each, active)) : previous;
     await this.#file.write({ active, healthy: [...kept, confirmed] });
+  }
+
+  /**
+   * Records that the running app has passed a check. If that check is new, it replaces the one that
+   * the app was started with, which may never pass again.
+   *
+   * @param checked The active settings that the check was chosen for.
+   */
+  async confirmCheck(
+    checked: ActiveSettings | undefined,
+    health: Settings['health'],
+  ): Promise<void> {
+    if (checked === undefined || checked !== this.active) return;
+    if (isDeepStrictEqual(checked.health, health)) return;
+    await this.#file.update((record) => {
+      if (record.active !== checked) return record;
+      const healthy = record.healthy.map((each) =>
+        isSameRelease(each, checked) ? { ...each, health } : each,
+      );
+      return { active: { ...checked, health }, healthy };
+    });
   }
 
   /**

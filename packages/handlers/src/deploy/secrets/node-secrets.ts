@@ -1,5 +1,5 @@
-import type { HandlerContext, StateFile } from '@tserf/agent/plugin';
-import { manifestOf, type Rollouts, type Spec } from '@tserf/rollout';
+import { type HandlerContext, pause, type StateFile } from '@tserf/agent/plugin';
+import { manifestOf, type Rollouts, type Spec, type StepContext, StepError } from '@tserf/rollout';
 import { hasHint } from '../../shared/secrets/encryption.js';
 import type { NodeKey } from '../../shared/secrets/node-key.js';
 import type { AppSecrets } from '../app/app.js';
@@ -14,6 +14,9 @@ import {
   storedSecretsFormat,
   withSecrets,
 } from './stored-secrets.js';
+
+/** Long enough for a node to give up on a dead coordinator, and to undo its change. */
+const commitWait = { timeoutMs: 90_000, pollMs: 250 };
 
 /** The parts of the plugin that secrets depend on. */
 export interface SecretsHost {
@@ -60,11 +63,31 @@ export class NodeSecrets implements AppSecrets {
     return (await this.refusal(desired)) ?? `waiting for the secrets of ${this.app}`;
   }
 
+  async awaitCommit({ enter, signal }: StepContext): Promise<void> {
+    if (!(await this.#isAhead())) return;
+    enter('waiting for an unfinished change of secrets');
+    const untilMs = performance.now() + commitWait.timeoutMs;
+    while (await this.#isAhead()) {
+      if (performance.now() > untilMs)
+        throw new StepError(
+          `this node has secrets that were never committed (see "tserf secret list ${this.app}")`,
+        );
+      await pause(commitWait.pollMs, signal);
+      signal.throwIfAborted();
+    }
+  }
+
   async values(): Promise<Readonly<Record<string, string>>> {
     return (await this.current())?.values ?? {};
   }
 
+  /** Whether this node still stores values that have been deleted with `forget`. */
+  async areForgotten(): Promise<boolean> {
+    return (await this.#file()).value.current !== undefined && (await this.current()) === undefined;
+  }
+
   async areDue(): Promise<boolean> {
+    if (await this.areForgotten()) return false;
     const isCommitted = (await this.current())?.manifest === manifestOf(this.desired);
     return isCommitted && (await this.#file()).value.restartsApp;
   }
@@ -116,6 +139,13 @@ export class NodeSecrets implements AppSecrets {
     const key = committed?.keys.find(({ digest }) => digest === request.digest);
     if (key === undefined || !(await this.#isGranted(key, request.key))) return null;
     return wrapFileKey(request, Buffer.from(key.fileKey, 'base64'));
+  }
+
+  /** Without a spec, the cluster may have lost its specs, and waiting would block every deploy. */
+  async #isAhead(): Promise<boolean> {
+    const current = await this.current();
+    const { desired } = this;
+    return current !== undefined && desired !== undefined && current.atMs > desired.atMs;
   }
 
   #isGranted(secret: Pick<Spec, 'atMs'>, key: string): Promise<boolean> {

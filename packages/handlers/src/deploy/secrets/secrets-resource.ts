@@ -59,11 +59,10 @@ export class SecretsResource implements Resource {
     await this.#secrets.store(spec && (await this.#open(spec, step)), causeOf(spec, step));
   }
 
-  /** Erases the values after `forget`. */
+  /** Erases the values after `forget`. The app keeps running, so that they can be set again. */
   async prune(): Promise<void> {
-    const { desired } = this.#secrets;
-    if (desired !== undefined && desired.content === undefined && (await this.isEmpty()))
-      await this.#secrets.store(undefined, 'reconciliation');
+    if (await this.#secrets.areForgotten())
+      await this.#secrets.store(undefined, 'rollout-without-restart');
   }
 
   /** If the stored values were lost, reporting this makes the node decrypt them again. */

@@ -49,6 +49,7 @@ export class Secrets {
   readonly queries: CallFunctions<typeof secretsProtocol.queries> = {
     claim: ({ resource }) => (this.#hasApp(resource) ? this.#recipient.claim('/') : null),
     confirmSecrets: async (request) => {
+      await this.#host.rollouts.requireSpecs();
       const own = this.#host.rollouts.desired(secretsResourceOf(request.app));
       return answerChallenge(request, own, await this.#recipient.key());
     },
@@ -69,7 +70,7 @@ export class Secrets {
     const fetchFiles = (signal: AbortSignal) =>
       fetchSecretFiles(this.#host.rollouts.files(manifest), { from: [], signal });
     const files = await withSignal([], fetchTimeoutMs, fetchFiles).catch((cause) => {
-      const remedy = `Start a node that has them. If none is left, run "tserf deploy forget ${spec.resource}" and set them all again`;
+      const remedy = `Start a node that has them. If none is left, run "tserf deploy forget ${spec.resource}" and set them all again before the next deploy or restart`;
       throw new ContentUnavailableError(
         `cannot read the secrets of ${app}: ${reasonOf(cause)}. ${remedy}`,
       );

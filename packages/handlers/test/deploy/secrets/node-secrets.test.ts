@@ -7,16 +7,22 @@ import { Operators, parseTrust } from '@tserf/signing';
 import { assert, beforeEach, expect, test, vi } from 'vitest';
 import { StateFiles } from '../../../../agent/src/state/state-files.js';
 import { committed, seal } from '../../../../rollout/test/engine/world/rogue.js';
+import { optionsSchema } from '../../../src/deploy/app/options.js';
+import { AppSettings } from '../../../src/deploy/app/settings.js';
 import { nextManifest } from '../../../src/deploy/commands/secret/next-manifest.js';
+import { createApp } from '../../../src/deploy/create-app.js';
 import { answerChallenge, createChallenge } from '../../../src/deploy/secrets/confirmation.js';
 import { type FileKeyRequest, wrapFileKey } from '../../../src/deploy/secrets/grants.js';
 import { digestOf, namesIn } from '../../../src/deploy/secrets/manifest.js';
 import { NodeSecrets, type SecretsHost } from '../../../src/deploy/secrets/node-secrets.js';
 import { type Base, secretsContentSchema } from '../../../src/deploy/secrets/protocol.js';
+import { Secrets } from '../../../src/deploy/secrets/secrets.js';
 import { SecretsResource } from '../../../src/deploy/secrets/secrets-resource.js';
 import { encryptSecret } from '../../../src/shared/secrets/encryption.js';
 import { nodeKeyIn } from '../../../src/shared/secrets/node-key.js';
+import { openRecipient } from '../../../src/shared/secrets/recipient.js';
 import { testDir } from '../../shared/files.js';
+import { appContext, appFiles } from '../app-context.js';
 
 const ada = new TestOperator('ada');
 const ci = new TestOperator('ci', { roles: ['deploy.*@tserf', 'secret.blog/*@tserf'] });
@@ -152,6 +158,16 @@ class Node {
     return new SecretsResource(this.secrets);
   }
 
+  /** Opens the app, whose releases are not installed. */
+  async app() {
+    const { shop } = optionsSchema.parse({ apps: { shop: { dir: join(this.dir, 'shop') } } }).apps;
+    assert(shop);
+    const context = { ...appContext(), secrets: this.secrets };
+    const files = await appFiles(this.dir);
+    const settings = new AppSettings(context, shop, files.settings);
+    return { app: createApp(context, shop, files), settings };
+  }
+
   async apply(spec: AcceptedSpec, isReconciling = false): Promise<void> {
     const step = { isReconciling, signal: new AbortController().signal } as StepContext;
     await this.resource.prepare(spec, step);
@@ -191,6 +207,39 @@ test('a version that is not committed yet does not count as missing', async () =
   expect(await web.secrets.missing()).toBeUndefined();
 });
 
+test('a new release waits until an interrupted change has been undone', async () => {
+  const web = new Node();
+  const old = await set({ A: 'old' }, [web]);
+  await web.apply(await draft({ A: 'never committed' }, [web]));
+  const { app } = await web.app();
+  const step = {
+    signal: new AbortController().signal,
+    enter: () => void web.apply(old, true),
+    // This is the first part of an installation.
+    fetchFiles: async () => Promise.reject(await web.secrets.values()),
+  } as unknown as StepContext;
+
+  await expect(app.prepare(sign('shop', { manifest: '0' }), step)).rejects.toEqual({ A: 'old' });
+});
+
+test('restoring the values that an app already runs with does not restart it', async () => {
+  const web = new Node();
+  const spec = await set({ A: 'a' }, [web]);
+  await web.apply(spec);
+  const { settings } = await web.app();
+  const release = { version: '1', content: {}, location: { runtime: 'systemd' } } as const;
+  await settings.activate(await settings.desired(release), undefined);
+
+  writeFileSync(join(web.dir, 'secrets-shop.json'), '{');
+  web.secrets = web.open();
+  const { app } = await web.app();
+  await web.apply(spec, true);
+  expect(await app.isStale()).toBe(false);
+
+  await web.apply(await set({ A: 'missed' }, [web]), true);
+  expect(await app.isStale()).toBe(true);
+});
+
 test('a node that missed several changes gets them together, and restarts once', async () => {
   const web = new Node();
   await web.apply(await set({ A: 'one', B: 'one' }, [web]));
@@ -226,14 +275,15 @@ test.for([true, false])('an undo restarts the app if its rollout does: %s', asyn
   expect(await web.open().areDue()).toBe(restarts);
 });
 
-test('forgotten secrets leave no trace, and can be set again', async () => {
+test('forgotten secrets leave no trace, restart nothing, and can be set again', async () => {
   const web = new Node();
-  await web.apply(await set({ A: 'swordfish' }, [web]));
+  await web.apply(await set({ A: 'swordfish' }, [web]), true);
   commit(sign('shop/secrets', undefined));
 
   expect(await web.secrets.values()).toEqual({});
+  expect(await web.secrets.areDue()).toBe(false);
   await web.resource.prune();
-  expect(await web.secrets.areDue()).toBe(true);
+  expect(await web.secrets.areDue()).toBe(false);
   expect(readFileSync(join(web.dir, 'secrets-shop.json'), 'utf8')).not.toMatch(/sword|fileKey/);
 
   await web.apply(await draft({ A: 'new' }, [web]));
@@ -371,4 +421,28 @@ test('a confirmation holds only for its question, and decrypts nothing else', as
   const challenge = Buffer.from(bytes).toString('base64');
   for (const altered of [{ base: newer }, { app: 'blog' }, { app: 'shop/A', challenge }])
     await expect(answerChallenge({ ...request, ...altered }, newer, key)).rejects.toThrow();
+});
+
+/** Starts the plugin's part for secrets in a node's directory. */
+async function startSecrets({ dir }: Node, { warn = vi.fn(), requireSpecs = async () => {} }) {
+  const context = { dir: join(dir, 'deploy'), services: { warn } };
+  const rollouts = { desired: () => undefined, requireSpecs };
+  return new Secrets(context as never, rollouts as never, await openRecipient(context as never));
+}
+
+test('a node whose specs are unreadable confirms nothing', async () => {
+  const web = new Node();
+  const requireSpecs = () => Promise.reject(new Error('unreadable'));
+  const { queries } = await startSecrets(web, { requireSpecs });
+  const { request } = await createChallenge({ app: 'shop' }, await web.publicKey());
+
+  await expect(queries.confirmSecrets(request, {} as never)).rejects.toThrow('unreadable');
+});
+
+test('a damaged key raises a warning at startup', async () => {
+  const web = new Node();
+  const warn = vi.fn();
+  writeFileSync(join(web.dir, 'secret.key'), 'AGE-SECRET-KEY-1');
+  await startSecrets(web, { warn });
+  expect(warn).toHaveBeenLastCalledWith('secret-key', expect.stringContaining('is damaged'));
 });

@@ -42,8 +42,14 @@ export async function askConfirmedBase(
     }
     if (attempt < attemptsLimit) continue;
     const who = denied.length > 0 ? `${listNames(denied)} did not` : 'no node could';
+    const remedy =
+      denied.length > 0
+        ? `repeat the command through ${denied[0]}`
+        : `see "tserf secret list ${app}"`;
     throw new CommandError(
-      `nothing was changed, because ${who} confirm that this agent knows the newest secrets of ${app}: repeat the command through a node of the app`,
+      showValue(
+        `nothing was changed, because ${who} confirm that this agent knows the newest secrets of ${app}: ${remedy}`,
+      ),
     );
   }
 }
@@ -70,13 +76,12 @@ async function askNodes(
       });
   }
   const names = [...challenges.keys()];
-  const { outputs } = outputsOf(
-    await askMembers(names, ask, { tries: 2, batchSize: 1, concurrency: 64 }),
-  );
-  refuseIfSilent(
-    app,
-    names.filter((node) => !outputs.has(node)),
-  );
+  const replies = await askMembers(names, ask, { tries: 2, batchSize: 1, concurrency: 64 });
+  refuseIfSilent(app, replies.silent);
+  const { outputs, unknown } = outputsOf(replies);
+  const [failure] = [...unknown].map(([node, reason]) => `${node} says: ${reason}`);
+  if (failure !== undefined)
+    throw new CommandError(showValue(`nothing was changed, because ${failure}`));
 
   const answers: Record<Confirmation, string[]> = { current: [], behind: [], denied: [] };
   for (const [node, { interpret }] of challenges)
