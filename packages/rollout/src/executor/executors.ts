@@ -152,7 +152,12 @@ export class Executors {
     const auxiliary = await this.#auxiliaryState(executor);
     const own = missed ? this.#expiredText(missed) : await this.#problemOf(executor, isCurrent);
     const problem = stateProblem ?? own ?? auxiliary.problem;
+    const isUnrecorded =
+      executor.actual?.content !== undefined && (this.#store.newest(name) ?? holder) === undefined;
     const warnings = await Promise.all([
+      isCurrent && isUnrecorded
+        ? 'no desired version is recorded, so new nodes will get nothing until the next rollout'
+        : undefined,
       isCurrent ? this.#signatureWarning(desired) : undefined,
       resource.warning?.().catch(() => undefined),
       auxiliary.warning,

@@ -70,6 +70,17 @@ describe('unreadable specs', () => {
   });
 });
 
+test('status warns if the specs have been removed from every member', async () => {
+  const { web, ops, deploy } = await runningCluster(2);
+
+  await restartWith([ops, ...web], 'specs.json', undefined);
+
+  const warnings = async () => (await statusOn(ops))?.map(({ warning }) => warning);
+  expect(await warnings()).toEqual(Array(2).fill(expect.stringContaining('no desired version')));
+  await deploy('2');
+  expect(await warnings()).toEqual([undefined, undefined]);
+});
+
 test.for(['journals/shop.json', 'migrations/shop.json'])(
   'a node with an unreadable %s keeps serving, and refuses changes until it is moved away',
   async (path) => {
