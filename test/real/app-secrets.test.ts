@@ -152,7 +152,8 @@ test('a node that was offline restarts once with all changes', { tags: ['nightly
   await succeeds(set('TOKEN=swordfish-1\nOTHER=marlin', accept));
   await succeeds(deploy());
   await fleet.retire('web-2');
-  await succeeds(set('TOKEN=swordfish-2'));
+  const { stderr } = await succeeds(set('TOKEN=swordfish-2'));
+  expect(stderr).toContain('Warning: notes is offline on web-2');
   await succeeds(withRecipients('unset', 'OTHER'));
 
   await fleet.start(['web-2']);

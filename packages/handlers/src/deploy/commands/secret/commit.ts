@@ -7,6 +7,7 @@ import {
   printLine,
   type Result,
   type RpcClient,
+  showValue,
 } from '@tserf/command';
 import { planOf, restartFlags, rolloutResult, watchRollout } from '@tserf/rollout/commands';
 import type { Progress } from '@tserf/rollout/protocol';
@@ -50,6 +51,11 @@ export async function commitChange(
   const resource = secretsResourceOf(app);
   const overview = await askOverview(client, app);
   refuseIfSilent(app, overview.silent);
+  // Without a majority, the nodes that respond may all have missed the last change.
+  if (overview.offline.length >= overview.nodes.length) {
+    const warning = `Warning: ${app} is offline on ${listNames(overview.offline)}. If the remaining nodes have missed a change of its secrets, this command undoes that change: check "tserf secret list ${app}"`;
+    printLine(io.stderr, showValue(warning));
+  }
   // Detect a wrong name before prompting for anything.
   keptNames(overview.base, change);
   const submitter = await openSubmitter(context, client, resource);

@@ -16,6 +16,7 @@ export interface Overview {
   readonly nodes: readonly string[];
   /** The live nodes of the app that have not. */
   readonly silent: readonly string[];
+  readonly offline: readonly string[];
   /** Whether any live node has a release. */
   readonly isReleased: boolean;
   readonly base: Base;
@@ -66,7 +67,7 @@ export async function askOverview(client: RpcClient, app: string): Promise<Overv
         : `new nodes will not get ${name} until it is set again: ${refusal}`,
     ),
   ];
-  return { app, nodes, silent, isReleased, base, secrets, problems, warnings };
+  return { app, nodes, silent, offline, isReleased, base, secrets, problems, warnings };
 }
 
 /** Returns the newest version of an app's secrets, and its state on each node. */
