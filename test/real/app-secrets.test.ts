@@ -151,10 +151,13 @@ test('a new server waits, drained, for a grant', { tags: ['nightly'] }, async ()
 test('a node that was offline restarts once with all changes', { tags: ['nightly'] }, async () => {
   await succeeds(set('TOKEN=swordfish-1\nOTHER=marlin', accept));
   await succeeds(deploy());
-  await fleet.retire('web-2');
-  const { stderr } = await succeeds(set('TOKEN=swordfish-2'));
+  await fleet.cutPower('web-2');
+  await fleet.until(async () =>
+    expect(await fleet.agent(balancer).statuses()).toHaveProperty(['web-2'], 'failed'),
+  );
+  const { stderr } = await succeeds(set('TOKEN=swordfish-2', '-allow-downtime'));
   expect(stderr).toContain('Warning: notes is offline on web-2');
-  await succeeds(withRecipients('unset', 'OTHER'));
+  await succeeds(withRecipients('unset', 'OTHER', '-allow-downtime'));
 
   await fleet.start(['web-2']);
   await fleet.until(() => expect(startsOn('web-2').at(-1)).toBe('swordfish-2'));

@@ -123,7 +123,7 @@ test('reports a node that is offline or no longer has the app configured, and fi
 }, async () => {
   await using site = await deployed(['a', 'b', 'c']);
   const { cluster, command, pathIn } = site;
-  await cluster.node('b').leave();
+  await cluster.node('b').leave({ isTemporary: true });
   await cluster.node('c').reconfigure({});
 
   const partial = await command(ci, 'remove', 'shop');
