@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, vi } from 'vitest';
+import { expect, vi } from 'vitest';
 import './wait-for-timeout.ts';
 
 // Keep an agent without `data_dir` from remembering the members of another test file that used the
@@ -10,11 +10,10 @@ import './wait-for-timeout.ts';
 process.env['XDG_STATE_HOME'] = join(tmpdir(), `tserf-state-${randomUUID()}`);
 
 // Test files share a worker and its module cache. Reset the cache before and after any file that
-// mocks modules.
+// mocks modules. The next file does the second reset, because `afterAll` doesn't run in a file
+// whose tests are all skipped.
+const worker = globalThis as { hasMockedModules?: boolean };
 const { testPath = '' } = expect.getState();
-if (readFileSync(testPath, 'utf8').includes('vi.mock(')) {
-  vi.resetModules();
-  afterAll(() => {
-    vi.resetModules();
-  });
-}
+const mocksModules = readFileSync(testPath, 'utf8').includes('vi.mock(');
+if (mocksModules || worker.hasMockedModules) vi.resetModules();
+worker.hasMockedModules = mocksModules;
