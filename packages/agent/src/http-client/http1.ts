@@ -1,5 +1,6 @@
 import { type IncomingMessage, request } from 'node:http';
 import type { Socket } from 'node:net';
+import { Duplex } from 'node:stream';
 
 /** A single request on a dedicated connection. */
 export interface WireRequest {
@@ -24,7 +25,7 @@ export function sendHttp1(socket: Socket, wire: WireRequest): Promise<IncomingMe
   return new Promise((resolve, reject) => {
     const outgoing = request({
       ...parserOptions,
-      createConnection: () => socket,
+      createConnection: () => plainStream(socket),
       method: wire.method,
       path: wire.target,
       headers: Object.fromEntries(
@@ -37,6 +38,27 @@ export function sendHttp1(socket: Socket, wire: WireRequest): Promise<IncomingMe
     outgoing.on('response', resolve);
     outgoing.end(wire.body);
   });
+}
+
+/**
+ * Wraps a socket, because Node.js 26 refuses one that has already received data. That protects
+ * reused connections, but some health endpoints (xinetd, netcat) respond before they read.
+ */
+function plainStream(socket: Socket): Duplex {
+  const stream = new Duplex({
+    read: () => socket.resume(),
+    // One write for the headers and the body, as such a server may have closed by the second.
+    writev: (parts, done) => socket.write(Buffer.concat(parts.map(({ chunk }) => chunk)), done),
+  });
+  socket.on('data', (chunk) => {
+    if (!stream.push(chunk)) socket.pause();
+  });
+  socket.on('end', () => stream.push(null));
+  socket.on('error', (error) => stream.destroy(error));
+  socket.on('close', () => {
+    if (!socket.readableEnded) stream.destroy();
+  });
+  return stream.on('close', () => socket.destroy());
 }
 
 /**
