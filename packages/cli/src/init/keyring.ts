@@ -2,7 +2,6 @@ import { chown, mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { AgentConfig } from '@tserf/agent';
 import type { ServiceUser } from '@tserf/agent/installation';
-import { replaceFile } from '@tserf/core/internal';
 import { asUser } from './service-user.js';
 
 /**
@@ -25,6 +24,8 @@ export async function writeKeyring(
   key: string,
   user: ServiceUser | undefined,
 ): Promise<void> {
+  // Importing this from the core would add it to the chunk that every command loads.
+  const { replaceFile } = await import('@tserf/agent/plugin');
   await asUser(user, () => replaceFile(path, JSON.stringify([key]), 0o600));
 }
 
