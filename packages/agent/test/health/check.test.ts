@@ -175,10 +175,11 @@ test('the reason for a failed command includes its output, but not the command',
 test("a hung command's process group is killed", async () => {
   const { problem = '' } = await run({
     command: 'sleep 1000 & echo child $!; (sleep 1000; true) & wait',
-    timeout: '200ms',
+    // Long enough for the shell to start its child on a busy machine.
+    timeout: '2s',
   });
 
-  expect(problem).toMatch(/timed out after 200ms.*child \d+/);
+  expect(problem).toMatch(/timed out after 2s.*child \d+/);
   const [, child] = /child (\d+)/.exec(problem) ?? [];
   expect(isRunning(Number(child))).toBe(false);
 });
