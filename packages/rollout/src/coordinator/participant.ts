@@ -223,7 +223,7 @@ export class Participant implements PlanNode {
     if (this.service !== undefined && this.lease.availability(this.service) !== undefined) {
       this.#hasReported = true;
       this.#unreportedMs = undefined;
-    } else if (this.#hasReported) this.#unreportedMs ??= host.nowMs();
+    } else if (this.#mustReport) this.#unreportedMs ??= host.nowMs();
     if (result.status !== 'silent') this.#lastHeardMs = host.nowMs();
     return result;
   }
@@ -320,14 +320,23 @@ export class Participant implements PlanNode {
   }
 
   /**
-   * The availability to assume for a target whose agent does not report its service. A missing
-   * report is normal until a file's first version has arrived. If the agent stops reporting the
-   * service later, either the plugin is restarting or a reload removed the plugin or the resource,
-   * so the node cannot be relied on.
+   * The availability to assume for a target whose agent does not report its service. If a report
+   * is due, either the plugin is restarting or a reload removed the plugin or the resource, so the
+   * node cannot be relied on.
    */
   get #assumedAvailability(): ObservedAvailability {
-    if (this.#unreportedMs === undefined) return 'serving';
+    if (!this.#mustReport) return 'serving';
+    if (this.#unreportedMs === undefined) return 'pending';
     return this.#context.host.nowMs() - this.#unreportedMs > pluginSilenceMs ? 'empty' : 'pending';
+  }
+
+  /** A target with a service reports it, unless it has yet to prepare a file's first version. */
+  get #mustReport(): boolean {
+    const { service, state, rejection } = this;
+    if (service === undefined) return false;
+    if (this.#hasReported) return true;
+    if (state === 'rejected' && rejection !== undefined) return rejection.code === 'not-a-target';
+    return state !== 'queued' && state !== 'preparing';
   }
 
   get #isSettled(): boolean {

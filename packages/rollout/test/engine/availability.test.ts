@@ -273,3 +273,19 @@ describe('a stale decision is not acted on', () => {
     expect(web[0].service().started).toEqual(['1']);
   });
 });
+
+test('a target that drops the app between the census and its lease is no witness', async () => {
+  const { world, clock, web, deploy } = await runningCluster(3);
+  web[2].isDrained = true;
+  await clock.run(5 * second);
+  world.network.drops = ({ name, to }) => {
+    if (name === 'acquire' && to === web[1] && to.services.size > 0) to.reconfigure([]);
+    return false;
+  };
+
+  const progress = await deploy('2');
+
+  expect(statesOf(progress)['web-2']).toBe('rejected');
+  expect(progress.end).toMatchObject(lastServing);
+  expect(web[0].service().started).toEqual(['1']);
+});
