@@ -4,6 +4,7 @@ import { type ManagedService, orTimeout, type RolloutHost } from '../host/host.j
 import type { ManagedResource } from '../host/managed-resource.js';
 import type { ResourceHealth } from '../resource/resource.js';
 import type { Integrity } from './integrity.js';
+import type { ChangeJournal } from './journal.js';
 import type { ResourceChanger } from './resource-changer.js';
 
 /**
@@ -36,16 +37,24 @@ export class Condition {
   readonly #name: string;
   readonly #parts: ConditionParts;
   readonly #host: RolloutHost;
-  readonly #changer: Pick<ResourceChanger, 'actual' | 'problem' | 'isUnhealthy'>;
+  readonly #journal: ChangeJournal;
+  readonly #changer: Pick<ResourceChanger, 'isUnhealthy'>;
   readonly #integrity: Integrity;
   #checking: Promise<void> | undefined;
   /** The result of the last local check. */
   #problem: string | undefined;
 
-  constructor(name: string, parts: ConditionParts, changer: ResourceChanger, integrity: Integrity) {
+  constructor(
+    name: string,
+    parts: ConditionParts,
+    journal: ChangeJournal,
+    changer: ResourceChanger,
+    integrity: Integrity,
+  ) {
     this.#name = name;
     this.#parts = parts;
     this.#host = parts.host;
+    this.#journal = journal;
     this.#changer = changer;
     this.#integrity = integrity;
   }
@@ -87,7 +96,7 @@ export class Condition {
       isExpected: this.isEmpty && this.#parts.store.newest(this.#name)?.content !== undefined,
       // Only a release sets the service's version. Files that the service merely reads are
       // versioned separately.
-      version: resource.isEmpty && !this.isEmpty ? this.#changer.actual?.version : undefined,
+      version: resource.isEmpty && !this.isEmpty ? this.#journal.actual?.version : undefined,
       checks: health?.watch === undefined ? [] : [health],
     };
   }
@@ -145,13 +154,13 @@ export class Condition {
 
   /** The resource's health check, or undefined while nothing is installed. */
   get #health(): ResourceHealth | undefined {
-    const { actual, problem } = this.#changer;
+    const { actual, problem } = this.#journal;
     const isInstalled = (actual?.content !== undefined || problem !== undefined) && !this.isEmpty;
     return isInstalled && !this.awaitsRelease ? this.#resource?.health : undefined;
   }
 
   async #drift(): Promise<string | undefined> {
-    const { actual } = this.#changer;
+    const { actual } = this.#journal;
     const difference = actual && (await this.#resource?.difference?.(actual).catch(reasonOf));
     return difference ?? this.#integrity.findingFor(actual)?.damage;
   }

@@ -3,11 +3,12 @@ import type { RolloutHost } from '../host/host.js';
 import { readSpec } from '../protocol/spec.js';
 import { admissionFormat, type SavedAdmission } from './admission.js';
 import { type IntegrityRecord, integrityFormat } from './integrity.js';
-import { type ChangeJournal, journalFormat } from './resource-changer.js';
+import { type JournalMarker, journalFormat, markerFormat, type SavedJournal } from './journal.js';
 
 /** The state files of this node's executors, by resource. */
 export interface ExecutorFiles {
-  readonly journals: StateDirectory<ChangeJournal>;
+  readonly journals: StateDirectory<SavedJournal>;
+  readonly markers: StateDirectory<JournalMarker>;
   readonly admissions: StateDirectory<SavedAdmission>;
   readonly integrity: StateDirectory<IntegrityRecord>;
 }
@@ -15,6 +16,7 @@ export interface ExecutorFiles {
 export async function openExecutorFiles(host: RolloutHost): Promise<ExecutorFiles> {
   return {
     journals: await host.stateDirectory('journals', journalFormat),
+    markers: await host.stateDirectory('journal-markers', markerFormat),
     admissions: await host.stateDirectory('admissions', admissionFormat),
     integrity: await host.stateDirectory('integrity', integrityFormat),
   };

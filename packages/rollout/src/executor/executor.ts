@@ -13,9 +13,10 @@ import { afterFailure, type Failure } from './backoff.js';
 import { Condition, type ConditionParts } from './condition.js';
 import type { ExecutorFiles } from './executor-files.js';
 import { Integrity } from './integrity.js';
+import { type Attempt, ChangeJournal } from './journal.js';
 import { migrate, recoveredOutcome } from './migrate.js';
 import { type Owner, performWithOwner } from './owner-restart.js';
-import { type Attempt, type ChangeContext, ResourceChanger } from './resource-changer.js';
+import { type ChangeContext, ResourceChanger } from './resource-changer.js';
 
 /** How long to delay the reply to `poll` while a step is running. */
 const pollWaitMs = 500;
@@ -60,6 +61,7 @@ export class Executor {
   waitingFor: string | undefined;
   readonly #parts: ExecutorParts;
   readonly #host: RolloutHost;
+  readonly #journal: ChangeJournal;
   readonly #changer: ResourceChanger;
   #admission: Admission | undefined;
   #task: Task | undefined;
@@ -72,13 +74,14 @@ export class Executor {
     this.name = name;
     this.#parts = parts;
     this.#host = parts.host;
-    const { journals, admissions, integrity } = parts.files;
-    this.#changer = new ResourceChanger(name, parts.host, journals.file(name));
+    const { journals, markers, admissions, integrity } = parts.files;
+    this.#journal = new ChangeJournal(name, journals.file(name), markers.file(name));
+    this.#changer = new ResourceChanger(name, parts.host, this.#journal);
     this.#admission = Admission.restore(parts.host, admissions.file(name));
     this.integrity = new Integrity(name, parts.host, integrity.file(name), () =>
       this.condition.activity === 'idle' ? this.actual : undefined,
     );
-    this.condition = new Condition(name, parts, this.#changer, this.integrity);
+    this.condition = new Condition(name, parts, this.#journal, this.#changer, this.integrity);
   }
 
   /**
@@ -103,9 +106,9 @@ export class Executor {
   }
 
   #resume(): void {
-    const unfinished = this.#changer.unfinished;
-    if (unfinished === undefined) return;
-    const { attempt } = unfinished;
+    const { pending } = this.#journal;
+    if (pending === undefined) return;
+    const { attempt } = pending;
     const spec = [...this.specs, this.#admission?.spec, this.desired].find(
       (each) => each?.id === attempt?.specId,
     );
@@ -123,11 +126,11 @@ export class Executor {
    */
   get stateProblem(): string | undefined {
     const { store } = this.#parts;
-    return this.#changer.problem ?? store.migrations.problem(this.name) ?? store.problem;
+    return this.#journal.problem ?? store.migrations.problem(this.name) ?? store.problem;
   }
 
   get actual(): Spec | undefined {
-    return this.#changer.actual;
+    return this.#journal.actual;
   }
 
   /**
@@ -149,7 +152,7 @@ export class Executor {
   /** The specs whose content this node needs, in addition to the desired state. */
   get specs(): readonly Spec[] {
     const admitted = this.#admission?.lastChange;
-    return [...this.#changer.specs, ...(admitted ? [admitted] : [])];
+    return [...this.#journal.specs, ...(admitted ? [admitted] : [])];
   }
 
   get isRunning(): boolean {
@@ -167,9 +170,10 @@ export class Executor {
 
   /**
    * Whether this node has the spec's version installed. False if the version's files were deleted,
-   * or were damaged by an unclean shutdown.
+   * or were damaged by an unclean shutdown, or if the journal is outdated.
    */
   has(spec: Spec | undefined): boolean {
+    if (this.#journal.isOutdated) return false;
     const needsRepair = this.integrity.findingFor(this.actual)?.needsRepair ?? false;
     return isSame(this.actual, spec) && !this.condition.isEmpty && !needsRepair;
   }
@@ -267,7 +271,7 @@ export class Executor {
 
   /** Records that a committed spec has the installed version. The executor must be idle. */
   markCommitted(spec: Spec): Promise<void> {
-    return this.#changer.markCommitted(spec);
+    return this.#journal.markCommitted(spec);
   }
 
   /** Undoes an installed version that was never committed. The executor must be idle. */
@@ -281,7 +285,7 @@ export class Executor {
   forget(spec: Spec): Promise<boolean> {
     return this.#run({}, async () => {
       this.#admission = undefined;
-      await this.#changer.forget();
+      await this.#journal.forget();
       await this.#parts.verifier.record(spec, 'succeeded', 'forget');
     });
   }
@@ -308,7 +312,7 @@ export class Executor {
   #asOwner({ enter }: Pick<ChangeContext, 'enter'>): Owner {
     const run = async (work: (installed: Spec, change: ChangeContext) => Promise<void>) => {
       while (this.isRunning && !this.#host.signal.aborted) await this.#last;
-      if (this.#changer.problem !== undefined) throw new StepError(this.#changer.problem);
+      if (this.#journal.problem !== undefined) throw new StepError(this.#journal.problem);
       const { installed } = this;
       if (installed === undefined) return;
       await this.#runOrThrow((change) =>
@@ -339,7 +343,7 @@ export class Executor {
   async #perform(step: StepName, spec: Spec, change: ChangeContext): Promise<void> {
     const { verifier } = this.#parts;
     // A change that has already been made can be checked and undone with the journal alone.
-    const problem = step === 'check' || step === 'undo' ? this.#changer.problem : this.stateProblem;
+    const problem = step === 'check' || step === 'undo' ? this.#journal.problem : this.stateProblem;
     if (problem !== undefined) throw new StepError(problem);
     const version = spec.isRestart ? this.installed : spec;
     if (version === undefined) throw new StepError('it has no release');
@@ -486,7 +490,7 @@ export class Executor {
     const { desired } = this;
     if (resource === undefined) return;
     try {
-      await resource.prune([...this.#changer.specs, ...(desired ? [desired] : [])]);
+      await resource.prune([...this.#journal.specs, ...(desired ? [desired] : [])]);
     } catch (error) {
       this.#host.log.warn(`${this.name}: cannot delete old versions: ${reasonOf(error)}`);
     }

@@ -1,10 +1,9 @@
-import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
-import { stepNames } from '../protocol/messages.js';
-import { isSame, readSpec, type Spec, storedEnvelopeSchema } from '../protocol/spec.js';
+import { isSame, type Spec } from '../protocol/spec.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
+import type { Attempt, ChangeJournal, PendingChange } from './journal.js';
 
 /**
  * Interval between health checks. A healthy service is considered failed after two consecutive
@@ -12,62 +11,12 @@ import { stepError } from '../resource/service.js';
  */
 const checkMs = 1_000;
 
-/** Identifies the spec and step that a change belongs to. */
-const attemptSchema = z.object({
-  specId: z.string(),
-  /** The rollout step. Undefined during reconciliation. */
-  step: z.enum(stepNames).optional(),
-  /** The number of times that this spec has already failed on this node. */
-  failures: z.int(),
-});
-
-export type Attempt = Readonly<z.output<typeof attemptSchema>>;
-
-/** A change in progress, persisted so that it can resume after a crash. */
-const pendingChangeSchema = z.object({
-  phase: z.enum(['activate', 'start', 'check']),
-  /** The number of times that this phase has started. */
-  times: z.int(),
-  isRollingBack: z.boolean(),
-  /**
-   * Whether the change being rolled back was to the version that was already installed, as in a
-   * restart.
-   */
-  keepsVersion: z.boolean().optional(),
-  attempt: attemptSchema.optional(),
-  /** The failure that triggered an automatic rollback. */
-  failure: z.object({ message: z.string(), output: z.string().optional() }).optional(),
-});
-
-interface PendingChange extends Readonly<z.output<typeof pendingChangeSchema>> {
-  /** Undefined when reverting to the state before the first spec. */
-  readonly spec: Spec | undefined;
-}
-
 const firstTry = (spec: Spec | undefined, isRollingBack = false): PendingChange => ({
   spec,
   phase: 'activate',
   times: 0,
   isRollingBack,
 });
-
-const journalSchema = z.object({
-  resource: z.string(),
-  actual: storedEnvelopeSchema.optional(),
-  before: storedEnvelopeSchema.optional(),
-  pending: pendingChangeSchema.extend({ spec: storedEnvelopeSchema.optional() }).optional(),
-});
-
-/** What is installed, and the change in progress. */
-export type ChangeJournal = z.output<typeof journalSchema> | undefined;
-
-export const journalFormat: StateFormat<ChangeJournal> = {
-  version: 1,
-  kind: 'record',
-  schema: journalSchema,
-  empty: undefined,
-  remedy: 'move it away and restart the agent, which then installs the desired version again',
-};
 
 /** The resource being changed, and the context passed to its functions. */
 export interface ChangeContext extends EngineStep {
@@ -97,48 +46,14 @@ export class RestoredError extends StepError {
 export class ResourceChanger {
   readonly #name: string;
   readonly #host: RolloutHost;
-  readonly #journal: StateFile<ChangeJournal>;
-  #actual: Spec | undefined;
-  #before: Spec | undefined;
-  #pending: PendingChange | undefined;
+  readonly #journal: ChangeJournal;
   /** Whether the last change left the resource without a healthy version. */
   isUnhealthy = false;
 
-  constructor(name: string, host: RolloutHost, journal: StateFile<ChangeJournal>) {
+  constructor(name: string, host: RolloutHost, journal: ChangeJournal) {
     this.#name = name;
     this.#host = host;
     this.#journal = journal;
-    const record = journal.salvaged;
-    this.#actual = readSpec(record?.actual);
-    this.#before = readSpec(record?.before);
-    this.#pending = record?.pending && { ...record.pending, spec: readSpec(record.pending.spec) };
-  }
-
-  /** Why the journal is unreadable, in which case the installed version is unknown. */
-  get problem(): string | undefined {
-    return this.#journal.problem;
-  }
-
-  /** The spec that installed the current version. */
-  get actual(): Spec | undefined {
-    return this.#actual;
-  }
-
-  /** The change in progress, if any. */
-  get unfinished(): Pick<PendingChange, 'attempt'> | undefined {
-    return this.#pending;
-  }
-
-  /** The specs whose content must be retained. */
-  get specs(): readonly Spec[] {
-    const specs = [this.#actual, this.#before, this.#pending?.spec];
-    return specs.filter((spec) => spec?.content !== undefined) as Spec[];
-  }
-
-  async forget(): Promise<void> {
-    this.#actual = undefined;
-    this.#before = undefined;
-    await this.#save();
   }
 
   async uninstall(change: ChangeContext, work: (signal: AbortSignal) => Promise<void>) {
@@ -150,33 +65,27 @@ export class ResourceChanger {
       await this.#host.pause(resource.drainMs);
     }
     change.enter('removing');
-    await this.forget();
+    await this.#journal.forget();
     this.isUnhealthy = false;
     await work(change.signal);
   }
 
   async apply(spec: Spec, change: ChangeContext): Promise<void> {
     await change.resource.prepare(spec, change);
-    // Write the record once up front, to fail early if the disk is full. Failing later would
-    // restart the service needlessly.
-    await this.#journal.write(this.#record);
+    // Fail early if the disk is full. Failing later would restart the service needlessly.
+    await this.#journal.assertWritable();
     await this.#change(firstTry(spec), change);
   }
 
   /** Rolls back to the previous version. */
   async undo(change: ChangeContext): Promise<void> {
-    await this.#change(firstTry(this.#before, true), change);
-  }
-
-  /** Records that the installed version has been committed, by this spec. */
-  async markCommitted(spec: Spec): Promise<void> {
-    this.#actual = spec;
-    await this.#save();
+    await this.#change(firstTry(this.#journal.before, true), change);
   }
 
   /** Returns to the previous version if that was committed, and to no version otherwise. */
   async discard(change: ChangeContext): Promise<void> {
-    const committed = this.#before?.envelope.commit === undefined ? undefined : this.#before;
+    const { before } = this.#journal;
+    const committed = before?.envelope.commit === undefined ? undefined : before;
     await this.#change(firstTry(committed, true), change);
   }
 
@@ -196,7 +105,7 @@ export class ResourceChanger {
     try {
       await this.checkHealth(change);
     } catch (error) {
-      const back = firstTry(keepsVersion ? this.#actual : this.#before);
+      const back = firstTry(keepsVersion ? this.#journal.actual : this.#journal.before);
       throw await this.#rollBack({ ...back, keepsVersion }, error, change);
     }
   }
@@ -207,8 +116,12 @@ export class ResourceChanger {
    * agent.
    */
   async resume(change: ChangeContext): Promise<void> {
-    const pending = this.#pending;
+    const { pending, isOutdated } = this.#journal;
     if (pending === undefined) return;
+    if (isOutdated) {
+      const back = pending.isRollingBack ? firstTry(pending.spec) : this.#backFrom(pending);
+      throw await this.#rollBack(back, 'the change could not be recorded on disk', change);
+    }
     const isExhausted = pending.times > 1;
     const next =
       isExhausted && pending.phase !== 'activate'
@@ -232,11 +145,11 @@ export class ResourceChanger {
     } catch (error) {
       throw await this.#rollBack(this.#backFrom(pending), error, change);
     }
-    await this.#confirm(pending.spec);
+    await this.#journal.confirm(pending.spec);
   }
 
   #backFrom({ spec }: PendingChange): PendingChange {
-    return { ...firstTry(this.#actual), keepsVersion: isSame(spec, this.#actual) };
+    return { ...firstTry(this.#journal.actual), keepsVersion: isSame(spec, this.#journal.actual) };
   }
 
   async #switchTo(pending: PendingChange, change: ChangeContext): Promise<void> {
@@ -245,7 +158,7 @@ export class ResourceChanger {
     const version = spec?.content === undefined ? undefined : spec;
     const step = { ...change, isRollingBack };
     const enter = (next: PendingChange['phase'], count: number) =>
-      this.#try({ ...pending, phase: next, times: count, attempt: change.attempt });
+      this.#journal.enter({ ...pending, phase: next, times: count, attempt: change.attempt });
     await change.setSwitching(true);
     if (resource.drainMs !== undefined && phase !== 'check') {
       change.enter('draining');
@@ -336,11 +249,11 @@ export class ResourceChanger {
     } catch (error) {
       if (signal.aborted) return failure;
       this.isUnhealthy = true;
-      await this.#confirm(spec);
+      await this.#journal.confirm(spec);
       const what = spec === undefined || keepsVersion ? 'undoing it' : 'the previous version';
       return new StepError(`${message} (${what} also failed: ${stepError(error).message})`, output);
     }
-    await this.#confirm(spec);
+    await this.#journal.confirm(spec);
     if (spec !== undefined) {
       const now = keepsVersion
         ? `${spec.version} is running as before`
@@ -349,38 +262,5 @@ export class ResourceChanger {
     }
     const outcome = 'this was the first version; any previous contents were restored';
     return new StepError(`${message} (${outcome})`, output);
-  }
-
-  async #confirm(spec: Spec | undefined): Promise<void> {
-    if (!isSame(this.#actual, spec)) {
-      this.#before = this.#actual;
-      this.#actual = spec;
-    }
-    this.#pending = undefined;
-    await this.#save();
-  }
-
-  async #try(pending: PendingChange): Promise<void> {
-    this.#pending = pending;
-    await this.#save();
-  }
-
-  /**
-   * Saves the record. If the write fails before a new version is tried, rejects, because that
-   * version could not be rolled back after a crash. Other write failures are only logged.
-   */
-  async #save(): Promise<void> {
-    if (this.#pending?.isRollingBack === false) await this.#journal.write(this.#record);
-    else await this.#journal.save(this.#record);
-  }
-
-  get #record(): ChangeJournal {
-    const pending = this.#pending && { ...this.#pending, spec: this.#pending.spec?.envelope };
-    return {
-      resource: this.#name,
-      actual: this.#actual?.envelope,
-      before: this.#before?.envelope,
-      pending,
-    };
   }
 }

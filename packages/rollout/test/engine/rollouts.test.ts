@@ -286,6 +286,43 @@ test('a version that fills the disk is rolled back', async () => {
   expect([versions()[0], web[0].service().isServing]).toEqual(['1', true]);
 });
 
+test('a change that was rolled back on a full disk does not resume after a restart', async () => {
+  const { world, clock, web, deploy, versions } = await runningCluster(3);
+  const [{ disk }] = web;
+  web[0].crash();
+  await clock.run(30 * second);
+  await deploy('2');
+  web[0].start();
+  await world.until(() => web[0].service().started.includes('2'));
+  disk.isFull = true;
+  await clock.run(20 * second);
+  expect(versions()[0]).toBe('1');
+
+  web[0].crash(second);
+  disk.isFull = false;
+  await clock.run(5 * minute);
+
+  expect(versions()).toEqual(['2', '2', '2']);
+});
+
+test('a version that was undone on a full disk does not count as installed after a restart', async () => {
+  const { world, clock, web, begin, deploy, versions } = await runningCluster(3);
+  const rollout = begin('shop', '2');
+  await world.until(() => versions()[1] === '2');
+  for (const { disk } of web) disk.isFull = true;
+  await world.finish(rollout);
+  expect(versions()).toEqual(['1', '1', '1']);
+  web[0].crash();
+  for (const { disk } of web) disk.isFull = false;
+  await clock.run(30 * second);
+  await deploy('2');
+
+  web[0].start();
+  await clock.run(2 * minute);
+
+  expect(versions()).toEqual(['2', '2', '2']);
+});
+
 test('a node with a full disk can coordinate', async () => {
   const { ops, deploy } = await runningCluster(2);
   ops.disk.isFull = true;

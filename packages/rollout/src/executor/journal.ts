@@ -1,0 +1,164 @@
+// See docs/internals/protocol/rollouts.md, "What is on disk".
+
+import { type StateFile, type StateFormat, z } from '@tserf/agent/plugin';
+import { stepNames } from '../protocol/messages.js';
+import { isSame, readSpec, type Spec, storedEnvelopeSchema } from '../protocol/spec.js';
+
+/** Identifies the spec and step that a change belongs to. */
+const attemptSchema = z.object({
+  specId: z.string(),
+  /** The rollout step. Undefined during reconciliation. */
+  step: z.enum(stepNames).optional(),
+  /** The number of times that this spec has already failed on this node. */
+  failures: z.int(),
+});
+
+export type Attempt = Readonly<z.output<typeof attemptSchema>>;
+
+/** A change in progress, persisted so that it can resume after a crash. */
+const pendingChangeSchema = z.object({
+  phase: z.enum(['activate', 'start', 'check']),
+  /** The number of times that this phase has started. */
+  times: z.int(),
+  isRollingBack: z.boolean(),
+  /**
+   * Whether the change being rolled back was to the version that was already installed, as in a
+   * restart.
+   */
+  keepsVersion: z.boolean().optional(),
+  attempt: attemptSchema.optional(),
+  /** The failure that triggered an automatic rollback. */
+  failure: z.object({ message: z.string(), output: z.string().optional() }).optional(),
+});
+
+export interface PendingChange extends Readonly<z.output<typeof pendingChangeSchema>> {
+  /** Undefined when reverting to the state before the first spec. */
+  readonly spec: Spec | undefined;
+}
+
+const journalSchema = z.object({
+  resource: z.string(),
+  actual: storedEnvelopeSchema.optional(),
+  before: storedEnvelopeSchema.optional(),
+  pending: pendingChangeSchema.extend({ spec: storedEnvelopeSchema.optional() }).optional(),
+});
+
+export type SavedJournal = z.output<typeof journalSchema> | undefined;
+
+export const journalFormat: StateFormat<SavedJournal> = {
+  version: 1,
+  kind: 'record',
+  schema: journalSchema,
+  empty: undefined,
+  remedy: 'move it away and restart the agent, which then installs the desired version again',
+};
+
+export type JournalMarker = true | undefined;
+
+export const markerFormat: StateFormat<JournalMarker> = {
+  version: 1,
+  kind: 'cache',
+  schema: z.literal(true),
+  empty: undefined,
+};
+
+/**
+ * Records what is installed, and the change in progress.
+ *
+ * A rollback must work on a full disk, where it cannot be recorded. A file can still be deleted
+ * there, so the saved journal is only trusted while its marker file exists.
+ */
+export class ChangeJournal {
+  actual: Spec | undefined;
+  before: Spec | undefined;
+  pending: PendingChange | undefined;
+  /** Whether the journal missed a rollback before the agent restarted, so `actual` may be wrong. */
+  isOutdated: boolean;
+  readonly #resource: string;
+  readonly #file: StateFile<SavedJournal>;
+  readonly #marker: StateFile<JournalMarker>;
+
+  constructor(resource: string, file: StateFile<SavedJournal>, marker: StateFile<JournalMarker>) {
+    const saved = file.salvaged;
+    this.actual = readSpec(saved?.actual);
+    this.before = readSpec(saved?.before);
+    this.pending = saved?.pending && { ...saved.pending, spec: readSpec(saved.pending.spec) };
+    this.isOutdated = saved !== undefined && marker.value === undefined;
+    this.#resource = resource;
+    this.#file = file;
+    this.#marker = marker;
+  }
+
+  /** Why the journal is unreadable, in which case the installed version is unknown. */
+  get problem(): string | undefined {
+    return this.#file.problem;
+  }
+
+  /** The specs whose content must be retained. */
+  get specs(): readonly Spec[] {
+    const specs = [this.actual, this.before, this.pending?.spec];
+    return specs.filter((spec) => spec?.content !== undefined) as Spec[];
+  }
+
+  /** Rejects if the disk is full. */
+  assertWritable(): Promise<void> {
+    return this.#file.write(this.#saved);
+  }
+
+  /**
+   * Records the next phase of a change. If that fails for a new version, rejects, because the
+   * version could not be rolled back after a crash. Other write failures are only logged.
+   */
+  async enter(pending: PendingChange): Promise<void> {
+    this.pending = pending;
+    if (pending.isRollingBack) {
+      const failure = await this.#file.save(this.#saved);
+      await this.#mark(failure === undefined);
+    } else {
+      await this.#file.write(this.#saved);
+      await this.#mark(true);
+    }
+  }
+
+  /** Records that a change has ended with this version installed. */
+  async confirm(spec: Spec | undefined): Promise<void> {
+    if (!isSame(this.actual, spec)) {
+      this.before = this.actual;
+      this.actual = spec;
+    }
+    this.pending = undefined;
+    this.isOutdated = false;
+    await this.#save();
+  }
+
+  /** Records that the installed version has been committed, by this spec. */
+  async markCommitted(spec: Spec): Promise<void> {
+    this.actual = spec;
+    await this.#save();
+  }
+
+  async forget(): Promise<void> {
+    this.actual = undefined;
+    this.before = undefined;
+    await this.#save();
+  }
+
+  async #save(): Promise<void> {
+    const failure = await this.#file.save(this.#saved);
+    if (failure === undefined) await this.#mark(true);
+  }
+
+  async #mark(isCurrent: boolean): Promise<void> {
+    const marker = isCurrent || undefined;
+    if (marker !== this.#marker.value) await this.#marker.save(marker);
+  }
+
+  get #saved(): SavedJournal {
+    return {
+      resource: this.#resource,
+      actual: this.actual?.envelope,
+      before: this.before?.envelope,
+      pending: this.pending && { ...this.pending, spec: this.pending.spec?.envelope },
+    };
+  }
+}
