@@ -155,9 +155,11 @@ test('a node that was offline restarts once with all changes', { tags: ['nightly
   await fleet.until(async () =>
     expect(await fleet.agent(balancer).statuses()).toHaveProperty(['web-2'], 'failed'),
   );
-  const { stderr } = await succeeds(set('TOKEN=swordfish-2', '-allow-downtime'));
-  expect(stderr).toContain('Warning: notes is offline on web-2');
-  await succeeds(withRecipients('unset', 'OTHER', '-allow-downtime'));
+  const refused = await set('TOKEN=swordfish-3', '-allow-downtime');
+  expect(refused.code).toBe(1);
+  expect(JSON.stringify(refused)).toContain('notes is offline on web-2');
+  await succeeds(set('TOKEN=swordfish-2', '-allow-downtime', '-allow-offline'));
+  await succeeds(withRecipients('unset', 'OTHER', '-allow-downtime', '-allow-offline'));
 
   await fleet.start(['web-2']);
   await fleet.until(() => expect(startsOn('web-2').at(-1)).toBe('swordfish-2'));

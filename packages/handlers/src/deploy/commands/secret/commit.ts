@@ -2,12 +2,12 @@ import { randomBytes } from 'node:crypto';
 import {
   type AgentContext,
   bool,
+  CommandError,
   type FlagTable,
   type Outcome,
   printLine,
   type Result,
   type RpcClient,
-  showValue,
 } from '@tserf/command';
 import { planOf, restartFlags, rolloutResult, watchRollout } from '@tserf/rollout/commands';
 import type { Progress } from '@tserf/rollout/protocol';
@@ -29,6 +29,10 @@ const { to: _to, ...paceFlags } = restartFlags;
 export const changeFlags = {
   ...recipientsFlags,
   'no-restart': bool('Only store the change. The next deploy or restart applies it.', false),
+  'allow-offline': bool(
+    "Proceed even if half or more of the app's nodes are offline. An earlier change that only they know is lost.",
+    false,
+  ),
   ...paceFlags,
 } satisfies FlagTable;
 
@@ -52,10 +56,10 @@ export async function commitChange(
   const overview = await askOverview(client, app);
   refuseIfSilent(app, overview.silent);
   // Without a majority, the nodes that respond may all have missed the last change.
-  if (overview.offline.length >= overview.nodes.length) {
-    const warning = `Warning: ${app} is offline on ${listNames(overview.offline)}. If the remaining nodes have missed a change of its secrets, this command undoes that change: check "tserf secret list ${app}"`;
-    printLine(io.stderr, showValue(warning));
-  }
+  if (overview.offline.length >= overview.nodes.length && !flags['allow-offline'])
+    throw new CommandError(
+      `nothing was changed, because ${app} is offline on ${listNames(overview.offline)}, and a change of its secrets that the other nodes have missed would be lost. Start or retire the offline nodes, or check "tserf secret list ${app}" and repeat the command with -allow-offline`,
+    );
   // Detect a wrong name before prompting for anything.
   keptNames(overview.base, change);
   const submitter = await openSubmitter(context, client, resource);
