@@ -58,6 +58,14 @@ test('a change is pending until the app restarts, and is reported without its va
   expect(await changed.pendingChange()).toBeUndefined();
 });
 
+test('the advice to restart names the secrets that the app would lose', async () => {
+  await startHealthy(open(), '1');
+
+  secrets = {};
+
+  expect(await open().pendingChange()).toContain('to start it without PASSWORD');
+});
+
 test('a failed restart restores the settings that were healthy, so the change stays pending', async () => {
   await startHealthy(open(), '1');
   secrets['PASSWORD'] = 'wrong-password';

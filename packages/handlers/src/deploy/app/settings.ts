@@ -203,7 +203,9 @@ export class AppSettings {
       ...changedNames(active.secrets, secrets).map((name) => `secret ${name}`),
     ];
     if (changes.length === 0) return undefined;
-    return `restart pending: ${changes.join(', ')} changed (${remedy})`;
+    const unset = Object.keys(active.secrets).filter((name) => !Object.hasOwn(secrets, name));
+    const effect = unset.length === 0 ? '' : ` to start it without ${unset.join(', ')}`;
+    return `restart pending: ${changes.join(', ')} changed (${remedy}${effect})`;
   }
 
   /** Whether a restart for the current secrets was missed, cut short or rolled back. */
