@@ -18,7 +18,11 @@ export interface StateStorage {
 }
 
 export const diskStorage: StateStorage = {
-  list: async (dir) => (await readdir(dir).catch(unlessMissing)) ?? [],
+  list: (dir) =>
+    readdir(dir).catch((error) => {
+      if (errorCode(error) !== 'ENOENT') throw error;
+      return [];
+    }),
   read: (path) => readFile(path, 'utf8').catch(unlessMissing),
   readSync(path) {
     try {

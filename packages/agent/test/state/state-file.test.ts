@@ -145,6 +145,14 @@ test('a directory gives any key a file of its own', async () => {
   expect(texts()).toHaveLength(4);
 });
 
+test('a file in place of a directory is not an empty directory', async () => {
+  const { dir, start } = setUp();
+  const path = join(dir, 'journals');
+  writeFileSync(path, '');
+
+  await expect(start().openDirectory(path, record)).rejects.toThrow(path);
+});
+
 test('the check history saves an outage that begins during a write', async () => {
   const { dir, start, write } = setUp();
   const open = () => new CheckHistory({ dir, stateFiles: start(), problem() {} });
