@@ -127,7 +127,9 @@ test.each([
   expect(refusal.code).toBe(code);
 });
 
-test('an audit of hundreds of instances combines their groups, and closes open ports', async () => {
+test('an audit of hundreds of instances combines their groups, and closes open ports', {
+  tags: ['nightly'],
+}, async () => {
   await cli('sg', 'create-gossip', 'lab', '-cluster=lab');
   const groups = [(await show('sg', 'lab')).id, await makeGroup('a'), await makeGroup('b')];
   for (let number = 1; number <= 100; number++) await makeGroup(`unused-${number}`);

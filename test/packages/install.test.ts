@@ -52,7 +52,12 @@ describe.each(published)('$name', ({ dir, name }) => {
     expect(attw.code, attw.stdout + attw.stderr).toBe(0);
   });
 
-  test('installs into an empty directory, where the first example in its README runs', async () => {
+  // The tests below need these three installations anyway.
+  const tags = ['tserf', '@tserf/core', '@tserf/client'].includes(name) ? [] : ['nightly'];
+
+  test('installs into an empty directory, where the first example in its README runs', {
+    tags,
+  }, async () => {
     const home = await install(name);
 
     const example = firstExample(readFileSync(join(root, 'packages', dir, 'README.md'), 'utf8'));

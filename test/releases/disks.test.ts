@@ -16,7 +16,11 @@ import { readTree, shell, writeTree } from './trees.ts';
 const video = randomBytes(2_500_000);
 
 describe.each(fileSystems)('on %s', (fileSystem) => {
-  test('releases, their stored copies and the state survive a power loss after each command', async () => {
+  const tags = fileSystem === 'ext4' ? [] : ['nightly'];
+
+  test('releases, their stored copies and the state survive a power loss after each command', {
+    tags,
+  }, async () => {
     const { target, cutPower } = await startOnDisks(fileSystem, { before: 'cp index.html built' });
     const sources = { 1: writeRelease(target, '1'), 2: writeRelease(target, '2') };
     const installed = (version: 1 | 2) => {
@@ -52,7 +56,9 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
     expect(await target.verified('deploy')).toMatch(/web-1 +1$/m);
   });
 
-  test('a release without hooks survives a power loss, and is repaired if it was corrupted', async () => {
+  test('a release without hooks survives a power loss, and is repaired if it was corrupted', {
+    tags,
+  }, async () => {
     const { target, cutPower } = await startOnDisks(fileSystem);
     const source = writeRelease(target, '1');
     await target.change('deploy', 'shop', '1', source);
@@ -72,7 +78,9 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
     await eventually(isRepaired, { withinMs: 120_000, everyMs: 500 });
   });
 
-  test('pushed files, their removal and their earlier versions survive a power loss after each command', async () => {
+  test('pushed files, their removal and their earlier versions survive a power loss after each command', {
+    tags,
+  }, async () => {
     const { target, cutPower } = await startOnDisks(fileSystem);
     const etc = join(target.rootDir, 'etc');
     await shell(target.rootDir, 'mkdir etc; sync -f .');
@@ -101,7 +109,9 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
     expect(readTree(join(etc, 'web'))).toEqual(readTree(first));
   });
 
-  test('a full disk fails a deploy or push with an error that gives the location, and changes nothing', async () => {
+  test('a full disk fails a deploy or push with an error that gives the location, and changes nothing', {
+    tags,
+  }, async () => {
     const { target, dataDisk, rootDisk } = await startOnDisks(fileSystem);
     const etc = writeTree(join(target.rootDir, 'etc'), { motd: 'original' });
     await target.change('deploy', 'shop', '1', writeRelease(target, '1'));

@@ -50,7 +50,9 @@ test('a pnpm tree runs, as a directory and as archives', async () => {
   }
 });
 
-test('a Python venv runs without drift, as a directory and as an archive', async () => {
+test('a Python venv runs without drift, as a directory and as an archive', {
+  tags: ['nightly'],
+}, async () => {
   const dir = temporaryDir();
   await shell(dir, 'python3 -m venv app/venv; tar -cf app.tar -C app .');
   const built = readTree(join(dir, 'app'));
