@@ -92,13 +92,16 @@ export class SpecAntiEntropy {
     void host.supervise('anti-entropy', round, { wait, waitsFirst: true });
   }
 
-  /** Compares digests with one peer immediately. */
+  /** Compares digests with the lead and with one random peer immediately. */
   async sync(): Promise<void> {
-    const lead = this.#lead === undefined ? [] : [this.#lead];
+    const lead = this.#lead;
     this.#lead = undefined;
+    // The lead never replaces the random peer. Otherwise, one member could take up every round, and
+    // keep this node from learning that a key has been revoked.
+    if (lead !== undefined) await this.#compare(lead);
     const peers = nodesWithPlugin(await this.#others(), this.#host.kind.plugin);
     this.#isInContact = false;
-    for (const name of [...lead, ...peers.map((peer) => peer.name)].slice(0, peerTries)) {
+    for (const { name } of peers.slice(0, peerTries)) {
       const result = await this.#compare(name);
       this.#isInContact = result === 'complete' || result === 'incomplete';
       if (this.#isInContact) return;

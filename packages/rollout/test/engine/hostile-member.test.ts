@@ -323,3 +323,19 @@ test('no corrupt message makes a node throw or store something unsigned', async 
 
   expect(outcomes.get('message: damaged, but read')).toBeGreaterThan(30);
 }, 120_000);
+
+test('a member that keeps reporting another digest cannot cut a node off from its peers', async () => {
+  const { world, clock, web, ops } = await runningCluster(2);
+  const asked = new Set<string>();
+  world.network.drops = ({ name, from, to }) => {
+    if (name === 'digest' && from === web[0]) asked.add(to.name);
+    return false;
+  };
+
+  for (let count = 0; count < 120; count += 1) {
+    web[0].engine().parts.antiEntropy.handleDigest(ops.name, 'another');
+    await clock.run(second);
+  }
+
+  expect([...asked]).toContain('web-2');
+});
