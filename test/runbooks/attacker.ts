@@ -88,6 +88,8 @@ export class Attacker {
     await until(() => this.#cluster.run(this.#home, 'tserf join web-1'));
     for (const host of hosts)
       await until(async () => {
+        // These fetch the specs of every member. Anti-entropy would meet the attacker only by chance.
+        await this.#cluster.run(host, 'tserf deploy status || true; tserf push status || true');
         const log = await this.#cluster.run(host, 'cat /var/lib/tserf/*/audit.jsonl');
         const refused = log
           .trim()
