@@ -4,7 +4,7 @@ import { delimiter, dirname, join } from 'node:path';
 import { composePath, kubernetesDir } from '../../tools/components.mjs';
 import { buildNodeImage } from './docker-images.ts';
 import { root } from './pages.ts';
-import { Running, run } from './processes.ts';
+import { pipedShell, Running, run } from './processes.ts';
 
 /**
  * Container engines keep their sockets, images and logs on tmpfs, so nothing outlives the machine.
@@ -57,7 +57,7 @@ export class Machine {
 
   /** Starts a shell that reads commands from its stdin. */
   shell(): Running {
-    return new Running('nsenter', this.#enter('bash'), this.#environment(), 'pipe');
+    return new Running('nsenter', this.#enter(...pipedShell), this.#environment(), 'pipe');
   }
 
   /** Runs a shell script, and resolves to its stdout. Rejects if one of its commands fails. */

@@ -5,7 +5,7 @@ import { expect } from 'vitest';
 import { eventually } from './eventually.ts';
 import { here, Lab, there } from './lab.ts';
 import { type Block, blocksOf, root } from './pages.ts';
-import type { Running } from './processes.ts';
+import { pipedShell, type Running } from './processes.ts';
 
 /** Per-block settings. Each key is a substring of exactly one code block on the page. */
 type ByBlock<T> = Readonly<Record<string, T>>;
@@ -75,7 +75,7 @@ class Player {
         process.env['PATH'],
       ].join(':'),
     };
-    this.#terminal = new Terminal(lab.start(here, ['bash'], this.#environment));
+    this.#terminal = new Terminal(lab.start(here, pipedShell, this.#environment));
   }
 
   async play(): Promise<void> {

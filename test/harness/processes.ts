@@ -5,6 +5,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 /** Processes started by tests that are still running. */
 const running = new Set<Running>();
 
+/**
+ * Starts Bash with a pipe as its output. A child's output is otherwise a socket, which rejects a few
+ * hundred small writes in a row once a Node.js process in the background has made it non-blocking.
+ */
+export const pipedShell = ['bash', '-c', 'exec bash > >(cat)'] as const;
+
 /** A child process and its output so far. */
 export class Running {
   readonly child: ChildProcess;
