@@ -327,8 +327,8 @@ test('no corrupt message makes a node throw or store something unsigned', async 
 test('a member that keeps reporting another digest cannot cut a node off from its peers', async () => {
   const { world, clock, web, ops } = await runningCluster(2);
   const asked = new Set<string>();
-  world.network.drops = ({ name, from, to }) => {
-    if (name === 'digest' && from === web[0]) asked.add(to.name);
+  world.network.drops = ({ plugin, name, from, to }) => {
+    if (plugin === 'deploy' && name === 'digest' && from === web[0]) asked.add(to.name);
     return false;
   };
 
