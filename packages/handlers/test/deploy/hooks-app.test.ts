@@ -17,7 +17,12 @@ import { StateFiles } from '@tserf/agent/testing';
 import { stepError } from '@tserf/rollout';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { diskStorage } from '../../../agent/src/state/storage.js';
-import { journalFormat, ResourceChanger } from '../../../rollout/src/executor/resource-changer.js';
+import {
+  ChangeJournal,
+  journalFormat,
+  markerFormat,
+} from '../../../rollout/src/executor/journal.js';
+import { ResourceChanger } from '../../../rollout/src/executor/resource-changer.js';
 import type { RolloutHost } from '../../../rollout/src/host/host.js';
 import type { EngineStep, ManagedResource } from '../../../rollout/src/host/managed-resource.js';
 import { manageResource } from '../../../rollout/src/plugin/manage-resource.js';
@@ -154,7 +159,11 @@ test('the engine rolls back to the previous release when a new one is unhealthy'
     signal: context.signal,
   };
   const files = new StateFiles({ warn() {}, logError() {} });
-  const journal = await files.open(join(root, 'journal.json'), journalFormat);
+  const journal = new ChangeJournal(
+    'shop',
+    await files.open(join(root, 'journal.json'), journalFormat),
+    await files.open(join(root, 'marker.json'), markerFormat),
+  );
   const engine = new ResourceChanger('shop', host as Partial<RolloutHost> as RolloutHost, journal);
   const change = {
     ...context,
@@ -163,7 +172,7 @@ test('the engine rolls back to the previous release when a new one is unhealthy'
     setSwitching: async () => {},
   };
   await engine.apply(specFor('1', 'good'), change);
-  await resource.prune(engine.specs);
+  await resource.prune(journal.specs);
 
   await expect(engine.apply(specFor('2', 'bad'), change)).rejects.toMatchObject({
     message: expect.stringMatching(/not healthy after 1 s.*\(rolled back to 1\)/),
