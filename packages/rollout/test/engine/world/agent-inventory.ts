@@ -56,6 +56,11 @@ export class AgentInventory {
     return this.#previous;
   }
 
+  /** Whether this node has an entry or a tombstone for a node. */
+  hasEntry(node: string): boolean {
+    return this.#inventory?.nodes().some((each) => each.node === node) ?? false;
+  }
+
   async read({ syncWith = [] }: InventoryOptions = {}): Promise<InventoryNode[]> {
     await (await this.opened).replicator.syncNow(syncWith);
     return inventoryNodes(this.#facts());
