@@ -361,11 +361,13 @@ describe('aborting the signal cancels', () => {
       say(socket, ok(seq));
     });
     await using client = await Client.connect(agent);
-    const events = await client.events(abortSoon());
+    const controller = new AbortController();
+    const events = await client.events({ signal: controller.signal });
 
     const reading = (async () => {
       for await (const event of events) throw new Error(`unexpected ${event.type}`);
     })();
+    controller.abort(reason);
 
     await expect(reading).rejects.toBe(reason);
     await expect.poll(() => commands).toEqual(['stream', 'stop']);
