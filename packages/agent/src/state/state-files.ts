@@ -1,7 +1,8 @@
 import { join } from 'node:path';
+import { systemErrorText } from '@tserf/core/internal';
 import type { StateFormat } from './format.js';
 import { StateDirectory } from './state-directory.js';
-import { StateFile } from './state-file.js';
+import { StateFile, StateFileError } from './state-file.js';
 import { diskStorage, type StateStorage } from './storage.js';
 
 /** The name of the warning about unreadable state files. */
@@ -45,13 +46,23 @@ export class StateFiles {
     return file;
   }
 
-  /** Opens all the state files in a directory, which need not exist yet. */
+  /**
+   * Opens all the state files in a directory, which need not exist yet.
+   *
+   * @throws {StateFileError} If the directory can't be listed.
+   */
   async openDirectory<Value>(
     dir: string,
     format: StateFormat<Value>,
   ): Promise<StateDirectory<Value>> {
+    const names = await this.#storage.list(dir).catch((error) => {
+      throw new StateFileError(
+        'STATE_UNREADABLE',
+        `cannot list ${dir}: ${systemErrorText(error)} (restore it as a directory that the agent's user can read)`,
+      );
+    });
     const files = new Map<string, StateFile<Value>>();
-    for (const name of await this.#storage.list(dir))
+    for (const name of names)
       if (name.endsWith('.json')) files.set(name, await this.open(join(dir, name), format));
     return new StateDirectory(files, (name) => this.#fileAt(join(dir, name), format));
   }

@@ -150,7 +150,10 @@ test('a file in place of a directory is not an empty directory', async () => {
   const path = join(dir, 'journals');
   writeFileSync(path, '');
 
-  await expect(start().openDirectory(path, record)).rejects.toThrow(path);
+  await expect(start().openDirectory(path, record)).rejects.toMatchObject({
+    code: 'STATE_UNREADABLE',
+    message: expect.stringContaining(path),
+  });
 });
 
 test('the check history saves an outage that begins during a write', async () => {
