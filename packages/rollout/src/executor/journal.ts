@@ -84,6 +84,10 @@ export class ChangeJournal {
     this.before = readSpec(saved?.before);
     this.pending = saved?.pending && { ...saved.pending, spec: readSpec(saved.pending.spec) };
     this.isOutdated = saved !== undefined && marker.value === undefined;
+    // With no change in progress, the missed rollback was the undo of an uncommitted version.
+    const wasUndone = this.isOutdated && !this.pending && !this.actual?.envelope.commit;
+    if (wasUndone && this.before !== undefined)
+      [this.actual, this.before] = [this.before, this.actual];
     this.#resource = resource;
     this.#file = file;
     this.#marker = marker;

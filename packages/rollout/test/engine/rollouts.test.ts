@@ -323,6 +323,21 @@ test('a version that was undone on a full disk does not count as installed after
   expect(versions()).toEqual(['2', '2', '2']);
 });
 
+test('a node that restarts after an undo on a full disk reports the version that it runs', async () => {
+  const { world, clock, web, client, begin, versions } = await runningCluster(3);
+  const rollout = begin('shop', '2');
+  await world.until(() => versions()[1] === '2');
+  for (const { disk } of web) disk.isFull = true;
+  await world.finish(rollout);
+
+  web[0].crash(second);
+  await clock.run(minute);
+
+  expect(versions()[0]).toBe('1');
+  const { resources } = await world.finish(client.requests.status({}));
+  expect(resources[0]?.nodes[0]).toMatchObject({ name: 'web-1', version: '1' });
+});
+
 test('a node with a full disk can coordinate', async () => {
   const { ops, deploy } = await runningCluster(2);
   ops.disk.isFull = true;
