@@ -357,7 +357,8 @@ const readings: readonly Reading[] = [
   { page: 'packages/docker-tools/README.md' },
 ];
 
-test.each(readings)('$page works as printed', async (reading) => {
+// The tests above cover the same commands.
+test.each(readings)('$page works as printed', { tags: ['nightly'] }, async (reading) => {
   const dir = mkdtempSync(join(tmpdir(), 'tserf-page-'));
   try {
     await play(reading, dir);

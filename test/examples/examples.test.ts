@@ -23,8 +23,13 @@ afterAll(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-describe.concurrent('an example prints what its page shows, and leaves nothing behind', () => {
-  test.each(examples)('%s', async (name) => {
+/** The suites `real` and `docker` run the same rollouts. */
+const nightlyExamples = ['config-push', 'containers'];
+
+describe.concurrent.each(examples)('the example %s', (name) => {
+  const tags = nightlyExamples.includes(name) ? ['nightly'] : [];
+
+  test('prints what its page shows, and leaves nothing behind', { tags }, async () => {
     const [command, output] = blocksOf(`examples/${name}/README.md`);
     expect(command?.text).toBe(`npm run example ${name}\n`);
     const disk = mkdtempSync(join(dir, 'x-'));

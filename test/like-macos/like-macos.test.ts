@@ -5,25 +5,13 @@ import { killAll, run } from '../harness/processes.ts';
 
 /*
  * Runs a new developer's first commands in the simulated macOS environment of tools/like-macos.sh.
+ * The nightly step `like-macos` runs `npm test` there.
  */
 
 afterAll(killAll);
 
 const likeMacos = (...command: string[]) =>
   run(join(root, 'tools/like-macos.sh'), command, { NO_COLOR: '1' });
-
-test('the quick suites pass', { timeout: 600_000 }, async () => {
-  const vitest = [join(root, 'node_modules/vitest/vitest.mjs'), 'run', `--root=${root}`];
-
-  const { code, stdout, stderr } = await likeMacos(
-    process.execPath,
-    ...vitest,
-    '--project=quick',
-    '--project=answers',
-  );
-
-  expect(code, stdout + stderr).toBe(0);
-});
 
 test('an example runs with all its machines on 127.0.0.1', async () => {
   const example = [join(root, 'tools/example.mjs'), 'observability'];
