@@ -11,7 +11,9 @@ const basicSuites = ['unit', 'quick', 'answers'];
 
 /** .github/workflows/nightly.yml has a job for each step. */
 const steps = {
-  suites: () => npmRun(['test', 'all'], { NIGHTLY: 'yes' }),
+  unit: () => npmRun(['test', 'unit'], { NIGHTLY: 'yes' }),
+  parallel: () => npmRun(['test', 'parallel'], { NIGHTLY: 'yes' }),
+  serial: () => npmRun(['test', 'serial'], { NIGHTLY: 'yes' }),
   'newest-node': unitTestsOnNewestNode,
   'like-macos': testsLikeMacos,
   'simulate-clusters': () => npmRun(['simulate', '--seeds=1000']),

@@ -15,7 +15,9 @@ jobs:
       matrix:
         step:
           [
-            suites,
+            unit,
+            parallel,
+            serial,
             newest-node,
             like-macos,
             simulate-clusters,
