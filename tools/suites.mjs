@@ -30,6 +30,7 @@ import {
  *   --project NAME`.
  * @property {'parallel' | 'serial'} lane Parallel files mostly wait for timers, so several run
  *   concurrently. Serial files measure time or need exclusive use of the Docker Engine.
+ * @property {boolean} [isLight] Needs little CPU, and so runs at the same time as the unit tests.
  * @property {readonly string[]} [include] Globs relative to `test/`, for a suite that reruns other
  *   suites' files with a different version of a component. Default: all test files in its
  *   directory.
@@ -50,14 +51,15 @@ export const skipsSlowTests = Boolean(process.env['TSERF_SKIP_SLOW']);
 const [stableSerf, newestSerf] = serfBinaries;
 
 /**
- * Suites start in this order. `interop` goes first because it uses little CPU while the unit tests
- * run alongside it. Suites with short files go last.
+ * The light suites start first, and then the others, each in this order. Suites with short files go
+ * last.
  * @type {readonly Suite[]}
  */
 export const suites = [
   {
     name: 'interop',
     lane: 'parallel',
+    isLight: true,
     // With SERF_UNDER_TEST, `answers` compares against a live Serf instead of its recordings.
     include: ['{interop,answers}/**/*.test.ts'],
     env: { SERF_UNDER_TEST: newestSerf.path },
@@ -68,6 +70,7 @@ export const suites = [
   {
     name: 'interop-stable',
     lane: 'parallel',
+    isLight: true,
     include: [
       'interop/rpc-records.test.ts',
       ...(isNightly
@@ -89,17 +92,18 @@ export const suites = [
   { name: 'windows', lane: 'parallel', missing: windowsIsMissing },
   { name: 'aws', lane: 'parallel', missing: () => awsIsMissing() ?? labIsMissing() },
   { name: 'user-data', lane: 'parallel', missing: () => awsIsMissing() ?? mountsAreMissing() },
-  { name: 'quick', lane: 'parallel' },
+  { name: 'quick', lane: 'parallel', isLight: true },
   {
     name: 'newest-node',
     lane: 'parallel',
+    isLight: true,
     include: ['quick/*.test.ts', ...(isNightly ? ['interop/mixed-cluster.test.ts'] : [])],
     env: { NODE_UNDER_TEST: newestNodePath },
     missing: newestNodeIsMissing,
   },
-  { name: 'answers', lane: 'parallel' },
-  { name: 'runtimes', lane: 'parallel', missing: runtimesAreMissing },
-  { name: 'shells', lane: 'parallel', missing: shellsAreMissing },
+  { name: 'answers', lane: 'parallel', isLight: true },
+  { name: 'runtimes', lane: 'parallel', isLight: true, missing: runtimesAreMissing },
+  { name: 'shells', lane: 'parallel', isLight: true, missing: shellsAreMissing },
 
   { name: 'docker', lane: 'serial', missing: dockerIsMissing },
   { name: 'compose', lane: 'serial', missing: composeIsMissing },

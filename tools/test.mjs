@@ -26,25 +26,26 @@ for (const notice of notices) console.log(notice);
 
 const total = { passed: 0, skipped: 0, nightly: 0, slow: 0, failures: [] };
 const processGroups = new Set();
+let isInterrupted = false;
 const tempDir = mkdtempSync(join(testTempDir(), 'tserf-test-'));
 // Some tests access this directory as another user.
 chmodSync(tempDir, 0o755);
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.once(signal, async () => {
+    isInterrupted = true;
     await Promise.all([...processGroups].map(killGroup));
     finish(128 + constants.signals[signal]);
   });
 }
 
-// A Vitest process has a single worker limit, so tests that mostly wait run in a separate process
-// from CPU-bound ones.
-await Promise.all([
-  runVitest(runnable.filter(({ lane }) => lane === 'parallel')),
-  runVitest(runnable.filter(({ lane }) => lane !== 'parallel')),
-]);
+// The unit tests saturate every core, so only light suites run beside them. A lower priority isn't
+// enough, because Linux may divide the CPU equally between sessions (sched(7), "autogroup").
+const isInFirstStage = ({ name, isLight }) => name === 'unit' || isLight;
+await runStage(runnable.filter(isInFirstStage));
+await runStage(runnable.filter((suite) => !isInFirstStage(suite)));
 
 // CI installs every component first, so a suite that cannot run there is an error.
-const isIncomplete = Boolean(process.env['CI']) && notices.length > 0;
+const isIncomplete = isInterrupted || (Boolean(process.env['CI']) && notices.length > 0);
 finish(total.failures.length > 0 || total.passed === 0 || isIncomplete ? 1 : 0);
 
 function choose(args) {
@@ -60,8 +61,16 @@ function choose(args) {
   process.exit(2);
 }
 
+/** A Vitest process has a single worker limit, so the parallel lane gets its own process. */
+function runStage(list) {
+  return Promise.all([
+    runVitest(list.filter(({ lane }) => lane === 'parallel')),
+    runVitest(list.filter(({ lane }) => lane !== 'parallel')),
+  ]);
+}
+
 async function runVitest(list) {
-  if (list.length === 0) return;
+  if (list.length === 0 || isInterrupted) return;
   const names = list.map(({ name }) => name).join(', ');
   console.log(`Running ${names} …`);
   const startMs = Date.now();
