@@ -31,9 +31,9 @@ import {
  * @property {'parallel' | 'serial'} lane Parallel files mostly wait for timers, so several run
  *   concurrently. Serial files measure time or need exclusive use of the Docker Engine.
  * @property {boolean} [isLight] Needs little CPU, and so runs at the same time as the unit tests.
- * @property {readonly string[]} [include] Globs relative to `test/`, for a suite that reruns other
- *   suites' files with a different version of a component. Default: all test files in its
- *   directory.
+ * @property {readonly string[]} [include] Globs relative to `test/`, for a suite that uses other
+ *   suites' files, such as to rerun them with a different version of a component. Default: all
+ *   test files in its directory.
  * @property {Readonly<Record<string, string | undefined>>} [env]
  * @property {boolean} [isNightlyOnly] Excluded from `npm test -- all`, except in the nightly run.
  * @property {() => string | undefined} [missing] Returns installation instructions if the suite
@@ -110,6 +110,14 @@ export const suites = [
   { name: 'debian', lane: 'serial', missing: debianIsMissing },
   { name: 'examples', lane: 'serial', missing: serversAreMissing },
   { name: 'browser', lane: 'serial', missing: browserIsMissing },
+  {
+    name: 'faults',
+    // A killed coordinator must be back before its leases expire, which a busy machine can't do.
+    lane: 'serial',
+    isNightlyOnly: true,
+    include: ['faults/*.test.ts'],
+    missing: serversAreMissing,
+  },
   { name: 'swarm', lane: 'serial', isNightlyOnly: true, missing: swarmIsMissing },
   { name: 'kubernetes', lane: 'serial', isNightlyOnly: true, missing: kubernetesIsMissing },
 ];

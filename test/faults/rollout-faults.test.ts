@@ -1,4 +1,3 @@
-// @module-tag nightly
 import { afterAll, expect, type TestContext, test, vi } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
 import { closeNats, Nat } from '../harness/nat.ts';
@@ -9,7 +8,7 @@ import { BusySite, coordinator, type Moment, patient, webs } from './busy-site.t
 
 // Each test has its own site and mostly waits. With more concurrency, the sites would starve each
 // other while their agents start.
-vi.setConfig({ maxConcurrency: 2 });
+vi.setConfig({ maxConcurrency: 2, testTimeout: 900_000 });
 
 const sites: BusySite[] = [];
 

@@ -6,8 +6,8 @@ import type { HistoryEntry } from '@tserf/rollout/protocol';
 import { expect } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
 import { freePort } from '../harness/ports.ts';
-import { generous, type NodeSettings, Site } from './site.ts';
-import { get, Traffic } from './traffic.ts';
+import { generous, type NodeSettings, Site } from '../real/site.ts';
+import { get, Traffic } from '../real/traffic.ts';
 
 /** The web servers, in rollout order. */
 export const webs = ['web-1', 'web-2', 'web-3'] as const;
