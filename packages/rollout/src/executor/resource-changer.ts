@@ -166,10 +166,13 @@ export class ResourceChanger {
     }
     if (phase === 'activate') {
       await enter('activate', times + 1);
+      // The agent may have begun to stop during the write.
+      this.#host.signal.throwIfAborted();
       await resource.activate(version, step);
     }
     if (phase !== 'check') {
       await enter('start', phase === 'start' ? times + 1 : 1);
+      this.#host.signal.throwIfAborted();
       try {
         await resource.start(version, step);
       } catch (error) {
