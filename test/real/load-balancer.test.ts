@@ -114,15 +114,21 @@ test('a reload of HAProxy loses no request, no server, and no state that an oper
 });
 
 test("HAProxy's servers and their states are restored after a restart without a state file", async () => {
+  // HAProxy dies during one of the agent's requests, and stays down for several more.
+  haproxy.signal('SIGSTOP');
+  await sleep(1_500);
   await haproxy.kill();
   await balancer.process.printed(/Problem with plugin 'load-balancer': haproxy: cannot reach/);
+  await sleep(3_000);
   rmSync(join(baseDir, 'web.state'));
 
   haproxy = startHaproxy();
 
   await eventually(async () => expect(await get(ports.haproxy)).toMatch(/^web-/), generous);
   await balancer.process.printed(/Problem with plugin 'load-balancer' resolved: haproxy/);
-  expect(balancer.process.stdout.match(/'load-balancer': haproxy: cannot reach/g)).toHaveLength(1);
+  // The problem is logged again only if its cause changes.
+  const logged = balancer.process.stdout.match(/Problem with plugin 'load-balancer'.*/g) ?? [];
+  expect(logged.filter((line, index) => line === logged[index - 1])).toEqual([]);
   // One server was set to drain earlier.
   expect(await ask('show servers state web')).toMatch(/ 127\.0\.0\.1 \d 12 /);
 });
