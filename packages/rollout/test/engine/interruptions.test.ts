@@ -1,5 +1,6 @@
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { fingerprintOf } from '../../src/coordinator/descriptions.js';
+import { ChangeJournal } from '../../src/executor/journal.js';
 import type { AgentServices } from './world/agent-services.js';
 import { Client } from './world/client.js';
 import { minute, second } from './world/clock.js';
@@ -50,6 +51,26 @@ test('a target does not apply if a reload has moved the resource to a service th
   });
   expect(web[2].service().installed.files).toBeUndefined();
 });
+
+test.for(['activate', 'start'] as const)(
+  'an agent that stops while it records the phase %s runs it only after its restart',
+  async (phase) => {
+    const { world, web, begin, versions } = await runningCluster(2);
+    const resource = web[0].engine().parts.host.resource('shop') ?? expect.unreachable();
+    const run = vi.spyOn(resource, phase);
+    const enter = vi.spyOn(ChangeJournal.prototype, 'enter');
+    onTestFinished(() => enter.mockRestore());
+    const rollout = begin('shop', '2');
+    await world.until(() => enter.mock.lastCall?.[0].phase === phase);
+
+    web[0].shutDown(second);
+    await world.finish(rollout);
+    await world.until(() => versions()[0] === '2');
+
+    expect(run).not.toHaveBeenCalled();
+    expect(web[0].service().started).toEqual(['1', '2']);
+  },
+);
 
 test('a step finishes even if its outcome cannot be audited', async () => {
   const { web, deploy, versions } = await runningCluster(2);
