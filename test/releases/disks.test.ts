@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
@@ -79,7 +79,7 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
   });
 
   test('pushed files, their removal and their earlier versions survive a power loss after each command', {
-    tags,
+    tags: ['nightly'],
   }, async () => {
     const { target, cutPower } = await startOnDisks(fileSystem);
     const etc = join(target.rootDir, 'etc');
@@ -140,6 +140,41 @@ describe.each(fileSystems)('on %s', (fileSystem) => {
     await target.change('deploy', 'shop', '2', source);
     expect(readTree(target.current)).toEqual(readTree(source));
   });
+});
+
+test('a deploy is rolled back if the disk fills up during its switch, and stays so after a power loss', {
+  tags: ['nightly'],
+}, async () => {
+  const after = `
+    echo $DEPLOY_VERSION >> ../../started
+    while [ -e ../../hold ] && kill -0 $PPID; do sleep 0.1; done`;
+  const { target, dataDisk, cutPower } = await startOnDisks('ext4', { after });
+  const first = writeRelease(target, '1');
+  await target.change('deploy', 'shop', '1', first);
+  const started = join(target.appDir, 'started');
+  const hold = join(target.appDir, 'hold');
+  writeFileSync(hold, '');
+  const deploying = target.attempt('deploy', 'shop', '2', writeRelease(target, '2'));
+  await eventually(() => expect(readFileSync(started, 'utf8')).toContain('2'), {
+    withinMs: 60_000,
+  });
+  const free = dataDisk.fillCompletely();
+  rmSync(hold);
+  const { code, stdout, stderr } = await deploying;
+  expect(code, stdout + stderr).toBe(1);
+  expect(stdout + stderr).toContain('rolled back to 1');
+
+  await cutPower();
+  free();
+  writeFileSync(started, '');
+  await target.start();
+
+  await eventually(async () => expect(await target.verified('deploy')).toMatch(/web-1 +1$/m), {
+    withinMs: 90_000,
+    everyMs: 1_000,
+  });
+  expect(readTree(target.current)).toEqual(readTree(first));
+  expect(readFileSync(started, 'utf8')).not.toContain('2');
 });
 
 test('on xfs, unchanged files are reflinks, and writing to one release does not change another', async () => {

@@ -59,6 +59,16 @@ export class LoopDisk {
     return () => rmSync(ballast);
   }
 
+  /** Like `fill`, but leaves no space even for a small file. */
+  fillCompletely(): () => void {
+    const free = this.fill(100_000);
+    execFileSync('sh', ['-c', 'while echo > crumb-$((n += 1)); do sync -f .; done'], {
+      cwd: this.#dir,
+      stdio: 'ignore',
+    });
+    return free;
+  }
+
   /** Unmounts the disk and frees the loop device. */
   unmount(): void {
     execFileSync('umount', [this.#dir]);
