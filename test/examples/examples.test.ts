@@ -24,7 +24,7 @@ afterAll(async () => {
 });
 
 /** The suites `real` and `docker` run the same rollouts. */
-const nightlyExamples = ['config-push', 'containers'];
+const nightlyExamples = ['config-push', 'containers', 'deploy'];
 
 describe.concurrent.each(examples)('the example %s', (name) => {
   const tags = nightlyExamples.includes(name) ? ['nightly'] : [];

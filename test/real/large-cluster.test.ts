@@ -1,3 +1,4 @@
+// @module-tag nightly
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { LargeCluster, largestMessageBytes, transferredEntries } from '../harness/large-cluster.ts';
 

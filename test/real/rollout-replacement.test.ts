@@ -23,7 +23,9 @@ afterEach(async () => {
   await fleet.tearDown();
 });
 
-test('a rollback works after every node was replaced, and a fleet can be scaled to zero and back', async () => {
+test('a rollback works after every node was replaced, and a fleet can be scaled to zero and back', {
+  tags: ['nightly'],
+}, async () => {
   await fleet.startBalancer();
   await fleet.startWeb('web-1', quick);
   await fleet.meet(balancer, 'web-1');

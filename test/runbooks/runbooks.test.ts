@@ -100,7 +100,6 @@ test('the credentials on a stolen laptop are useless after its runbook', { timeo
 
 test('the credentials of a departing colleague are useless after their runbook', {
   timeout,
-  tags: ['nightly'],
 }, async () => {
   const cluster = await startProduction();
 
@@ -110,10 +109,7 @@ test('the credentials of a departing colleague are useless after their runbook',
     expect(text).not.toContain('bob@example.com');
 });
 
-test('the disk of a compromised server is useless after its runbook', {
-  timeout,
-  tags: ['nightly'],
-}, async () => {
+test('the disk of a compromised server is useless after its runbook', { timeout }, async () => {
   const cluster = await startProduction();
   // The compromised server is still running.
   const attacker = new Attacker(cluster, 'web-5');
