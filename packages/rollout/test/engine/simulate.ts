@@ -116,7 +116,8 @@ class Simulation {
         requests.status({ resource: resourceOf(plugin, 'shop') }),
       );
       for (const { name, isCurrent } of resources[0]?.nodes ?? []) {
-        const { isTerminated, services } = world.machine(name);
+        const { isTerminated, hasDiedUnknown, services } = world.machine(name);
+        if (hasDiedUnknown) continue;
         if (isTerminated || !services.has('shop') || (plugin === 'deploy' && !isCurrent))
           world.violate('the status of a plugin is not in sync', `${plugin} on ${name}`);
       }
@@ -153,7 +154,10 @@ class Simulation {
     world.count(isExpectedBack ? 'last server kept' : 'only server restarted');
     if (isExpectedBack && end?.code !== 'last-serving-node')
       world.violate('a server that is expected back is ignored', detail);
-    if (!isExpectedBack && end?.result !== 'succeeded')
+    const isInDoubt =
+      end?.code === 'last-serving-node' &&
+      world.machines.some(({ isEphemeral, hasDiedUnknown }) => isEphemeral && hasDiedUnknown);
+    if (!isExpectedBack && !isInDoubt && end?.result !== 'succeeded')
       world.violate('a node without the app prevents a rollout', detail);
   }
 

@@ -123,15 +123,10 @@ export class Convergence {
   #unsettledStatus(): [string, string][] {
     const { remaining } = this.#world;
     const problems: [string, string][] = [];
-    // If a node dies before its entry reaches anyone, nobody knows that it was ephemeral. It is then
-    // rightly listed as a failed member.
-    const isStranger = (name: string) =>
-      this.#world.machine(name).isTerminated &&
-      !remaining.some(({ agent }) => agent?.inventory.hasEntry(name));
     for (const { name: viewer, agent } of remaining) {
       const { nodes = [] } = agent?.inventory.status() ?? {};
       const listed = nodes
-        .filter(({ name }) => !isStranger(name))
+        .filter(({ name }) => !this.#world.machine(name).hasDiedUnknown)
         .map(({ name, services }) => `${name}(${services.toSorted()})`);
       const real = remaining.map(({ name, services }) => `${name}(${[...services.keys()].sort()})`);
       if (listed.sort().join() !== real.sort().join())

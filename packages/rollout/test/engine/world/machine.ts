@@ -128,6 +128,15 @@ export class Machine {
     return this.agent !== undefined && other.agent !== undefined && this.side === other.side;
   }
 
+  /**
+   * Whether it died before anyone had saved its inventory entry. Nobody can then know that it was
+   * ephemeral, or what it ran, so it rightly counts as a failed member.
+   */
+  get hasDiedUnknown(): boolean {
+    const knowsIt = ({ agent }: Machine) => agent?.inventory.hasEntry(this.name);
+    return this.isTerminated && !this.world.remaining.some(knowsIt);
+  }
+
   canAsk(other: Machine): boolean {
     const isDeaf = this.isDeafTo.has(other) || other.isDeafTo.has(this);
     return this.reaches(other) && !this.missing.has(other) && !isDeaf;
