@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { defineHandler } from '../../src/plugin.js';
 import { TestHandler } from '../../src/testing/index.js';

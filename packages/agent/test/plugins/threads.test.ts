@@ -1,3 +1,4 @@
+// @module-tag slow
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Payload, QueryEvent, UserEvent } from '@tserf/core';
@@ -105,9 +106,7 @@ test('a new plugin starts after the one that it replaces has stopped, even if an
   ]);
 });
 
-test("`concurrency` sets a plugin's thread count, and a looping thread is killed at its timeout", {
-  tags: ['slow'],
-}, async () => {
+test("`concurrency` sets a plugin's thread count, and a looping thread is killed at its timeout", async () => {
   const busy = `
     protocol: ${protocolSource('busy', { requests: { events: 'read' } })},
     setup({ log }) {

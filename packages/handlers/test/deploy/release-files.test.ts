@@ -1,3 +1,4 @@
+// @module-tag slow
 import * as fs from 'node:fs';
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { randomBytes } from 'node:crypto';
 import type { runJob } from '@tserf/agent/plugin';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';

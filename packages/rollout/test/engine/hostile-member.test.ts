@@ -1,3 +1,4 @@
+// @module-tag slow
 import { readJson, z } from '@tserf/agent/plugin';
 import { TestOperator } from '@tserf/agent/testing';
 import { describe, expect, test, vi } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, test } from 'vitest';
 import { readStatus } from '../../src/client/requests.js';
 import { collectHistory } from '../../src/history/collect-history.js';

@@ -1,3 +1,5 @@
+// @module-tag slow
+
 // Each of these changes to the engine makes the default seeds fail. Try them again after changing
 // the seeds or the scenario.
 // - Always allow downtime in `Rollout`: "the last serving node is taken".

@@ -1,3 +1,4 @@
+// @module-tag slow
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { forecast, type Plan, runForecast } from '../../src/index.js';
 

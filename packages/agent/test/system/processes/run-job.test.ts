@@ -1,3 +1,4 @@
+// @module-tag slow
 import type { Worker } from 'node:worker_threads';
 import { errorText } from '@tserf/core/internal';
 import { expect, onTestFinished, test } from 'vitest';
@@ -35,7 +36,7 @@ test('a job that uses too much memory is terminated without affecting the agent'
   await expect(runJob(module, 'hoard', undefined, { signal })).rejects.toThrow('memory');
 }, 120_000);
 
-test('no thread is left after jobs have tapered off', { tags: ['slow'] }, async () => {
+test('no thread is left after jobs have tapered off', async () => {
   const running = new Set<Worker>();
   const track = (worker: Worker) => running.add(worker.once('exit', () => running.delete(worker)));
   process.on('worker', track);
