@@ -1,4 +1,5 @@
 import type {
+  Doubt,
   PublishedCondition,
   ServiceAvailability,
   ServiceCondition,
@@ -27,6 +28,8 @@ export interface ServiceDeclaration {
 export interface LocalService {
   readonly name: string;
   readonly condition: PublishedCondition;
+  /** Why the node can't tell whether the service works, if it can't. */
+  readonly doubt?: Doubt | undefined;
   readonly version?: string | undefined;
 }
 

@@ -28,6 +28,11 @@ export type PublishedCondition = (typeof publishedConditions)[number];
 /** Does the service work on this node, according to its scheduled checks? */
 export type ServiceHealth = 'up' | 'down' | 'flapping';
 
+/** Why a node may be unable to tell the health of a service. */
+export const doubts = ['no-check', 'no-result', 'inconclusive', 'no-plugin'] as const;
+
+export type Doubt = (typeof doubts)[number];
+
 /**
  * Can this node be relied on to serve right now? `pending` means "ask again soon". See
  * docs/internals/protocol/rollouts.md, "Availability".
@@ -57,19 +62,23 @@ export type ObservedAvailability = ServiceAvailability | 'unknown' | 'gone';
 export const instanceStates = [
   'down',
   'offline',
+  'unknown',
   'starting',
   'drained',
   'maintenance',
   'empty',
+  'unchecked',
   'serving',
 ] as const;
 
 /** How is the service doing across its nodes? Worst first; see `ServiceSummary` for the values. */
 export const serviceStates = [
   'outage',
+  'unknown',
   'degraded',
   'starting',
   'maintenance',
+  'unchecked',
   'undeployed',
   'ok',
 ] as const;

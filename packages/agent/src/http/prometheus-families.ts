@@ -28,6 +28,10 @@ export const families = {
     labels: ['service'],
     help: 'Number of nodes that are expected to provide the service.',
   },
+  cluster_service_warning: {
+    labels: ['service', 'name'],
+    help: 'Set to 1 for each warning about a service in `tserf status`. Absent otherwise.',
+  },
   cluster_nodes: {
     labels: ['state'],
     help: 'Nodes by state, as in `tserf status`: `alive`, `failed`, `stopped` or `maintenance`.',

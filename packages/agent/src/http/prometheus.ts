@@ -106,11 +106,12 @@ export async function metricsText(agent: Agent): Promise<string> {
 }
 
 function addStatus(page: Page, { services, nodes }: ClusterStatus): void {
-  for (const { name: service, state: current, serving, total } of services) {
+  for (const { name: service, state: current, serving, total, warnings } of services) {
     for (const state of serviceStates)
       page.add('cluster_service_state', Number(state === current), { service, state });
     page.add('cluster_service_serving', serving, { service });
     page.add('cluster_service_nodes', total, { service });
+    for (const { name } of warnings) page.add('cluster_service_warning', 1, { service, name });
   }
   for (const state of nodeStates)
     page.add('cluster_nodes', nodes.filter((node) => node.state === state).length, { state });

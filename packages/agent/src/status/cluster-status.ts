@@ -1,7 +1,7 @@
 import type { Tags } from '@tserf/core';
 import { byCodePoint } from '@tserf/core/internal';
 import type { LocalService } from '../health/service-report.js';
-import { instanceStates, serviceStates } from '../health/vocabulary.js';
+import { type Doubt, instanceStates, serviceStates } from '../health/vocabulary.js';
 import type { NodeRecord } from '../node/node-record.js';
 import { downServices } from '../node/tags/down-tag.js';
 import { isDrained } from '../node/tags/drain-tag.js';
@@ -16,6 +16,7 @@ import type {
   ServiceInstance,
   ServiceSummary,
 } from './protocol.js';
+import { serviceWarnings } from './service-warnings.js';
 
 /**
  * Computes the state of every service and node. The CLI, the dashboard, the metrics and alerts all
@@ -60,6 +61,9 @@ export function inventoryNodes(facts: StatusFacts): InventoryNode[] {
 
 /** A member's entry reaches every agent within this time, even if its announcement is lost. */
 const entryLimitMs = 120_000;
+
+/** An instance may be unknown for this long while a plugin restarts and runs its first checks. */
+const unknownGraceMs = 30_000;
 
 /** The facts about one node, from all sources. */
 interface Node {
@@ -184,18 +188,23 @@ function summarizeService(
   facts: StatusFacts,
 ): ServiceSummary {
   const before = new Map(previous?.nodes.map((instance) => [instance.node, instance]));
-  const nodes = placements
-    .map((placement) => instanceOf(placement, before.get(placement.node.name), facts))
+  const instances = placements
+    .map((placement) => ({
+      ...instanceOf(placement, before.get(placement.node.name), facts),
+      published: placement.service,
+    }))
     .sort(worstFirst(instanceStates, ({ node }) => node));
+  const nodes = instances.map(({ published, ...instance }) => instance);
   const state = serviceState(nodes);
   return {
     name,
     state,
     sinceMs: sinceOf(state, previous, facts),
     isInGrace: isServiceInGrace(state, nodes),
-    serving: nodes.filter(({ state }) => state === 'serving').length,
+    serving: nodes.filter(({ state }) => state === 'serving' || state === 'unchecked').length,
     total: nodes.length,
     versions: versionsOf(nodes),
+    warnings: serviceWarnings({ name, instances }, facts),
     nodes,
   };
 }
@@ -207,29 +216,45 @@ function instanceOf(
 ): ServiceInstance {
   const { name: node, absence } = placement.node;
   const { version } = placement.service;
-  const state = instanceState(placement);
+  const verdict = instanceState(placement);
+  const { state } = verdict;
   const offline = state === 'offline' ? absence : undefined;
   const sinceMs = offline?.sinceMs ?? sinceOf(state, previous, facts);
   const isPlanned = state === 'drained' || offline?.cause === 'stopped';
-  const isInGrace = state === 'starting' || (isPlanned && !isOverdue({ sinceMs }, facts));
-  return { node, state, ...(version !== undefined && { version }), sinceMs, isInGrace };
+  const isInGrace =
+    state === 'starting' ||
+    (state === 'unknown' && facts.nowMs - sinceMs < unknownGraceMs) ||
+    (isPlanned && !isOverdue({ sinceMs }, facts));
+  return { node, ...verdict, ...(version !== undefined && { version }), sinceMs, isInGrace };
 }
 
-function instanceState({ node, service }: Placement): ServiceInstance['state'] {
-  if (node.maintenance) return 'maintenance';
-  if (node.absence) return service.condition === 'empty' ? 'empty' : 'offline';
+type Verdict = Pick<ServiceInstance, 'state' | 'reason'>;
+
+const doubtVerdicts: Record<Doubt, Verdict> = {
+  'no-check': { state: 'unchecked' },
+  'no-result': { state: 'unknown', reason: 'its check has no result yet' },
+  inconclusive: { state: 'unknown', reason: 'its checks are inconclusive' },
+  'no-plugin': { state: 'unknown', reason: 'the plugin that checks it is not running' },
+};
+
+function instanceState({ node, service }: Placement): Verdict {
+  if (node.maintenance) return { state: 'maintenance' };
+  if (node.absence) return { state: service.condition === 'empty' ? 'empty' : 'offline' };
   // Load balancers act on the tags, so the tags are authoritative. The inventory only explains why
   // a service is drained.
-  if (downServices(node.tags).includes(service.name)) return 'down';
-  if (service.condition === 'empty') return 'empty';
-  if (!isDrained(node.tags, service.name)) return 'serving';
-  return service.condition === 'starting' ? 'starting' : 'drained';
+  if (downServices(node.tags).includes(service.name)) return { state: 'down' };
+  if (service.condition === 'empty') return { state: 'empty' };
+  if (isDrained(node.tags, service.name))
+    return { state: service.condition === 'starting' ? 'starting' : 'drained' };
+  return service.doubt === undefined ? { state: 'serving' } : doubtVerdicts[service.doubt];
 }
 
 function serviceState(nodes: readonly ServiceInstance[]): ServiceSummary['state'] {
   const states = new Set(nodes.map(({ state }) => state));
   const isBroken = states.has('down') || states.has('offline');
   if (states.has('serving')) return isBroken ? 'degraded' : 'ok';
+  if (states.has('unchecked')) return isBroken ? 'degraded' : 'unchecked';
+  if (states.has('unknown')) return 'unknown';
   if (isBroken) return 'outage';
   if (states.has('starting')) return 'starting';
   if (states.has('maintenance')) return 'maintenance';
@@ -244,7 +269,9 @@ function isServiceInGrace(
   if (state === 'degraded')
     return nodes.every(({ state, isInGrace }) => state !== 'offline' || isInGrace);
   // One node in its grace period is enough, because the outage ends as soon as any node returns.
-  return (state === 'outage' || state === 'starting') && nodes.some(({ isInGrace }) => isInGrace);
+  return (
+    ['outage', 'starting', 'unknown'].includes(state) && nodes.some(({ isInGrace }) => isInGrace)
+  );
 }
 
 function versionsOf(nodes: readonly ServiceInstance[]): string[] {

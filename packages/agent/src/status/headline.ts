@@ -9,15 +9,22 @@ export function headlineOf(
     services.filter((service) => service.state === state);
   const nodesThatAre = (state: NodeSummary['state']) =>
     nodes.filter((node) => node.state === state);
-  const warned = nodes.filter(({ warnings }) => warnings.length > 0);
   // Ordered worst first. Columns: level, subjects, their kind, and the singular and plural
   // predicate.
   const candidates = [
     ['critical', servicesThatAre('outage'), 'services', 'is down', 'are down'],
+    [
+      'warning',
+      servicesThatAre('unknown'),
+      'services',
+      'is in an unknown state',
+      'are in an unknown state',
+    ],
     ['warning', servicesThatAre('starting'), 'services', 'is starting', 'are starting'],
     ['warning', servicesThatAre('degraded'), 'services', 'is degraded', 'are degraded'],
     ['warning', nodesThatAre('failed'), 'nodes', 'has failed', 'have failed'],
     ['warning', nodesThatAre('stopped'), 'nodes', 'has shut down', 'have shut down'],
+    ['warning', services.filter(hasWarnings), 'services', 'needs attention', 'need attention'],
     [
       'notice',
       servicesThatAre('maintenance'),
@@ -25,17 +32,35 @@ export function headlineOf(
       'is down for maintenance',
       'are down for maintenance',
     ],
-    ['notice', warned, 'nodes', 'has a warning', 'have warnings'],
+    ['notice', nodes.filter(hasWarnings), 'nodes', 'has a warning', 'have warnings'],
     ['notice', nodesThatAre('maintenance'), 'nodes', 'is in maintenance', 'are in maintenance'],
+    [
+      'notice',
+      servicesThatAre('unchecked'),
+      'services',
+      'has no health check, so its state is unknown',
+      'have no health checks, so their state is unknown',
+    ],
   ] as const;
   for (const [level, subjects, kind, singular, plural] of candidates)
     if (subjects.length > 0) {
       const predicate = subjects.length === 1 ? singular : plural;
       return { level, text: `${namesOf(subjects, kind)} ${predicate}.` };
     }
-  const running = servicesThatAre('ok');
-  const text = running.length > 0 ? allUp(running, 'services') : allUp(nodes, 'nodes');
-  return { level: 'ok', text };
+  return { level: 'ok', text: okText(servicesThatAre('ok'), servicesThatAre('undeployed'), nodes) };
+}
+
+function hasWarnings({ warnings }: ServiceSummary | NodeSummary): boolean {
+  return warnings.length > 0;
+}
+
+function okText(running: Named, undeployed: Named, nodes: Named): string {
+  if (undeployed.length === 0)
+    return running.length > 0 ? allUp(running, 'services') : allUp(nodes, 'nodes');
+  const are = (services: Named) =>
+    `${namesOf(services, 'services')} ${services.length === 1 ? 'is' : 'are'}`;
+  const rest = `${are(undeployed)} not deployed.`;
+  return running.length > 0 ? `${are(running)} up; ${rest}` : rest;
 }
 
 type Named = readonly { readonly name: string }[];

@@ -8,11 +8,20 @@ import { nodeStates } from './node-states.js';
 const time = z.number();
 const count = z.int().nonnegative();
 
+/** Something that needs attention, but doesn't change the state of a service. */
+const warningSchema = z.object({
+  /** Identifies the warning for as long as it lasts, while its message may change. */
+  name: z.string(),
+  message: z.string(),
+});
+
 /** One service on one node. */
 const serviceInstanceSchema = z.object({
   node: z.string(),
   /**
-   * - `serving`: it receives requests.
+   * - `serving`: it receives requests, and its check passes.
+   * - `unchecked`: it receives requests, but has no check.
+   * - `unknown`: there is no telling whether it works, for the `reason` given.
    * - `starting`: the agent has just started, and no check has passed yet.
    * - `drained`: a rollout or an operator has drained it.
    * - `empty`: the node has no release.
@@ -21,12 +30,14 @@ const serviceInstanceSchema = z.object({
    * - `maintenance`: the node is in maintenance, whether or not it is running.
    */
   state: z.enum(instanceStates),
+  /** Explains the state, if its name doesn't say enough. */
+  reason: z.string().optional(),
   version: z.string().optional(),
   /** When this agent first saw this state. For `offline`, when the node went away. */
   sinceMs: time,
   /**
    * Whether the instance is not serving but is expected back: it is `starting`, or it has been
-   * `drained` or shut down for less than the grace period.
+   * `drained` or shut down for less than the grace period, or `unknown` for less than 30 s.
    */
   isInGrace: z.boolean(),
 });
@@ -36,9 +47,11 @@ const serviceSummarySchema = z.object({
   name: z.string(),
   /**
    * - `outage`: no node serves it, and none of the reasons below applies.
+   * - `unknown`: no node is known to serve it, but one may.
    * - `degraded`: it is served, but `down` or `offline` on some nodes.
    * - `starting`, `maintenance`: no node serves it for that reason, and it is not `down` or
    *   `offline` anywhere.
+   * - `unchecked`: like `ok`, but no node that receives its requests has a check.
    * - `undeployed`: no node has a release.
    * - `ok`: it is served, and not `down` or `offline` anywhere.
    */
@@ -50,10 +63,12 @@ const serviceSummarySchema = z.object({
    * neither raised nor resolved.
    */
   isInGrace: z.boolean(),
+  /** The number of instances that are `serving` or `unchecked`. */
   serving: count,
   total: count,
   /** The distinct versions, the most common first. */
   versions: z.array(z.string()),
+  warnings: z.array(warningSchema),
   /**
    * Worst first. An ephemeral node that is gone is listed only if the service has no other node.
    */
@@ -101,8 +116,8 @@ export const clusterStatusSchema = z.object({
   /** A summary of the most severe user-visible problem. */
   headline: z.object({
     /**
-     * `critical`: an outage. `warning`: a degraded or starting service, or a missing node.
-     * `notice`: maintenance or warnings.
+     * `critical`: an outage. `warning`: a degraded, starting or unknown service, a missing node, or
+     * a warning. `notice`: maintenance, or a service without a check.
      */
     level: z.enum(['critical', 'warning', 'notice', 'ok']),
     /** One sentence, such as `notes is down.` */

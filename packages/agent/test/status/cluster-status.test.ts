@@ -43,6 +43,10 @@ const down: TestNode = { tags: { down: 'notes' } };
 const drained: TestNode = { tags: { drain: 'true' } };
 const starting: TestNode = { tags: { drain: 'notes' }, condition: 'starting' };
 const empty: TestNode = { tags: { drain: 'notes' }, condition: 'empty' };
+const unknown: TestNode = { services: [{ name: 'notes', condition: 'ready', doubt: 'no-plugin' }] };
+const unchecked: TestNode = {
+  services: [{ name: 'notes', condition: 'ready', doubt: 'no-check' }],
+};
 const failed: TestNode = { status: 'failed' };
 const rebooting: TestNode = { status: 'left', awayMinutes: 1 };
 const poweredOff: TestNode = { status: 'left', awayMinutes: 5 };
@@ -72,6 +76,10 @@ test.each([
   ['its only node has just been drained', [drained], 'outage', true],
   ['only a node without a release is left', [empty, failed], 'outage', false],
   ['its only node is starting', [starting], 'starting', true],
+  ['no node can check it', [unknown, unknown], 'unknown', true],
+  ['it is down on the only node that can check it', [unknown, down], 'unknown', false],
+  ['it has no check', [unchecked], 'unchecked', false],
+  ['it has no check, and one node has failed', [unchecked, failed], 'degraded', false],
   ['no node has a release', [empty, { ...empty, status: 'failed' }], 'undeployed', false],
 ] as const)('the state of a service when %s', (_, nodes, state, isInGrace) => {
   expect(statusOf(nodes).services).toMatchObject([{ name: 'notes', state, isInGrace }]);
@@ -89,6 +97,27 @@ test('an outage is the headline and comes first, and one dead machine is less se
     text: 'notes is degraded.',
   });
   expect(statusOf([serving, db]).headline).toEqual({ level: 'ok', text: 'All 2 services are up.' });
+});
+
+test('the headline does not say "all" if a service is not deployed', () => {
+  const db = { services: [{ name: 'db', condition: 'ready' }] } as const;
+
+  expect(statusOf([db, empty]).headline.text).toBe('db is up; notes is not deployed.');
+});
+
+test('an instance that stays unknown becomes a warning, but one without a check does not', () => {
+  const later = (nodes: TestNode[]) =>
+    statusOf(nodes, { previous: statusOf(nodes), nowMs: nowMs + minuteMs });
+
+  expect(statusOf([serving, unknown]).services).toMatchObject([{ serving: 1, warnings: [] }]);
+  expect(later([serving, unknown])).toMatchObject({
+    headline: { level: 'warning', text: 'notes needs attention.' },
+    services: [{ warnings: [{ name: 'health', message: expect.stringContaining('on web-2') }] }],
+  });
+  expect(later([unchecked]).headline).toEqual({
+    level: 'notice',
+    text: 'notes has no health check, so its state is unknown.',
+  });
 });
 
 test('versions are listed by how many nodes have them', () => {

@@ -1,7 +1,12 @@
-import type { ClusterStatus, NodeSummary, ServiceSummary } from '@tserf/agent/plugin';
+import type {
+  ClusterStatus,
+  NodeSummary,
+  ServiceInstance,
+  ServiceSummary,
+} from '@tserf/agent/plugin';
 import { countNodes, fitTable, showDuration, showValue, wrapWords } from '@tserf/command';
 import type { Paint } from '@tserf/command/terminal';
-import { shellWord, shortList } from '@tserf/core/internal';
+import { firstItems, shellWord, shortList } from '@tserf/core/internal';
 
 export interface StatusReport {
   readonly status: ClusterStatus;
@@ -51,11 +56,18 @@ const levelColors = { critical: 'red', warning: 'yellow', notice: 'cyan', ok: 'g
 
 const serviceColors: Record<ServiceSummary['state'], Color | undefined> = {
   outage: 'red',
+  unknown: 'yellow',
   degraded: 'yellow',
   starting: 'yellow',
   maintenance: 'cyan',
+  unchecked: undefined,
   undeployed: 'dim',
   ok: undefined,
+};
+
+const instanceWords: Partial<Record<ServiceInstance['state'], string>> = {
+  empty: 'no release',
+  unchecked: 'no health check',
 };
 
 /** Formats the output of `tserf status` for the given terminal width. */
@@ -83,6 +95,9 @@ export function statusLines(
   const sections = [
     paragraph(status.headline.text, levelColors[status.headline.level]).map(paint.bold),
     table(status.services.map((service) => serviceRow(service, hasVersions))),
+    status.services.flatMap(({ name, warnings }) =>
+      warnings.flatMap(({ message }) => paragraph(`${name}: ${message}`, 'yellow')),
+    ),
     [
       ...table(attention.slice(0, nodeLimit)),
       ...(unlisted > 0 ? paragraph(`and ${unlisted} more: tserf uptime`, 'dim') : []),
@@ -103,7 +118,12 @@ function serviceRow(service: ServiceSummary, hasVersions: boolean): Row {
   const shown = [...versions.slice(0, nameLimit), ...(versions.length > nameLimit ? ['…'] : [])];
   const version = hasVersions ? [shown.join(', ') || '-'] : [];
   return {
-    cells: [name, ...version, `${serving}/${total} serving`, exceptionsOf(service)],
+    cells: [
+      name,
+      ...version,
+      `${state === 'unknown' ? '?' : serving}/${total} serving`,
+      exceptionsOf(service),
+    ],
     color: serviceColors[state],
   };
 }
@@ -113,9 +133,12 @@ function exceptionsOf({ state, nodes }: ServiceSummary): string {
   if (state === 'undeployed') return 'not deployed';
   const states = new Set(nodes.map(({ state }) => state).filter((each) => each !== 'serving'));
   const parts = [...states].map((each) => {
-    const names = nodes.filter(({ state }) => state === each).map(({ node }) => node);
+    const instances = nodes.filter(({ state }) => state === each);
+    const names = instances.map(({ node }) => node);
+    const reasons = [...new Set(instances.flatMap(({ reason }) => reason ?? []))];
+    const why = reasons.length === 0 ? '' : ` (${firstItems(reasons, nameLimit).join('; ')})`;
     const where = names.length > nameLimit ? countNodes(names.length) : names.join(', ');
-    return `${each === 'empty' ? 'no release' : each} on ${where}`;
+    return `${instanceWords[each] ?? each} on ${where}${why}`;
   });
   return parts.join('; ');
 }

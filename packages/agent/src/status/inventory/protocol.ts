@@ -3,7 +3,7 @@ import { printable } from '@tserf/core/internal';
 import { z } from 'zod';
 import { serviceLimit } from '../../health/protocol.js';
 import { versionLimit } from '../../health/service-report.js';
-import { publishedConditions } from '../../health/vocabulary.js';
+import { doubts, publishedConditions } from '../../health/vocabulary.js';
 import { agentPlugin } from '../../node/declared-queries.js';
 import { serviceNamePattern } from '../../node/tags/down-tag.js';
 
@@ -29,6 +29,7 @@ const entrySchema = z.object({
       z.object({
         name: z.string().regex(serviceNamePattern),
         condition: z.enum(publishedConditions),
+        doubt: z.enum(doubts).optional(),
         version: z
           .string()
           .max(versionLimit)

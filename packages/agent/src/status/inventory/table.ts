@@ -255,9 +255,14 @@ function compare(entry: Entry, row: Row): number {
   return entry.revision - row.entry.revision || hashOfEntry(entry) - row.hash;
 }
 
-function hashOfEntry({ node, revision, isEphemeral, isRemoved, plugins, services }: Entry): number {
-  const fields = services.map(({ name, condition, version }) => [name, condition, version]);
-  return hashOf(JSON.stringify([node, revision, isEphemeral, isRemoved, plugins, fields]));
+function hashOfEntry(entry: Entry): number {
+  return hashOf(JSON.stringify(entry, (_, value) => withSortedKeys(value)));
+}
+
+/** The order of keys depends on whether an entry was built here or parsed. */
+function withSortedKeys(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
 function hashOf(text: string): number {

@@ -22,9 +22,11 @@ interface Look {
 
 export const serviceLooks: Readonly<Record<Service['state'], Look>> = {
   outage: { mark: 'outage', word: 'down', color: 'failed' },
+  unknown: { mark: 'problem', word: 'unknown', color: 'problem' },
   degraded: { mark: 'problem', word: 'degraded', color: 'problem' },
   starting: { mark: 'updating', word: 'starting', color: 'updating' },
   maintenance: { mark: 'paused', word: 'in maintenance', color: 'updating' },
+  unchecked: { mark: 'hollow', word: 'not checked', color: 'quiet' },
   undeployed: { mark: 'hollow', word: 'not deployed', color: 'quiet' },
   ok: { mark: 'up', word: 'up', color: 'quiet' },
 };
@@ -32,10 +34,12 @@ export const serviceLooks: Readonly<Record<Service['state'], Look>> = {
 export const instanceLooks: Readonly<Record<Instance['state'], Look>> = {
   down: { mark: 'problem', word: 'down', color: 'problem' },
   offline: { mark: 'failed', word: 'offline', color: 'problem' },
+  unknown: { mark: 'problem', word: 'unknown', color: 'problem' },
   starting: { mark: 'updating', word: 'starting', color: 'updating' },
   drained: { mark: 'paused', word: 'drained', color: 'updating' },
   maintenance: { mark: 'paused', word: 'in maintenance', color: 'updating' },
   empty: { mark: 'hollow', word: 'no release', color: 'quiet' },
+  unchecked: { mark: 'hollow', word: 'not checked', color: 'quiet' },
   serving: { mark: 'up', word: 'serving', color: 'quiet' },
 };
 

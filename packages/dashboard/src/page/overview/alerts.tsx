@@ -2,7 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Resource } from '../../api/schemas.js';
 import { now, resources, services } from '../agent/state.js';
-import { linkTo } from '../browser/route.js';
+import { linkTo, linkToService } from '../browser/route.js';
 import { figure, listParts } from '../format/words.js';
 import { type MarkName, urgentFirst } from '../model/marks.js';
 import { type Member, members, namesOf, problemText } from '../model/members.js';
@@ -38,6 +38,7 @@ export function Alerts() {
     ...missingNodeAlerts(),
     ...maintenanceAlerts(),
     ...resources.value.flatMap((resource) => [...rolloutAlerts(resource)]),
+    ...serviceAlerts(),
     ...nodeAlerts(),
   ].sort(urgentFirst);
   if (all.length === 0) return null;
@@ -151,6 +152,18 @@ function* rolloutAlerts(resource: Resource): Generator<Alert> {
     );
     yield { key: id, mark: 'updating', text, at };
   }
+}
+
+function* serviceAlerts(): Generator<Alert> {
+  for (const { name: service, warnings } of services.value)
+    for (const { name, message } of warnings) {
+      const text = (
+        <>
+          <a href={linkToService(service)}>{service}</a>: {message}
+        </>
+      );
+      yield { key: `${name} of ${service}`, mark: 'problem', text, at: undefined };
+    }
 }
 
 function* nodeAlerts(): Generator<Alert> {

@@ -60,7 +60,7 @@ function Row({ service }: { service: Service }) {
       </p>
       <p class={`state ${color}`}>{capitalize(word)}</p>
       <p class="serving">
-        {figure(serving)}/{figure(total)} serving
+        {state === 'unknown' ? '?' : figure(serving)}/{figure(total)} serving
       </p>
       <p class="version quiet">{versionsText(service)}</p>
       <p class="hour" title="Health checks in the last hour">

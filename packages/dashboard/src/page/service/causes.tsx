@@ -3,8 +3,10 @@ import type { Service } from '../../api/schemas.js';
 import { now } from '../agent/state.js';
 import { duration } from '../format/words.js';
 import { membersByName } from '../model/members.js';
-import { nodesInState } from '../model/services.js';
+import { instanceLooks, nodesInState } from '../model/services.js';
 import { Ago, NodeLinks } from '../parts/text.js';
+
+const reasonLimit = 3;
 
 /** Renders a sentence such as `No node has served it for 4 minutes.` */
 export function Downtime({ service }: { service: Service }) {
@@ -50,6 +52,7 @@ export function OtherCauses({ service }: { service: Service }) {
   const ago = offline.length === 1 && <Ago at={offline[0]?.sinceMs} />;
   return (
     <>
+      <Reasons service={service} />
       <Cause names={away('failed')}>failed{ago}</Cause>
       <Cause names={away('stopped')}>shut down{ago}</Cause>
       <Cause names={nodesInState('starting', service)} hasCopula>
@@ -64,6 +67,24 @@ export function OtherCauses({ service }: { service: Service }) {
       <Cause names={service.state === 'undeployed' ? [] : nodesInState('empty', service)} hasCopula>
         without a release
       </Cause>
+    </>
+  );
+}
+
+/** Renders the states that the agent explains. Nodes with the same reason share a sentence. */
+function Reasons({ service }: { service: Service }) {
+  const explained = service.nodes.filter(({ reason }) => reason !== undefined);
+  const groups = Map.groupBy(
+    explained,
+    ({ state, reason }) => `${instanceLooks[state].word}: ${reason}`,
+  );
+  return (
+    <>
+      {[...groups].slice(0, reasonLimit).map(([text, instances]) => (
+        <span key={text}>
+          On <NodeLinks names={instances.map(({ node }) => node)} />, it is {text}.{' '}
+        </span>
+      ))}
     </>
   );
 }

@@ -62,7 +62,7 @@ function Summary({ service }: { service: Service }) {
   const { name, state, serving, total } = service;
   const { mark, word } = serviceLooks[state];
   return (
-    <Banner mark={mark} title={`${name} is ${word}.`}>
+    <Banner mark={mark} title={`${state === 'unknown' ? 'The state of ' : ''}${name} is ${word}.`}>
       {state === 'outage' && <Downtime service={service} />}
       {serving > 0 &&
         `It is ${state === 'degraded' ? 'still ' : ''}serving on ${share(serving, total)}.`}
@@ -101,11 +101,18 @@ function Warnings({ service }: { service: Service }) {
       .filter(({ kind, name }) => kind === 'warning' && !otherServices.has(name))
       .map(({ name, reason = `${name} needs attention` }) => ({ name: node, reason })),
   );
-  if (warnings.length === 0) return null;
+  if (warnings.length + service.warnings.length === 0) return null;
   const byReason = Map.groupBy(warnings, ({ reason }) => reason);
   return (
     <Section title="Warnings">
       <ul class="stack">
+        {service.warnings.map(({ name, message }) => (
+          <li key={name}>
+            <Marked mark="problem">
+              {service.name}: {message}
+            </Marked>
+          </li>
+        ))}
         {[...byReason].slice(0, reportLimit).map(([reason, cases]) => (
           <li key={reason}>
             <Marked mark="problem">

@@ -2,7 +2,7 @@ import type { Assessment, Outcome, Problem } from './assessment.js';
 import { type Entry, entryLimit, type Ledger } from './ledger.js';
 import type { Now, Periods } from './periods.js';
 import { Stopwatches } from './stopwatches.js';
-import { bySeverity, keyOf, type Subject } from './subject.js';
+import { bySeverity, isWarning, keyOf, type Subject } from './subject.js';
 
 /** The difference between the cluster's status and what has been reported to the channel. */
 export interface Changes {
@@ -167,11 +167,11 @@ export class Alerter {
 
     const readyKeys = new Set(keysOf(ready));
     const stragglers = entries.filter(
-      ({ subject }) => subject.type !== 'warning' && !readyKeys.has(keyOf(subject)),
+      ({ subject }) => !isWarning(subject) && !readyKeys.has(keyOf(subject)),
     );
     const stragglerTimesMs = [...new Set(stragglers.map(({ atMs }) => atMs))];
     const waitsForOthers = ({ subject, atMs }: Entry) =>
-      subject.type !== 'warning' &&
+      !isWarning(subject) &&
       stragglerTimesMs.some((otherMs) => Math.abs(otherMs - atMs) <= sameCauseMs);
     const hasWaitedEnough = ready.some((entry) => overdueMs(entry) >= stragglerMs);
     return ready

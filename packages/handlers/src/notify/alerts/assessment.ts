@@ -30,6 +30,7 @@ export function assess(status: ClusterStatus, self: string, ledger: Ledger): Ass
   if (!status.isSettled) return { problems: [], outcomeOf: () => undefined };
   const problems = [
     ...status.services.flatMap(serviceProblems),
+    ...status.services.flatMap(serviceWarnings),
     ...status.nodes.flatMap(nodeProblems),
   ];
   const outcomeOf = outcomesIn(status);
@@ -63,6 +64,13 @@ function serviceProblems({ name: service, state, isInGrace, nodes }: ServiceSumm
   if (state !== 'outage' || (isInGrace && !isBroken)) return problems;
   const urgency = isInGrace ? 'with-outage' : 'now';
   return [{ subject: { type: 'outage', service }, urgency }, ...problems];
+}
+
+function serviceWarnings({ name: service, warnings }: ServiceSummary): Problem[] {
+  return warnings.map(({ name }) => ({
+    subject: { type: 'service-warning', warning: name, service },
+    urgency: 'now',
+  }));
 }
 
 function nodeProblems({ name: node, state, isOverdue, warnings }: NodeSummary): Problem[] {
@@ -106,6 +114,8 @@ function outcomesIn(status: ClusterStatus): Assessment['outcomeOf'] {
   return (subject) => {
     if (subject.type === 'outage')
       return outageOutcomes[services.get(subject.service)?.state ?? 'undeployed'];
+    if (subject.type === 'service-warning')
+      return serviceWarningOutcome(services.get(subject.service), subject.warning);
     if (subject.type === 'service') {
       const instance = services
         .get(subject.service)
@@ -124,9 +134,21 @@ function outcomesIn(status: ClusterStatus): Assessment['outcomeOf'] {
   };
 }
 
+function serviceWarningOutcome(
+  service: ServiceSummary | undefined,
+  warning: string,
+): Outcome | undefined {
+  if (service === undefined) return 'removed';
+  // The warning may return with a node that is restarting.
+  if (service.nodes.some(({ isInGrace }) => isInGrace)) return undefined;
+  return service.warnings.some(({ name }) => name === warning) ? undefined : 'recovered';
+}
+
 const outageOutcomes: Record<ServiceSummary['state'], Outcome | undefined> = {
   outage: undefined,
+  unknown: undefined,
   starting: undefined,
+  unchecked: 'recovered',
   degraded: 'recovered',
   ok: 'recovered',
   maintenance: 'maintenance',
@@ -136,7 +158,9 @@ const outageOutcomes: Record<ServiceSummary['state'], Outcome | undefined> = {
 const instanceOutcomes: Record<ServiceSummary['nodes'][number]['state'], Outcome | undefined> = {
   down: undefined,
   offline: undefined,
+  unknown: undefined,
   starting: undefined,
+  unchecked: 'recovered',
   serving: 'recovered',
   drained: 'recovered',
   maintenance: 'maintenance',

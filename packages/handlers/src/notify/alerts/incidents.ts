@@ -2,7 +2,7 @@ import { groupBy } from '../../shared/group-by.js';
 import type { IncidentChange } from '../channels/channel.js';
 import type { Changes, Opening } from './alerter.js';
 import type { Entry, Ledger } from './ledger.js';
-import { bySeverity, keyOf, type Subject } from './subject.js';
+import { bySeverity, isWarning, keyOf, type Subject } from './subject.js';
 
 /** The effects of sending a set of changes. */
 export interface Effects {
@@ -54,6 +54,6 @@ export function effectsOf(
   return { incidents, entries };
 }
 
-function severityOf({ type }: Subject): IncidentChange['severity'] {
-  return type === 'warning' ? 'warning' : 'critical';
+function severityOf(subject: Subject): IncidentChange['severity'] {
+  return isWarning(subject) ? 'warning' : 'critical';
 }

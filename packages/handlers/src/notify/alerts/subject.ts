@@ -13,6 +13,7 @@ export const subjectSchema = z.discriminatedUnion('type', [
   /** The service's check fails on a live node. */
   z.object({ type: z.literal('service'), service: name, node: name }),
   z.object({ type: z.literal('warning'), warning: name, node: name }),
+  z.object({ type: z.literal('service-warning'), warning: name, service: name }),
 ]);
 
 export type Subject = z.output<typeof subjectSchema>;
@@ -32,7 +33,13 @@ export function keyOf(subject: Subject): string {
       return `service ${subject.service} on ${subject.node}`;
     case 'warning':
       return `warning ${subject.warning} on ${subject.node}`;
+    case 'service-warning':
+      return `warning ${subject.warning} of ${subject.service}`;
   }
+}
+
+export function isWarning({ type }: Subject): boolean {
+  return type === 'warning' || type === 'service-warning';
 }
 
 const worstFirst: readonly Subject['type'][] = [
@@ -40,6 +47,7 @@ const worstFirst: readonly Subject['type'][] = [
   'isolation',
   'node',
   'service',
+  'service-warning',
   'warning',
 ];
 

@@ -63,7 +63,17 @@ export function alertLines(
   const warningLines = batches(ofType(opened, 'warning'), ({ subject }) => subject.warning).map(
     (all) => `${warningAbout(all)}${because(all)}`,
   );
-  return [...outageLines, ...isolationLines, ...nodeLines, ...instanceLines, ...warningLines];
+  const serviceWarningLines = ofType(opened, 'service-warning').map(
+    (each) => `${serviceWarningAbout(each)}${because([each])}`,
+  );
+  return [
+    ...outageLines,
+    ...isolationLines,
+    ...nodeLines,
+    ...instanceLines,
+    ...serviceWarningLines,
+    ...warningLines,
+  ];
 }
 
 /** The lines of a recovery message. */
@@ -105,7 +115,16 @@ export function recoveryLines(closed: readonly Closing[], status: ClusterStatus)
   const warningLines = batches(ofType(closed, 'warning'), ({ subject }) => subject.warning).map(
     (all) => `resolved: ${warningAbout(all)}`,
   );
-  const lines = [...outageLines, ...nodeLines, ...instanceLines, ...warningLines];
+  const serviceWarningLines = ofType(closed, 'service-warning').map(
+    (each) => `resolved: ${serviceWarningAbout(each)}`,
+  );
+  const lines = [
+    ...outageLines,
+    ...nodeLines,
+    ...instanceLines,
+    ...serviceWarningLines,
+    ...warningLines,
+  ];
   const isLate = closed.some(({ wasReported }) => !wasReported);
   return isLate ? [...lines, 'The alert could not be delivered in time.'] : lines;
 }
@@ -151,6 +170,10 @@ function nodesOf(all: readonly { readonly subject: { readonly node: string } }[]
 
 function warningAbout(all: readonly [About<'warning'>, ...About<'warning'>[]]): string {
   return `warning about ${plainName(all[0].subject.warning)} on ${nameList(nodesOf(all))}`;
+}
+
+function serviceWarningAbout({ subject }: About<'service-warning'>): string {
+  return `${plainName(subject.warning)} warning about ${plainName(subject.service)}`;
 }
 
 function flapping(all: readonly { readonly isFlapping: boolean }[]): string {

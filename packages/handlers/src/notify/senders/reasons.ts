@@ -51,5 +51,10 @@ export async function askReasons(
         add({ type: 'warning', warning: name, node }, message);
   }
   await Promise.allSettled([askServices(), askWarnings()]);
+  for (const { name: service, nodes, warnings } of status.services) {
+    for (const { node, reason } of nodes) add({ type: 'service', service, node }, reason);
+    for (const { name, message } of warnings)
+      add({ type: 'service-warning', warning: name, service }, message);
+  }
   return reasons;
 }

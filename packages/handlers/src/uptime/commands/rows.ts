@@ -99,9 +99,10 @@ function liveRows(node: string, instances: Instances, checked: readonly ServiceS
   const others = [...instances.keys()].filter((service) => !byName.has(service));
   return [...reported, ...others.map((service): Row => ({ node, service, state: 'unknown' }))].map(
     (row) => {
-      const { state } = instances.get(row.service ?? '') ?? {};
+      const { state, reason } = instances.get(row.service ?? '') ?? {};
       if (row.state === 'down') return row;
       if (state === 'down') return { ...row, state, reason: 'the node lists it in its "down" tag' };
+      if (state === 'unknown') return { ...row, state, reason, forMs: undefined };
       const isUnavailable = state === 'drained' || state === 'empty' || state === 'starting';
       return isUnavailable ? { ...row, state, forMs: undefined } : row;
     },

@@ -1,0 +1,38 @@
+import { shortList } from '@tserf/core/internal';
+import type { LocalService } from '../health/service-report.js';
+import type { StatusFacts } from './facts.js';
+import type { ServiceInstance, ServiceSummary } from './protocol.js';
+
+/** One service across its nodes. */
+export interface ComparedService {
+  readonly name: string;
+  /** Worst first. Each has the service's part of its node's inventory entry. */
+  readonly instances: readonly (ServiceInstance & { readonly published: LocalService })[];
+}
+
+/** Returns a message that reads well after `SERVICE: `, or undefined if nothing is wrong. */
+type Rule = (service: ComparedService, facts: StatusFacts) => string | undefined;
+
+/** By the name of the warning. */
+const rules: Readonly<Record<string, Rule>> = {
+  health: unknownHealth,
+};
+
+/** Finds what is wrong with a service that none of its nodes can report by itself. */
+export function serviceWarnings(
+  service: ComparedService,
+  facts: StatusFacts,
+): ServiceSummary['warnings'] {
+  return Object.entries(rules).flatMap(([name, rule]) => {
+    const message = rule(service, facts);
+    return message === undefined ? [] : { name, message };
+  });
+}
+
+function unknownHealth({ instances }: ComparedService): string | undefined {
+  const unknown = instances.filter(({ state, isInGrace }) => state === 'unknown' && !isInGrace);
+  if (unknown.length === 0) return undefined;
+  const nodes = unknown.map(({ node }) => node);
+  const reasons = new Set(unknown.map(({ reason }) => reason));
+  return `a failure on ${shortList(nodes, 1)} would go unnoticed: ${[...reasons].join('; ')}`;
+}
