@@ -105,7 +105,7 @@ export class Engine {
   async configured(): Promise<void> {
     const { executors } = this.parts;
     executors.openExpected();
-    for (const executor of executors.all) executor.forgetFailures();
+    for (const executor of executors.all) executor.backoff.reset();
     const idle = executors.all.filter(({ isRunning }) => !isRunning);
     await Promise.all(idle.map(({ condition }) => condition.update()));
     await executors.publish();

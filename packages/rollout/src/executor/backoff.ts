@@ -1,4 +1,5 @@
 import { ContentUnavailableError, type StepError } from '../resource/resource.js';
+import type { Attempt } from './journal.js';
 
 const backoffMs = { first: 60_000, longest: 3_600_000 };
 
@@ -31,11 +32,37 @@ export interface Failure {
   readonly isFromReconciliation: boolean;
 }
 
+/** The latest failures of one resource, for the desired spec and for that of the last rollout. */
+export class Backoff {
+  #failures: readonly Failure[] = [];
+
+  failureOf(specId: string | undefined): Failure | undefined {
+    return this.#failures.find((failure) => failure.specId === specId);
+  }
+
+  record(
+    { specId, step, failures }: Attempt,
+    error: StepError,
+    { desiredId, nowMs }: { readonly desiredId: string | undefined; readonly nowMs: number },
+  ): void {
+    const misses = this.failureOf(specId)?.misses ?? 0;
+    const before = { specId, failures, misses, isFromReconciliation: step === undefined };
+    const failure = afterFailure(before, error, nowMs);
+    const ofDesired = this.failureOf(desiredId);
+    this.#failures = ofDesired && desiredId !== specId ? [ofDesired, failure] : [failure];
+  }
+
+  /** Allows a retry at once, because the cause may have been fixed. */
+  reset(): void {
+    this.#failures = [];
+  }
+}
+
 /**
  * Returns the state after another failure. Uses exponential backoff, unless the content was merely
  * missing.
  */
-export function afterFailure(
+function afterFailure(
   before: Omit<Failure, 'retryAtMs' | 'error'>,
   error: StepError,
   nowMs: number,

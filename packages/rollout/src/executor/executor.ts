@@ -9,7 +9,7 @@ import { isSame, type Spec } from '../protocol/spec.js';
 import { ContentUnavailableError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import { Admission, outcomeOf } from './admission.js';
-import { afterFailure, type Failure } from './backoff.js';
+import { Backoff, type Failure } from './backoff.js';
 import { Condition, type ConditionParts } from './condition.js';
 import type { ExecutorFiles } from './executor-files.js';
 import { Integrity } from './integrity.js';
@@ -57,6 +57,7 @@ export class Executor {
   readonly name: string;
   readonly condition: Condition;
   readonly integrity: Integrity;
+  readonly backoff = new Backoff();
   /** Why the reconciliation has not started yet. */
   waitingFor: string | undefined;
   readonly #parts: ExecutorParts;
@@ -65,8 +66,6 @@ export class Executor {
   readonly #changer: ResourceChanger;
   #admission: Admission | undefined;
   #task: Task | undefined;
-  /** The latest failures for the desired spec and for the spec of the last rollout. */
-  #failures: readonly Failure[] = [];
   /** Resolves when the most recent task has finished, including its cleanup. */
   #last: Promise<void> = Promise.resolve();
 
@@ -181,7 +180,7 @@ export class Executor {
   /** Why the desired version failed on this node. Undefined once the node has it. */
   get failure(): Failure | undefined {
     const { desired } = this;
-    return this.has(desired) ? undefined : this.#failureOf(desired?.id);
+    return this.has(desired) ? undefined : this.backoff.failureOf(desired?.id);
   }
 
   /** Describes `failure` for the operator, with the remedy if retrying may never help. */
@@ -192,11 +191,6 @@ export class Executor {
     const isAuxiliary = ownerOf(kind, this.name) !== undefined;
     if (isAuxiliary || !(error instanceof ContentUnavailableError)) return error?.message;
     return `${error.message}; unless a member that has it comes back, send it again with "tserf ${kind.command}"`;
-  }
-
-  /** Resets the backoff after a configuration change. */
-  forgetFailures(): void {
-    this.#failures = [];
   }
 
   /** Records a rollout whose spec this node has accepted, replacing the previous one. */
@@ -452,27 +446,16 @@ export class Executor {
       const output = error.output === '' ? [] : error.output.split('\n');
       log.error(`${this.name}: ${error.message}`);
       for (const line of output) log.error(`${this.name}: | ${line}`);
-      if (attempt !== undefined) this.#backOff(attempt, error);
+      const now = { desiredId: this.desired?.id, nowMs: this.#host.nowMs() };
+      if (attempt !== undefined) this.backoff.record(attempt, error, now);
       if (spec !== undefined) await this.#parts.verifier.record(spec, 'failed', error.message);
     }
     if (attempt?.step !== undefined && attempt.specId === this.#admission?.spec.id)
       await this.#admission.record(attempt.step, outcomeOf(error));
   }
 
-  #backOff({ specId, step, failures }: Attempt, error: StepError): void {
-    const misses = this.#failureOf(specId)?.misses ?? 0;
-    const before = { specId, failures, misses, isFromReconciliation: step === undefined };
-    const failure = afterFailure(before, error, this.#host.nowMs());
-    const ofDesired = this.#failureOf(this.desired?.id);
-    this.#failures = ofDesired && ofDesired.specId !== specId ? [ofDesired, failure] : [failure];
-  }
-
-  #failureOf(specId: string | undefined): Failure | undefined {
-    return this.#failures.find((failure) => failure.specId === specId);
-  }
-
   #attempt({ id }: Spec, step?: StepName): Attempt {
-    return { specId: id, step, failures: this.#failureOf(id)?.failures ?? 0 };
+    return { specId: id, step, failures: this.backoff.failureOf(id)?.failures ?? 0 };
   }
 
   #taskOf(rollout: string, step: StepName): Task | undefined {
