@@ -21,6 +21,7 @@ const steps = {
   fuzz: () => npmRun(['fuzz', '--seconds=600']),
   'fuzz-commands': () => npmRun(['fuzz:commands', '1000000']),
   soak: () => npmRun(['soak']),
+  observe: () => npmRun(['observe']),
 };
 
 const selected = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(steps);

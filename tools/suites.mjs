@@ -87,6 +87,7 @@ export const suites = [
     missing: () => loopDisksAreMissing() ?? buildToolsAreMissing(),
   },
   { name: 'runbooks', lane: 'parallel', isNightlyOnly: true, missing: firewallsAreMissing },
+  { name: 'observer', lane: 'parallel', missing: serversAreMissing },
   { name: 'like-macos', lane: 'parallel', missing: macImitationIsMissing },
   { name: 'packages', lane: 'parallel' },
   { name: 'windows', lane: 'parallel', missing: windowsIsMissing },

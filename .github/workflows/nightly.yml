@@ -25,6 +25,7 @@ jobs:
             fuzz,
             fuzz-commands,
             soak,
+            observe,
           ]
     uses: ./.github/workflows/ci.yml
     with:

@@ -1,10 +1,11 @@
-import { request } from 'node:http';
+import { type RequestOptions, request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** Sends one HTTP request on a new connection. Resolves to the body. */
-export function get(port: number, path = '/'): Promise<string> {
+export function get(port: number, path = '/', options: RequestOptions = {}): Promise<string> {
   return new Promise((resolve, reject) => {
-    const sent = request({ host: '127.0.0.1', port, path, agent: false }, (response) => {
+    const target = { host: '127.0.0.1', port, path, agent: false, ...options };
+    const sent = request(target, (response) => {
       let body = '';
       response.setEncoding('utf8').on('data', (text: string) => (body += text));
       response.on('error', reject);

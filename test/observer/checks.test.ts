@@ -1,0 +1,207 @@
+import { describe, expect, test } from 'vitest';
+import { lostRequests, unreportedOutages, untrueResults } from './checks.ts';
+import type { Command, Fault } from './episode.ts';
+import type { PlayedEpisode, StatusSample, Timeline, Visit } from './timeline.ts';
+
+const v1 = { type: 'deploy', version: 'v1' } as const;
+const late = { ...v1, flaw: 'fails-late' } as const;
+const bothOn = (version: string) => ({ a: { 5: version }, b: { 10: version } });
+const error = null;
+
+describe('untrueResults', () => {
+  const judge = (...sketches: Sketch[]) => untrueResults(timelineOf(sketches));
+
+  test('accepts a deploy that every target answers with', () => {
+    expect(judge({ command: v1, ...bothOn('v1') })).toEqual([]);
+  });
+
+  test('reports a target that switches only after the exit', () => {
+    expect(judge({ command: v1, a: { 5: 'v1' }, b: { 32: 'v1' } })).toEqual([
+      'deploy exited with 0, but b answers with v0, not v1',
+    ]);
+  });
+
+  test('lets the output leave out only a target whose agent was down', () => {
+    const skipping = {
+      command: v1,
+      states: { a: 'done', b: 'skipped' },
+      a: { 5: 'v1' },
+      b: { 50: 'v1' },
+    };
+    expect(judge(skipping)).toHaveLength(1);
+    expect(judge({ ...skipping, fault: ['kill-agent', 'b'] })).toEqual([]);
+    expect(judge({ ...skipping, fault: ['kill-agent', 'b'], states: { b: 'done' } })).toHaveLength(
+      1,
+    );
+    expect(judge({ ...skipping, fault: ['kill-agent', 'b'], b: {} })).toEqual([
+      'in the end, b should run v1, but answers with v0',
+    ]);
+  });
+
+  test('reports a target that has been failing, unless there was no time to notice', () => {
+    const deploy = { command: late, ...bothOn('v1') };
+    expect(judge({ ...deploy, a: { 5: 'v1', 20: error } })).toEqual([
+      'deploy exited with 0, but a had been failing for 10.0 s',
+    ]);
+    expect(judge({ ...deploy, a: { 5: 'v1', 10: error, 20: 'v1' } })).toHaveLength(1);
+    expect(judge({ ...deploy, a: { 5: 'v1', 27: error } })).toEqual([]);
+  });
+
+  test('reports a release that nobody could reach, unless the balancer was dead', () => {
+    const deploy: Sketch = {
+      command: { ...v1, flaw: 'loopback-only', to: ['a'] },
+      a: { 28: error },
+    };
+    expect(judge(deploy)).toHaveLength(1);
+    expect(judge({ ...deploy, fault: ['kill-balancer', 'balancer'] })).toEqual([]);
+  });
+
+  test('reports a change to a node that was not selected', () => {
+    expect(judge({ command: { ...v1, to: ['a'] }, ...bothOn('v1') })).toEqual([
+      'in the end, b should run v0, but answers with v1',
+    ]);
+  });
+
+  test('reports a restart that left a process running', () => {
+    expect(judge({ command: { type: 'restart' }, a: { 5: 'v0' } })).toEqual([
+      'restart exited with 0, but b was not restarted',
+    ]);
+  });
+
+  test('holds a failed deploy to what it says about each node', () => {
+    const failed = { command: v1, exitCode: 1, a: { 5: 'v1', 40: 'v0' } };
+    expect(judge({ ...failed, states: { a: 'undone' } })).toEqual([
+      'deploy exited with 1, but a (undone) answers with v1, not v0',
+    ]);
+    expect(judge({ ...failed, states: { a: 'done' } })).toEqual([]);
+    expect(judge({ ...failed, states: { a: 'done' }, a: { 5: 'v1' } })).toHaveLength(1);
+  });
+
+  test('reports a rollback to a version that a target did not have before', () => {
+    expect(
+      judge(
+        { command: { ...v1, to: ['b'] }, b: { 5: 'v1' } },
+        { command: { type: 'deploy', version: 'v2' }, ...bothOn('v2') },
+        { command: { type: 'rollback', version: 'v1' }, ...bothOn('v1') },
+      ),
+    ).toEqual(['rollback exited with 0, but the previous version of a was v0, not v1']);
+  });
+
+  test('reports a rollback that leaves the undone version on a node, unless -to asks for that', () => {
+    const deploy = { command: v1, ...bothOn('v1') };
+    const command = { type: 'rollback', version: 'v0' } as const;
+    const partial = { states: { b: 'done' }, b: { 5: 'v0' } };
+    expect(judge(deploy, { ...partial, command })).toContain(
+      'rollback exited with 0, but a answers with v1, not v0',
+    );
+    expect(judge(deploy, { ...partial, command: { ...command, to: ['b'] } })).toEqual([]);
+  });
+
+  test('reports a node that gets visitors in maintenance', () => {
+    expect(judge({ command: { type: 'maintenance', node: 'a' } })).toEqual([
+      'a gets visitors during its maintenance',
+    ]);
+  });
+});
+
+describe('unreportedOutages', () => {
+  const judge = (sketch: Sketch) => unreportedOutages(timelineOf([sketch]));
+  const outage = { a: { 0: error }, b: { 0: error } };
+
+  test('gives status the stated delay, and no more', () => {
+    const down = { exitCode: 2, serving: 0 };
+    expect(judge({ ...outage, status: { 15: down } })).toEqual([]);
+    expect(judge({ ...outage, status: { 16: down } })).toHaveLength(1);
+    expect(judge({ ...outage, status: { 5: down, 40: up } })).toHaveLength(1);
+  });
+
+  test('accepts a mere warning only if tserf cannot know more', () => {
+    const warned = { ...outage, status: { 5: { exitCode: 1, serving: 1 } } };
+    expect(judge(warned)).toHaveLength(1);
+    expect(judge({ ...warned, fault: ['kill-balancer', 'balancer'] })).toEqual([]);
+    expect(judge({ ...outage, fault: ['kill-balancer', 'balancer'] })).toHaveLength(1);
+  });
+
+  test('ignores a site that answers some requests', () => {
+    expect(judge({ a: { 0: error } })).toEqual([]);
+  });
+});
+
+describe('lostRequests', () => {
+  const judge = (...sketches: Sketch[]) => lostRequests(timelineOf(sketches));
+  const lossy = { command: v1, a: { 4: error, 5: 'v1' } };
+
+  test('reports a single failed request', () => {
+    expect(judge(lossy)).toEqual(['1 failed during a deploy without any fault (status 500)']);
+  });
+
+  test('does not blame tserf for a fault or a bad release', () => {
+    expect(judge({ ...lossy, fault: ['kill-app', 'a'] })).toEqual([]);
+    expect(judge({ ...lossy, command: late })).toEqual([]);
+    expect(judge({ command: { ...late, version: 'bad' } }, lossy)).toEqual([]);
+  });
+});
+
+/** An episode of 60 s on the servers `a` and `b`. Its command exits at 30 s, and its fault ends at 45 s. */
+interface Sketch {
+  readonly command?: Command;
+  readonly exitCode?: number;
+  readonly states?: Readonly<Record<string, string>>;
+  readonly fault?: readonly [Fault['type'], node: string];
+  /** These three hold what changes, by second. */
+  readonly a?: Readonly<Record<number, string | typeof error>>;
+  readonly b?: Readonly<Record<number, string | typeof error>>;
+  readonly status?: Readonly<Record<number, typeof up>>;
+}
+
+const up = { exitCode: 0, serving: 2 };
+
+/** Starts with a deploy of `v0`. The balancer alternates between the servers, whatever their state. */
+function timelineOf(later: readonly Sketch[]): Timeline {
+  const sketches: Sketch[] = [
+    { command: { type: 'deploy', version: 'v0' }, ...bothOn('v0') },
+    ...later,
+  ];
+  const servers = ['a', 'b'] as const;
+  const visits: Visit[] = [];
+  const statuses: StatusSample[] = [];
+  const answers = new Map<string, Visit['answer']>();
+  let status = up;
+  for (const [index, sketch] of sketches.entries())
+    for (let second = 0; second < 60; second += 1) {
+      const atMs = (index * 60 + second) * 1_000;
+      for (const node of servers) {
+        const version = sketch[node]?.[second];
+        if (version !== undefined)
+          answers.set(node, version === error ? undefined : { node, version, startedMs: atMs });
+        const answer = answers.get(node);
+        const outcome = answer ? { answer } : { error: 'status 500' };
+        visits.push({ atMs, to: node, ...outcome }, { atMs, to: 'balancer', ...outcome });
+      }
+      status = sketch.status?.[second] ?? status;
+      statuses.push({
+        ...status,
+        startMs: atMs,
+        endMs: atMs,
+        via: 'a',
+        headline: '',
+        isRollingOut: false,
+      });
+    }
+  return { servers, episodes: sketches.map(episodeOf), visits, statuses };
+}
+
+function episodeOf(
+  { command, exitCode = 0, states = {}, fault }: Sketch,
+  index: number,
+): PlayedEpisode {
+  const lasting = (ms: number) => ({ startMs: index * 60_000, endMs: index * 60_000 + ms });
+  const nodes = Object.entries(states).map(([name, state]) => ({ name, state }));
+  return {
+    ...lasting(59_000),
+    ...(command && { command, output: { ...lasting(30_000), exitCode, nodes, message: '' } }),
+    ...(fault && {
+      fault: { ...lasting(45_000), type: fault[0], nodes: [fault[1]], forMs: 45_000 },
+    }),
+  };
+}

@@ -1,0 +1,82 @@
+import { isRollout, type Release, type Rollout } from './episode.ts';
+import type { Output, PlayedEpisode, Timeline } from './timeline.ts';
+
+/** What an operator believes who has read the output of every command. */
+export interface Model {
+  /** For each server, the versions that it was given and that were not undone, oldest first. */
+  readonly versions: ReadonlyMap<string, readonly string[]>;
+  readonly releases: ReadonlyMap<string, Release>;
+  readonly inMaintenance: readonly string[];
+}
+
+/** Returns the model after the first `count` episodes, or after all of them. */
+export function modelOf(
+  { servers, episodes }: Pick<Timeline, 'servers' | 'episodes'>,
+  count = episodes.length,
+): Model {
+  const versions = new Map(servers.map((node) => [node, []]));
+  const empty: Model = { versions, releases: new Map(), inMaintenance: [] };
+  return episodes.slice(0, count).reduce(modelAfter, empty);
+}
+
+export function modelAfter(model: Model, { command, output }: PlayedEpisode): Model {
+  if (command === undefined || output === undefined || command.type === 'restart') return model;
+  if (!isRollout(command)) {
+    if (output.exitCode !== 0) return model;
+    const inMaintenance = model.inMaintenance.filter((node) => node !== command.node);
+    if (command.type === 'maintenance') inMaintenance.push(command.node);
+    return { ...model, inMaintenance };
+  }
+  const releases = new Map(model.releases);
+  if (command.type === 'deploy') {
+    const { type: _type, to: _to, ...release } = command;
+    releases.set(release.version, release);
+  }
+  const versions = new Map(model.versions);
+  for (const node of isCommitted(output) ? targetsOf(model, command, output) : []) {
+    if (desiredOn(model, node) === command.version) continue;
+    const given = versions.get(node) ?? [];
+    const kept = command.type === 'rollback' ? given.slice(0, -2) : given;
+    versions.set(node, [...kept, command.version]);
+  }
+  return { ...model, versions, releases };
+}
+
+/** A rollout can succeed and still exit with 1, if some nodes have yet to catch up. */
+export function isCommitted({ exitCode, result }: Output): boolean {
+  return exitCode === 0 || result === 'succeeded';
+}
+
+/**
+ * Returns the nodes that a command is meant for. A rollback without `-to` may choose which version
+ * it undoes, but must then undo it everywhere.
+ */
+export function targetsOf(model: Model, command: Rollout, output: Output): readonly string[] {
+  const servers = [...model.versions.keys()];
+  if (command.to !== undefined) return command.to;
+  if (command.type !== 'rollback' || output.nodes.length === 0) return servers;
+  const undone = output.nodes.map(({ name }) => desiredOn(model, name));
+  return servers.filter((node) => undone.includes(desiredOn(model, node)));
+}
+
+export function desiredOn({ versions }: Model, node: string): string | undefined {
+  return versions.get(node)?.at(-1);
+}
+
+export function previousOn({ versions }: Model, node: string): string | undefined {
+  return versions.get(node)?.at(-2);
+}
+
+/** A rollback may take a node one version back, or leave it as it is. */
+export function mayRestore(model: Model, node: string, version: string): boolean {
+  return version === previousOn(model, node) || version === desiredOn(model, node);
+}
+
+export function isGood({ releases }: Model, version: string | undefined): boolean {
+  return version !== undefined && releases.get(version)?.flaw === undefined;
+}
+
+/** Whether every server is meant to run a good release. */
+export function isSound(model: Model): boolean {
+  return [...model.versions.keys()].every((node) => isGood(model, desiredOn(model, node)));
+}

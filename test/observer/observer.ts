@@ -1,0 +1,129 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { unsettled, violationsOf } from './checks.ts';
+import { resultInHistory, runCommand } from './cli.ts';
+import { argumentsOf, balancerNode, type Episode, isRollout } from './episode.ts';
+import { desiredOn, isSound, type Model, modelAfter, modelOf } from './model.ts';
+import { Recorder } from './recorder.ts';
+import { type Layout, Site } from './site.ts';
+import type { Output, PlayedEpisode, Timeline } from './timeline.ts';
+import { provingOutageMs, settledForMs, settlingLimitMs } from './timing.ts';
+
+/**
+ * Operates a real site, records what visitors see, and judges tserf by that. It knows nothing about
+ * how tserf works: it uses only the CLI and HTTP.
+ */
+export class Observer {
+  readonly #site: Site;
+  readonly #recorder: Recorder;
+
+  constructor(layout: Layout) {
+    this.#site = new Site(layout);
+    this.#recorder = new Recorder(this.#site);
+  }
+
+  get timeline(): Timeline {
+    return this.#recorder;
+  }
+
+  get agentLogs(): string {
+    return this.#site.logs;
+  }
+
+  /** Starts the site, and deploys the good release `v0`. */
+  async start(): Promise<void> {
+    await this.#site.start();
+    this.#recorder.start();
+    await this.play({ command: { type: 'deploy', version: 'v0' } });
+    if (!isSound(modelOf(this.timeline))) throw new Error('the first deploy failed');
+  }
+
+  /** Plays an episode, and returns all violations so far. */
+  async play(episode: Episode): Promise<string[]> {
+    const startMs = Date.now();
+    const played = { ...episode, startMs, ...(await this.#act(episode)), endMs: Date.now() };
+    await this.#site.agentsHaveMet();
+    this.#recorder.episodes.push(await this.#settle(played));
+    return violationsOf(this.timeline);
+  }
+
+  async close(): Promise<void> {
+    this.#recorder.stop();
+    await this.#site.close();
+  }
+
+  /** Resolves once the command has exited and the disturbance is over. */
+  async #act(episode: Episode): Promise<Pick<PlayedEpisode, 'output' | 'cancel' | 'fault'>> {
+    const exited = new AbortController();
+    const [disturbed, output] = await Promise.all([
+      this.#disturb(episode, exited.signal),
+      this.#command(episode).finally(() => exited.abort()),
+    ]);
+    return { ...disturbed, output };
+  }
+
+  async #command({ command, via = balancerNode }: Episode): Promise<Output | undefined> {
+    if (command === undefined) return undefined;
+    const source = command.type === 'deploy' ? [this.#site.writeRelease(command)] : [];
+    return this.#run(via, [...argumentsOf(command), ...source]);
+  }
+
+  async #disturb(
+    { disturbance, when }: Episode,
+    exited: AbortSignal,
+  ): Promise<Pick<PlayedEpisode, 'cancel' | 'fault'>> {
+    if (disturbance === undefined || !(await this.#isDue(when, exited))) return {};
+    if (disturbance.type === 'cancel')
+      return { cancel: await this.#run(balancerNode, ['deploy', 'cancel', 'shop']) };
+    const startMs = Date.now();
+    await this.#site.inject(disturbance);
+    await sleep(disturbance.forMs);
+    await this.#site.repair(disturbance);
+    return { fault: { ...disturbance, startMs, endMs: Date.now() } };
+  }
+
+  /** Waits for the moment of a disturbance. Resolves to false if the command exits first. */
+  async #isDue(when: Episode['when'], exited: AbortSignal): Promise<boolean> {
+    if (when === undefined) return true;
+    try {
+      if ('afterMs' in when) await sleep(when.afterMs, undefined, { signal: exited });
+      else await this.#site.app(when.inHookOf).hookStarted(exited);
+      return true;
+    } catch (error) {
+      if (exited.aborted) return false;
+      throw error;
+    }
+  }
+
+  /** Extends an episode until no rollout is running and the site matches the model. */
+  async #settle(acted: PlayedEpisode): Promise<PlayedEpisode> {
+    const before = modelOf(this.timeline);
+    await sleep(Math.max(settledForMs, timeToShowFlawsMs(before, modelAfter(before, acted))));
+    for (; ; await sleep(500)) {
+      const isIdle = this.timeline.statuses.at(-1)?.isRollingOut === false;
+      const output = await this.#finalOutput(acted);
+      const played = { ...acted, output, endMs: await this.#recorder.flush() };
+      const problems = unsettled(this.timeline, modelAfter(before, played), played.endMs);
+      if (isIdle && problems.length === 0) return played;
+      if (played.endMs - acted.endMs > settlingLimitMs) return played;
+    }
+  }
+
+  async #finalOutput({ command, output, fault, via = balancerNode }: PlayedEpisode) {
+    if (!isRollout(command) || !output || output.result || !fault?.nodes.includes(via))
+      return output;
+    return { ...output, result: await resultInHistory(this.#site.agent(via), output) };
+  }
+
+  #run(via: string, args: readonly string[]): Promise<Output> {
+    return runCommand(this.#site.agent(via), this.#site.identity, args);
+  }
+}
+
+/** A bad release that has just been committed gets time to fail, and `status` to notice. */
+function timeToShowFlawsMs(before: Model, after: Model): number {
+  const node = [...after.versions.keys()].find(
+    (each) => desiredOn(before, each) !== desiredOn(after, each),
+  );
+  const release = node === undefined ? undefined : after.releases.get(desiredOn(after, node) ?? '');
+  return release?.flaw === undefined ? 0 : (release.worksForMs ?? 0) + provingOutageMs;
+}

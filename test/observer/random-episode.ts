@@ -1,0 +1,115 @@
+import type { RandomSource } from '@tserf/simulator';
+import {
+  balancerNode,
+  type Command,
+  type Episode,
+  type Fault,
+  type Release,
+  type Rollout,
+} from './episode.ts';
+import { desiredOn, isSound, type Model, previousOn } from './model.ts';
+import { provingOutageMs } from './timing.ts';
+
+/** Chooses what happens next. `version` names the new release, if there is one. */
+export function randomEpisode(random: RandomSource, model: Model, version: string): Episode {
+  const servers = [...model.versions.keys()];
+  const via = random.pick([balancerNode, balancerNode, ...servers]);
+  const rollout = () => randomRollout(random, model, version);
+  const when = () =>
+    random.chance(0.5)
+      ? { inHookOf: random.pick(servers) }
+      : { afterMs: random.integer(0, 12_000) };
+  return weighted<Episode>(random, [
+    [8, () => ({ via, command: rollout() })],
+    [2, () => ({ via, command: rollout(), disturbance: { type: 'cancel' }, when: when() })],
+    [
+      4,
+      () => ({ via, command: rollout(), disturbance: randomFault(random, servers), when: when() }),
+    ],
+    [1, () => ({ via, command: rollout(), disturbance: randomFault(random, servers) })],
+    [3, () => ({ via, command: rollout(), ...interruptedHook(random, servers) })],
+    [1, () => randomOutage(random, servers)],
+    [
+      2 + 4 * model.inMaintenance.length,
+      () => ({ via, command: randomMaintenance(random, model) }),
+    ],
+    // Little can be checked on a broken site, so a fix usually follows soon.
+    [isSound(model) ? 0 : 15, () => ({ via, command: { type: 'deploy', version } })],
+  ]);
+}
+
+/** Takes the whole site down for so long that `tserf status` has to notice. */
+export function randomOutage(random: RandomSource, servers: readonly string[]): Episode {
+  const disturbance = random.pick<Fault>([
+    { type: 'kill-balancer', nodes: [balancerNode], forMs: provingOutageMs },
+    { type: 'kill-app', nodes: servers, forMs: provingOutageMs },
+  ]);
+  return { disturbance };
+}
+
+function randomRollout(random: RandomSource, model: Model, version: string): Rollout {
+  const servers = [...model.versions.keys()];
+  const to = random.chance(0.35)
+    ? random.sample(servers, random.pick([1, 1, 2])).sort()
+    : undefined;
+  const current = model.releases.get(desiredOn(model, random.pick(servers)) ?? '') ?? { version };
+  const any = random.pick([...model.releases.keys()]);
+  const previous = previousOn(model, random.pick(to ?? servers)) ?? any;
+  const rollout = weighted<Rollout>(random, [
+    [12, () => ({ type: 'deploy', ...randomRelease(random, version) })],
+    [3, () => ({ type: 'deploy', ...current })],
+    [5, () => ({ type: 'rollback', version: previous })],
+    [1, () => ({ type: 'rollback', version: any })],
+    [2, () => ({ type: 'restart' })],
+  ]);
+  return to ? { ...rollout, to } : rollout;
+}
+
+function randomRelease(random: RandomSource, version: string): Release {
+  const good = random.chance(0.5) ? { version } : { version, hookMs: random.integer(2, 5) * 1_000 };
+  return weighted<Release>(random, [
+    [10, () => good],
+    [
+      4,
+      () => ({
+        ...good,
+        flaw: 'fails-late',
+        worksForMs: random.pick([1, 4, 6, 8, 12, 25]) * 1_000,
+      }),
+    ],
+    [2, () => ({ ...good, flaw: 'loopback-only' })],
+    [1, () => ({ ...good, flaw: 'crashes' })],
+    [1, () => ({ version, flaw: 'hook-hangs' })],
+  ]);
+}
+
+function randomFault(random: RandomSource, servers: readonly string[]): Fault {
+  // From too short for anyone to notice, to longer than a lease.
+  const forMs = random.pick([0, 3_000, 10_000, provingOutageMs, 40_000]);
+  const type = random.pick(['kill-agent', 'stop-agent'] as const);
+  return random.pick<Fault>([
+    { type, nodes: [random.pick(servers)], forMs },
+    { type, nodes: [balancerNode], forMs },
+    { type: 'kill-app', nodes: random.sample(servers, random.pick([1, 1, 2, 3])).sort(), forMs },
+    { type: 'kill-balancer', nodes: [balancerNode], forMs },
+  ]);
+}
+
+function interruptedHook(random: RandomSource, servers: readonly string[]): Episode {
+  const node = random.pick(servers);
+  const type = random.pick(['kill-agent', 'stop-agent'] as const);
+  const forMs = random.pick([0, 0, 10_000]);
+  return { disturbance: { type, nodes: [node], forMs }, when: { inHookOf: node } };
+}
+
+function randomMaintenance(random: RandomSource, { versions, inMaintenance }: Model): Command {
+  return inMaintenance.length > 0 && random.chance(0.75)
+    ? { type: 'end-maintenance', node: random.pick(inMaintenance) }
+    : { type: 'maintenance', node: random.pick([...versions.keys()]) };
+}
+
+function weighted<T>(random: RandomSource, choices: readonly [weight: number, () => T][]): T {
+  return random.pick(
+    choices.flatMap(([weight, make]) => Array.from({ length: weight }, () => make)),
+  )();
+}

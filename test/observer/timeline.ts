@@ -1,0 +1,80 @@
+import type { Episode, Fault } from './episode.ts';
+
+/** Everything that the observer did and saw. */
+export interface Timeline {
+  /** The nodes that run the app. */
+  readonly servers: readonly string[];
+  readonly episodes: readonly PlayedEpisode[];
+  readonly visits: readonly Visit[];
+  readonly statuses: readonly StatusSample[];
+}
+
+export interface Span {
+  readonly startMs: number;
+  readonly endMs: number;
+}
+
+/** It ends when the site has settled, or has run out of time to do so. */
+export interface PlayedEpisode extends Episode, Span {
+  readonly output?: Output | undefined;
+  /** These two are missing if the command exited before the disturbance was due. */
+  readonly cancel?: Output;
+  readonly fault?: Fault & Span;
+}
+
+/** What a command told the operator. */
+export interface Output extends Span {
+  readonly exitCode: number;
+  /** The `result` of a rollout. Missing if none has started. */
+  readonly result?: string | undefined;
+  readonly nodes: readonly { name: string; state: string; reason?: string | null }[];
+  readonly message: string;
+}
+
+/** One HTTP request. It has either an answer or an error. */
+export interface Visit {
+  readonly atMs: number;
+  /** The node that it was sent to: the balancer, or a server. */
+  readonly to: string;
+  readonly answer?: { readonly node: string; readonly version: string; readonly startedMs: number };
+  readonly error?: string;
+}
+
+/** One run of `tserf status`. */
+export interface StatusSample extends Span {
+  readonly via: string;
+  readonly exitCode: number;
+  readonly headline: string;
+  /** How many nodes are said to serve the app. */
+  readonly serving: number;
+  readonly isRollingOut: boolean;
+}
+
+/** Returns the visits to a node, in the order in which they were sent. */
+export function visitsTo({ visits }: Timeline, node: string, span?: Span): Visit[] {
+  return visits
+    .filter(
+      ({ to, atMs }) => to === node && (!span || (atMs >= span.startMs && atMs <= span.endMs)),
+    )
+    .sort((a, b) => a.atMs - b.atMs);
+}
+
+/** Returns the spans in which all of these visits failed. */
+export function outagesIn(visits: readonly Visit[]): Span[] {
+  const outages: Span[] = [];
+  let startMs: number | undefined;
+  for (const [index, { atMs, answer }] of visits.entries()) {
+    startMs = answer ? undefined : (startMs ?? atMs);
+    if (startMs !== undefined && visits[index + 1]?.error === undefined)
+      outages.push({ startMs, endMs: atMs });
+  }
+  return outages;
+}
+
+export function lengthMs({ startMs, endMs }: Span): number {
+  return endMs - startMs;
+}
+
+export function seconds(ms: number): string {
+  return `${(ms / 1_000).toFixed(1)} s`;
+}
