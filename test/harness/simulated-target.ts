@@ -67,6 +67,7 @@ export async function simulatedTarget(
     log: { debug: ignore, info: ignore, warn: console.error, error: console.error },
     operators: undefined,
     signal,
+    restartMarkers: () => ({ pathOf: () => '', count: async () => 0, clear: nothing }),
     stateFile: (path, format) => stateFiles.open(path, format),
     stateDirectory: (path, format) => stateFiles.openDirectory(path, format),
     action: () => plugin,

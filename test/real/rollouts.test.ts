@@ -11,7 +11,7 @@ afterEach(() => site.tearDown());
 
 test('a command that restarts the agent runs once', async () => {
   const path = '/agent.yaml';
-  const reload = 'echo reload >> {}.log; kill -INT $PPID; sleep 60';
+  const reload = 'echo reload >> {}.log; touch "$TSERF_RESTART_MARKER"; kill -INT $PPID; sleep 60';
   await site.start(['web-1', 'web-2'], { files: [{ path, reload }] });
   const restarted = site.agent('web-2').process.exited.then(() => site.start(['web-2']));
 

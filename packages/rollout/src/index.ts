@@ -33,6 +33,7 @@ export {
   type StepContext,
   StepError,
 } from './resource/resource.js';
+export { runStepCommand } from './resource/restart-markers.js';
 export { healthOf, serviceLog, serviceShape, stepError } from './resource/service.js';
 export type { StoredEntry } from './store/jobs.js';
 export type { Difference } from './store/tree-reader.js';

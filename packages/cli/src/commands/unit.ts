@@ -1,3 +1,4 @@
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { ControlError, requestControl } from '@tserf/agent/plugin';
 import {
   CommandError,
@@ -24,8 +25,16 @@ const restart = defineCommand({
   description: 'Restarts or starts a systemd service on this machine, and waits for the result.',
   flags: formatFlag,
   examples: [['tserf unit restart shop', 'Run the release that was just deployed.']],
-  async run({ args: [unit = ''] }) {
-    await request(['restart', unit]);
+  async run({ args: [unit = ''], io }) {
+    // A hook doesn't survive the restart of its own agent, so it leaves word that it got this far.
+    const marker = (await runsIn(unit)) ? io.env['TSERF_RESTART_MARKER'] : undefined;
+    if (marker) await writeFile(marker, '');
+    try {
+      await request(['restart', unit]);
+    } catch (error) {
+      if (marker) await rm(marker, { force: true });
+      throw error;
+    }
     return { json: { unit } };
   },
 });
@@ -51,6 +60,13 @@ export const command = defineCommandGroup({
     log: ["Prints a service's most recent log entries", async () => log],
   }),
 });
+
+/** Whether this process belongs to a systemd service. */
+async function runsIn(unit: string): Promise<boolean> {
+  const groups = await readFile('/proc/self/cgroup', 'utf8').catch(() => '');
+  const name = unit.endsWith('.service') ? unit : `${unit}.service`;
+  return groups.split('\n').some((group) => group.endsWith(`/${name}`));
+}
 
 function request(words: readonly string[]): Promise<string[]> {
   return requestControl(['unit', ...words]).catch((cause) => {

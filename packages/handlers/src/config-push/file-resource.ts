@@ -145,14 +145,23 @@ export class FileResource implements Resource {
     await files.replace({ key, writes, reload: contentOf(spec).reload });
   }
 
-  async start(spec: Spec | undefined, { enter, isRollingBack }: StepContext): Promise<void> {
+  async start(spec: Spec | undefined, step: StepContext): Promise<void> {
     await this.#service.findChecks();
     const { journal } = this.#files.state;
     const changed = Object.keys(journal?.backups ?? {});
     // Nothing was restored, so there is nothing to reload.
-    if ((spec === undefined || isRollingBack) && changed.length === 0) return;
+    if ((spec === undefined || step.isRollingBack) && changed.length === 0) return;
     const override = spec === undefined ? journal?.reload : contentOf(spec).reload;
-    await this.#service.reload(changed.length > 0 ? changed : this.#paths, override, enter);
+    await this.#service.reload(changed.length > 0 ? changed : this.#paths, override, step);
+  }
+
+  describeUndo(): string {
+    const backups = Object.values(this.#files.state.journal?.backups ?? {});
+    const effects = [
+      ...(backups.some((backup) => backup !== null) ? ['the previous contents were restored'] : []),
+      ...(backups.includes(null) ? ['what it had created was removed'] : []),
+    ];
+    return effects.join(', and ') || 'no file has changed';
   }
 
   async prune(specs: readonly Spec[]): Promise<void> {
@@ -292,15 +301,15 @@ export class FileResource implements Resource {
     return Buffer.from(await renderTemplate(path, bytes, cluster));
   }
 
-  #validator(path: string, rule: Rule, spec: Spec, { enter }: Step): FileWrite['validate'] {
+  #validator(path: string, rule: Rule, spec: Spec, step: Step): FileWrite['validate'] {
     const { validate = rule.validate } = contentOf(spec);
     if (this.#isTrustFile) return (draft) => checkTrustFile(spec, draft, this.#host.context);
     if (validate === undefined) return undefined;
     return async (draft) => {
-      enter('validating');
+      step.enter('validating');
       const isSecret = contentOf(spec).secretFor !== undefined;
       await this.#service
-        .run('validate', validate, { rule, file: draft, isSecret })
+        .run('validate', validate, step, { rule, file: draft, isSecret })
         .catch((error) => {
           const { message, output } = stepError(error);
           throw path === this.#name ? error : new StepError(`${path}: ${message}`, output);

@@ -1,10 +1,12 @@
 import { join } from 'node:path';
-import { type HandlerContext, runCommand, type Services } from '@tserf/agent/plugin';
+import type { HandlerContext, Services } from '@tserf/agent/plugin';
 import {
   healthOf,
   type ResourceHealth,
   type Rollouts,
+  runStepCommand,
   type Spec,
+  type StepContext,
   StepError,
   serviceLog,
 } from '@tserf/rollout';
@@ -14,7 +16,7 @@ import type { Options, Rule } from './options.js';
 import { unlessRefused } from './unless-refused.js';
 
 export interface FileServiceHost extends Pick<Rollouts, 'specs'> {
-  readonly context: Pick<HandlerContext<Options>, 'dir' | 'operators' | 'options' | 'signal'> & {
+  readonly context: Pick<HandlerContext<Options>, 'dir' | 'operators' | 'options'> & {
     readonly services: Pick<Services, 'check'>;
   };
 }
@@ -54,7 +56,7 @@ export class FileService {
   async reload(
     paths: readonly string[],
     override: string | undefined,
-    enter: (phase: string) => void,
+    step: StepContext,
   ): Promise<void> {
     const done = new Set<string>();
     for (const [rule, rulePaths] of this.#byRule(paths)) {
@@ -63,8 +65,8 @@ export class FileService {
       for (const path of rulePaths) {
         if (done.has(command) && !command.includes('{}')) break;
         done.add(command);
-        enter('reloading');
-        await this.run('reload', command, { rule, file: this.#locate(path) });
+        step.enter('reloading');
+        await this.run('reload', command, step, { rule, file: this.#locate(path) });
       }
     }
   }
@@ -73,15 +75,15 @@ export class FileService {
   async run(
     hook: 'validate' | 'reload',
     command: string,
+    step: Pick<StepContext, 'signal' | 'restartMarkerOf'>,
     {
       rule,
       file,
       isSecret,
     }: { readonly rule: Rule; readonly file: string; readonly isSecret?: boolean },
   ): Promise<void> {
-    await runCommand(command, {
+    await runStepCommand(command, step, {
       name: `the hook '${hook}'`,
-      signal: this.#host.context.signal,
       timeoutMs: rule.command_timeout,
       file,
       keepBackground: hook === 'reload',

@@ -12,7 +12,7 @@ import {
 import type { Answer, RolloutHost } from '../host/host.js';
 import { Wakeup } from '../host/wakeup.js';
 import { clipReason } from '../protocol/limits.js';
-import type { Rejection, StepName, StepOutcome } from '../protocol/messages.js';
+import type { GrantType, Rejection, StepName, StepOutcome } from '../protocol/messages.js';
 import { type NodeProgress, type NodeState, nodeStates } from '../protocol/progress.js';
 import type { RolloutKey } from '../protocol/rollout-key.js';
 import type { Spec } from '../protocol/spec.js';
@@ -79,6 +79,8 @@ export interface ParticipantContext {
   readonly holder: LeaseHolder;
   /** Whether the availability rule allows this node to be taken out of service now. */
   canSpare(node: Participant): Promise<boolean>;
+  /** Whether the rollout has failed or was canceled, so that nodes should stop applying it. */
+  isUndoing(): boolean;
   /** Signals a change that may affect the next decision. */
   changed(): void;
   /** Stops the rollout because it cannot continue. */
@@ -244,7 +246,7 @@ export class Participant implements PlanNode {
   }
 
   /** Returns the fencing token and proof that bind a message to the node's current lease. */
-  #grant(type: 'admit' | StepName) {
+  #grant(type: GrantType) {
     const { key, spec } = this.#context;
     const fencingToken = this.lease.token ?? 'none';
     return { fencingToken, proof: key.prove(spec.id, { type, node: this.name, fencingToken }) };
@@ -371,6 +373,7 @@ export class Participant implements PlanNode {
         return eventOf(await host.ask(this.name, 'step', input));
       }
       case 'poll':
+        if (step === 'apply' && this.#context.isUndoing()) await this.#halt();
         return eventOf(await host.ask(this.name, 'poll', name));
       case 'decide':
         return { type: 'decided', isSpare: await this.#context.canSpare(this) };
@@ -383,6 +386,14 @@ export class Participant implements PlanNode {
         await host.pause(retryMs);
         return { type: 'paused' };
     }
+  }
+
+  /** This precedes every poll, so a lost message or a restart of the node only delays it. */
+  async #halt(): Promise<void> {
+    const { host, spec, canSpare } = this.#context;
+    const type = (await canSpare(this)) ? 'halt' : 'halt-unless-serving';
+    const name = { resource: spec.resource, rollout: spec.id };
+    await host.ask(this.name, 'halt', { ...name, type, ...this.#grant(type) });
   }
 
   async #conclude(step: NodeStep, end: EndedStep): Promise<void> {
@@ -412,6 +423,10 @@ export class Participant implements PlanNode {
     this.#phase = undefined;
     this.isConfirmed = step === 'check';
     if (outcome.status === 'done') return;
+    if (outcome.halted !== undefined && this.#context.isUndoing()) {
+      this.state = outcome.halted === 'untouched' ? 'waiting' : outcome.halted;
+      if (outcome.halted !== 'undo-failed') return;
+    }
     // Don't blame the new version if the node was already down. The exception is a node that
     // recovered after being restored to its previous version, which shows that the new version is
     // at fault.

@@ -94,6 +94,7 @@ export class Rollout {
       scope: scopeOf(host, spec.resource, state.services),
       holder: holderOf(host, spec, { id: spec.id, by: state.by, sinceMs: state.beganMs }),
       canSpare: (node: Participant) => this.#canSpare(node),
+      isUndoing: () => state.stage === 'undoing' || this.#stop?.outcome.result === 'canceled',
       changed: () => this.#wakeup.notify(),
       interrupt: (error: RolloutError) => this.#stopWith(error),
       inBackground: (work: Promise<void>) =>
@@ -351,7 +352,8 @@ export class Rollout {
   }
 
   async #canSpare(node: Participant): Promise<boolean> {
-    if (this.#limits.allowDowntime) return true;
+    const { stage, isFirstRelease } = this.#state;
+    if (this.#limits.allowDowntime || (stage === 'undoing' && isFirstRelease)) return true;
     await witnessFor(node, this.#roster.all)?.keepLease();
     return isSpare(node, this.#roster.all);
   }

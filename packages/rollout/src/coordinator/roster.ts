@@ -165,6 +165,7 @@ export class Roster {
     // time.
     const isSlow = () => node.lease.isFresh && host.nowMs() - heardMs < leaseTtlMs;
     for (let count = 0; count < tries || isSlow(); count += 1) {
+      if (this.#context.isUndoing()) return;
       if (count > 0) await host.pause(retryMs);
       const result = node.state === 'queued' ? await node.admit() : 'answered';
       if (result === 'verifying') heardMs = host.nowMs();

@@ -8,7 +8,13 @@
 //     spare       needed       not started      needed
 
 import { leaseTtlMs } from '@tserf/agent/plugin';
-import type { MessageReply, Rejection, StepName, StepOutcome } from '../protocol/messages.js';
+import {
+  interruptedTwice,
+  type MessageReply,
+  type Rejection,
+  type StepName,
+  type StepOutcome,
+} from '../protocol/messages.js';
 
 /**
  * How long to tolerate an unresponsive plugin on a node whose lease is still valid. A separate
@@ -44,6 +50,8 @@ export interface ActiveStep {
   readonly task: StepTask;
   /** Whether the node has ever confirmed that the step has started. */
   readonly wasStarted: boolean;
+  /** Set once the node has lost the started step in a restart, and again once it has restarted it. */
+  readonly retry?: 'due' | 'started' | undefined;
   /** Undefined if the node responded to the last request. */
   readonly silentSinceMs: number | undefined;
 }
@@ -104,9 +112,12 @@ function afterReply(state: ActiveStep, reply: StepReply): StepState {
       return { status: 'finished', outcome: reply };
     case 'started':
     case 'running':
-      return { ...state, task: poll, wasStarted: true };
+      return { ...state, task: poll, wasStarted: true, retry: state.retry && 'started' };
     case 'not-started':
-      return { ...state, task: whenNotStarted(state) };
+      // A node doesn't journal its preparation, so only the coordinator can count those attempts.
+      if ((state.step === 'prepare' || state.step === 'apply') && state.retry === 'started')
+        return { status: 'finished', outcome: { status: 'failed', reason: interruptedTwice } };
+      return { ...state, task: whenNotStarted(state), retry: state.wasStarted ? 'due' : undefined };
     case 'busy':
       return { ...state, task: later(retryOf(state.step)) };
     case 'rejected':

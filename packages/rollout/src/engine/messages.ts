@@ -54,6 +54,7 @@ export function messageHandlers(parts: EngineParts): MessageHandlers {
     inspect: (message) => target.inspect(message),
     admit: (message) => target.admit(message),
     step: (message) => target.step(message),
+    halt: (message) => target.halt(message),
     poll: (message) => target.poll(message),
     commit: (message) => target.commit(message),
     migrated: (message) => target.migrated(message),

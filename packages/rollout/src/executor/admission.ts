@@ -10,7 +10,7 @@ import {
 } from '../protocol/messages.js';
 import { readSpec, type Spec, storedEnvelopeSchema } from '../protocol/spec.js';
 import { InterruptedStepError, type StepError } from '../resource/resource.js';
-import { RestoredError } from './resource-changer.js';
+import { HaltedError, RestoredError } from './change-errors.js';
 
 /**
  * How long a node waits for its coordinator to reacquire the lease after it expires or the agent
@@ -127,5 +127,6 @@ export function outcomeOf(error: StepError | undefined): StepOutcome {
     output: clipOutput(error.output),
     isRestored: error instanceof RestoredError,
     isInterrupted: error instanceof InterruptedStepError,
+    halted: error instanceof HaltedError ? error.result : undefined,
   };
 }

@@ -4,12 +4,13 @@ import { orTimeout, type RolloutHost } from '../host/host.js';
 import type { ManagedResource } from '../host/managed-resource.js';
 import { ownerOf, restartedOwner } from '../protocol/auxiliary.js';
 import { clipReason } from '../protocol/limits.js';
-import type { MessageReply, StepName } from '../protocol/messages.js';
+import type { HaltType, MessageReply, StepName } from '../protocol/messages.js';
 import { isSame, type Spec } from '../protocol/spec.js';
 import { ContentUnavailableError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
 import { Admission, outcomeOf } from './admission.js';
 import { Backoff, type Failure } from './backoff.js';
+import { HaltedError } from './change-errors.js';
 import { Condition, type ConditionParts } from './condition.js';
 import type { ExecutorFiles } from './executor-files.js';
 import { Integrity } from './integrity.js';
@@ -51,7 +52,7 @@ interface Task extends TaskOptions {
 
 /**
  * Runs the steps of rollouts and reconciliations for one resource on this node, one at a time. Once
- * started, a change always runs to completion.
+ * started, a change is either completed or rolled back.
  */
 export class Executor {
   readonly name: string;
@@ -196,6 +197,8 @@ export class Executor {
   /** Records a rollout whose spec this node has accepted, replacing the previous one. */
   async admit(spec: Spec): Promise<void> {
     this.#abortPreparation();
+    // The earlier rollout has lost its lease, so no one can cancel it anymore.
+    if (!spec.isRestart && !isSame(spec, this.#task?.spec)) this.#haltTask('halt-unless-serving');
     const file = this.#parts.files.admissions.file(this.name);
     this.#admission = new Admission(this.#host, file, spec, this.#admission?.lastChange);
     await this.#admission.save();
@@ -210,12 +213,21 @@ export class Executor {
     await this.#admission?.finish();
   }
 
+  /** Stops the `apply` step of the admitted rollout and goes back, or keeps it from starting. */
+  async halt(type: HaltType): Promise<void> {
+    const admission = this.#admission;
+    if (admission === undefined || admission.outcomeOf('apply') !== undefined) return;
+    const { id } = admission.spec;
+    if (this.#taskOf(id, 'apply') !== undefined) this.#haltTask(type);
+    else if (!this.#journal.specs.some((spec) => spec.id === id))
+      await admission.record('apply', outcomeOf(new HaltedError('untouched')));
+  }
+
   /** Starts an authorized step of the admitted rollout, unless it has already run. */
   startStep(spec: Spec, step: StepName, sources: readonly string[]): 'started' | 'busy' {
     if (this.#admission?.outcomeOf(step) || this.#taskOf(spec.id, step)) return 'started';
     const isPreparing = step === 'prepare';
-    const ownerName = isPreparing ? undefined : restartedOwner(this.#host.kind, spec);
-    const owner = ownerName === undefined ? undefined : this.#parts.open(ownerName);
+    const owner = isPreparing ? undefined : this.#restartedOwner(spec);
     const isChanging = (owner ?? this).condition.availability === 'changing';
     if (this.isRunning || owner?.isRunning || (!isPreparing && isChanging)) return 'busy';
     const attempt = this.#attempt(spec, step);
@@ -223,9 +235,11 @@ export class Executor {
       if (owner === undefined) return this.#perform(step, spec, change);
       // A change that resumes after a crash must not count as the whole step, because the owner
       // has not been restarted by then.
-      const perform = (own: StepName) =>
-        this.#perform(own, spec, { ...change, attempt: undefined });
-      return performWithOwner(step, perform, owner.#asOwner(change), change.signal);
+      const perform = (own: StepName) => {
+        const { signal } = own === 'undo' ? this.#host : change;
+        return this.#perform(own, spec, { ...change, signal, attempt: undefined });
+      };
+      return performWithOwner(step, perform, owner.#asOwner(change), this.#host.signal);
     });
     return 'started';
   }
@@ -303,14 +317,14 @@ export class Executor {
   }
 
   /** Lets a step of an auxiliary resource restart and check the installed version, if any. */
-  #asOwner({ enter }: Pick<ChangeContext, 'enter'>): Owner {
+  #asOwner({ enter, signal }: ChangeContext): Owner {
     const run = async (work: (installed: Spec, change: ChangeContext) => Promise<void>) => {
       while (this.isRunning && !this.#host.signal.aborted) await this.#last;
       if (this.#journal.problem !== undefined) throw new StepError(this.#journal.problem);
       const { installed } = this;
       if (installed === undefined) return;
       await this.#runOrThrow((change) =>
-        work(installed, { ...change, enter, isReconciling: false }),
+        work(installed, { ...change, enter, signal, isReconciling: false }),
       );
     };
     return {
@@ -347,7 +361,7 @@ export class Executor {
     switch (step) {
       case 'prepare':
         await throwIfRefused(change.resource, version);
-        return change.resource.prepare(version, change);
+        return this.#changer.prepare(version, change);
       case 'migrate':
         // Prepare again, because the agent may have restarted since the `prepare` step.
         await this.#perform('prepare', spec, change);
@@ -409,9 +423,10 @@ export class Executor {
     await this.condition.update().catch(log);
     this.condition.activity = 'idle';
     await this.#parts.publish().catch(log);
-    if (!task.aborter.signal.aborted) await this.#settle(task, error).catch(log);
+    const isDropped = task.isPreparing && task.aborter.signal.aborted;
+    if (!isDropped) await this.#settle(task, error).catch(log);
     this.#task = undefined;
-    return error === undefined && !task.aborter.signal.aborted;
+    return error === undefined && !isDropped;
   }
 
   #contextOf(task: Task): ChangeContext {
@@ -461,6 +476,18 @@ export class Executor {
   #taskOf(rollout: string, step: StepName): Task | undefined {
     const attempt = this.#task?.attempt;
     return attempt?.specId === rollout && attempt.step === step ? this.#task : undefined;
+  }
+
+  #restartedOwner(spec: Spec | undefined): Executor | undefined {
+    const name = spec && restartedOwner(this.#host.kind, spec);
+    return name === undefined ? undefined : this.#parts.open(name);
+  }
+
+  #haltTask(type: HaltType): void {
+    const task = this.#task;
+    if (task?.attempt?.step !== 'apply') return;
+    const { isWatching } = (this.#restartedOwner(task.spec) ?? this).#changer;
+    if (type === 'halt' || !isWatching) task.aborter.abort();
   }
 
   #abortPreparation(): void {

@@ -26,6 +26,8 @@ const pendingChangeSchema = z.object({
    * restart.
    */
   keepsVersion: z.boolean().optional(),
+  /** Whether the change being rolled back was halted, and has not failed. */
+  isHalted: z.boolean().optional(),
   attempt: attemptSchema.optional(),
   /** The failure that triggered an automatic rollback. */
   failure: z.object({ message: z.string(), output: z.string().optional() }).optional(),

@@ -3,7 +3,7 @@
 import type { StepName } from '../protocol/messages.js';
 import { StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
-import { RestoredError } from './resource-changer.js';
+import { RestoredError } from './change-errors.js';
 
 /** The resource that an auxiliary resource belongs to. */
 export interface Owner {
@@ -18,6 +18,7 @@ export interface Owner {
  * change together.
  *
  * @param perform Performs a step on the auxiliary resource alone.
+ * @param signal Aborted when the plugin stops.
  */
 export async function performWithOwner(
   step: StepName,

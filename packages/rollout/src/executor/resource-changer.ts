@@ -1,8 +1,11 @@
-import type { RolloutHost } from '../host/host.js';
+import { abortable } from '@tserf/agent/plugin';
+import { pauseStep, type RolloutHost } from '../host/host.js';
 import type { EngineStep, ManagedResource } from '../host/managed-resource.js';
+import { interruptedTwice } from '../protocol/messages.js';
 import { isSame, type Spec } from '../protocol/spec.js';
-import { StepError } from '../resource/resource.js';
+import { InterruptedStepError, StepError } from '../resource/resource.js';
 import { stepError } from '../resource/service.js';
+import { HaltedError, RestoredError } from './change-errors.js';
 import type { Attempt, ChangeJournal, PendingChange } from './journal.js';
 
 /**
@@ -10,6 +13,12 @@ import type { Attempt, ChangeJournal, PendingChange } from './journal.js';
  * failed checks.
  */
 const checkMs = 1_000;
+
+/** How often a phase may start: an interrupted one runs again once. */
+const attemptsLimit = 2;
+
+/** A supervisor that stops a whole process tree may signal a command this long before the agent. */
+const stopSignalMs = 1_000;
 
 const firstTry = (spec: Spec | undefined, isRollingBack = false): PendingChange => ({
   spec,
@@ -34,11 +43,6 @@ export interface ChangeContext extends EngineStep {
   setSwitching(isSwitching: boolean): Promise<void>;
 }
 
-/** Thrown when a change failed and the previous version is healthy again. */
-export class RestoredError extends StepError {
-  override readonly name = 'RestoredError';
-}
-
 /**
  * Changes a resource's version on this node, and restores the previous version after any failure.
  * Calls must not overlap.
@@ -49,6 +53,8 @@ export class ResourceChanger {
   readonly #journal: ChangeJournal;
   /** Whether the last change left the resource without a healthy version. */
   isUnhealthy = false;
+  /** Whether a change has put the service back into rotation, and only watches its health. */
+  isWatching = false;
 
   constructor(name: string, host: RolloutHost, journal: ChangeJournal) {
     this.#name = name;
@@ -70,8 +76,15 @@ export class ResourceChanger {
     await work(change.signal);
   }
 
+  prepare(spec: Spec, change: ChangeContext): Promise<void> {
+    return this.#runToEnd(change, () => change.resource.prepare(spec, change));
+  }
+
+  /** If `change.signal` aborts while the plugin keeps running, rejects with a `HaltedError`. */
   async apply(spec: Spec, change: ChangeContext): Promise<void> {
-    await change.resource.prepare(spec, change);
+    await this.prepare(spec, change).catch((error) => {
+      throw change.signal.aborted ? new HaltedError('untouched') : error;
+    });
     // Fail early if the disk is full. Failing later would restart the service needlessly.
     await this.#journal.assertWritable();
     await this.#change(firstTry(spec), change);
@@ -110,11 +123,7 @@ export class ResourceChanger {
     }
   }
 
-  /**
-   * Resumes a change after a crash. An interrupted command is retried at most once. It is not
-   * retried at all after a graceful agent shutdown, because the command itself may have stopped the
-   * agent.
-   */
+  /** Resumes a change that a stop or a crash has interrupted. */
   async resume(change: ChangeContext): Promise<void> {
     const { pending, isOutdated } = this.#journal;
     if (pending === undefined) return;
@@ -122,28 +131,20 @@ export class ResourceChanger {
       const back = pending.isRollingBack ? firstTry(pending.spec) : this.#backFrom(pending);
       throw await this.#rollBack(back, 'the change could not be recorded on disk', change);
     }
-    const isExhausted = pending.times > 1;
-    const next =
-      isExhausted && pending.phase !== 'activate'
-        ? { ...pending, phase: 'check' as const }
-        : pending;
     const { failure } = pending;
-    if (failure !== undefined)
-      throw await this.#rollBack(next, new StepError(failure.message, failure.output), change);
-    if (isExhausted && pending.phase === 'activate')
-      throw await this.#rollBack(
-        this.#backFrom(pending),
-        'the agent exited twice during the change',
-        change,
-      );
-    await this.#change(next, { ...change, isResuming: true });
+    if (failure === undefined) return this.#change(pending, { ...change, isResuming: true });
+    throw await this.#rollBack(pending, new StepError(failure.message, failure.output), change);
   }
 
   async #change(pending: PendingChange, change: ChangeContext): Promise<void> {
     try {
       await this.#switchTo(pending, change);
     } catch (error) {
-      throw await this.#rollBack(this.#backFrom(pending), error, change);
+      const back = this.#backFrom(pending);
+      if (!change.signal.aborted) throw await this.#rollBack(back, error, change);
+      const halted = new HaltedError('untouched');
+      if (this.#journal.pending === undefined) throw halted;
+      throw await this.#rollBack({ ...back, isHalted: true }, halted, change);
     }
     await this.#journal.confirm(pending.spec);
   }
@@ -156,47 +157,82 @@ export class ResourceChanger {
     const { spec, phase, times, isRollingBack } = pending;
     const { resource } = change;
     const version = spec?.content === undefined ? undefined : spec;
+    const markers = this.#host.restartMarkers(this.#name);
     const step = { ...change, isRollingBack };
-    const enter = (next: PendingChange['phase'], count: number) =>
-      this.#journal.enter({ ...pending, phase: next, times: count, attempt: change.attempt });
+    const agentRestarts = phase === 'start' ? await markers.count() : 0;
+    if (times - agentRestarts >= attemptsLimit) throw new StepError(interruptedTwice);
+    change.signal.throwIfAborted();
     await change.setSwitching(true);
     if (resource.drainMs !== undefined && phase !== 'check') {
       change.enter('draining');
-      await this.#host.pause(resource.drainMs);
+      await pauseStep(this.#host, resource.drainMs, change.signal);
     }
     if (phase === 'activate') {
-      await enter('activate', times + 1);
-      // The agent may have begun to stop during the write.
-      this.#host.signal.throwIfAborted();
-      await resource.activate(version, step);
+      await markers.clear();
+      await this.#countAttempt(pending, change);
+      await this.#runToEnd(change, () => resource.activate(version, step));
     }
     if (phase !== 'check') {
-      await enter('start', phase === 'start' ? times + 1 : 1);
-      this.#host.signal.throwIfAborted();
-      try {
-        await resource.start(version, step);
-      } catch (error) {
-        // Ignore the failure if the service has no release yet. There may be nothing to reload, and
-        // failing would block the first release, which waits for this change.
-        if (!change.awaitsRelease || this.#host.signal.aborted) throw error;
-        const { message } = stepError(error);
-        this.#host.log.warn(
-          `${this.#name}: ${message} (ignored until ${resource.service} has a release)`,
-        );
-      } finally {
-        // If the agent is stopping, assume that the command stopped it (as 'tserf unit restart
-        // tserf' does), and record the command as completed so that it is not retried.
-        if (this.#host.signal.aborted) await enter('check', 0);
-      }
+      await this.#countAttempt(
+        { ...pending, phase: 'start', times: phase === 'start' ? times : 0 },
+        change,
+      );
+      await this.#start(version, { ...step, restartMarkerOf: markers.pathOf });
     }
-    await enter('check', 0);
+    await this.#record({ ...pending, phase: 'check', times: 0 }, change);
     // Undoing the first version may leave nothing to check.
     const isChecked = version !== undefined || !(await resource.isEmpty?.());
     const { timeoutMs = 0, healthyForMs = 0 } = resource.health ?? {};
     if (isChecked) await this.#awaitHealth(change, { timeoutMs, isStarting: true });
     this.isUnhealthy = false;
     await change.setSwitching(false);
-    if (isChecked) await this.#awaitHealth(change, { forMs: healthyForMs });
+    // The previous version has already proven itself, and someone is waiting for the rollout to end.
+    if (!isChecked || pending.isHalted) return;
+    this.isWatching = true;
+    try {
+      await this.#awaitHealth(change, { forMs: healthyForMs });
+    } finally {
+      this.isWatching = false;
+    }
+  }
+
+  async #start(version: Spec | undefined, change: ChangeContext): Promise<void> {
+    const { resource } = change;
+    try {
+      await this.#runToEnd(change, () => resource.start(version, change));
+    } catch (error) {
+      // Ignore the failure if the service has no release yet. There may be nothing to reload, and
+      // failing would block the first release, which waits for this change.
+      if (!change.awaitsRelease || change.signal.aborted) throw error;
+      const { message } = stepError(error);
+      this.#host.log.warn(
+        `${this.#name}: ${message} (ignored until ${resource.service} has a release)`,
+      );
+    }
+  }
+
+  /** Calls a function of the resource, and rejects if it may have been cut short. */
+  async #runToEnd({ signal }: ChangeContext, work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      if (stepError(error) instanceof InterruptedStepError)
+        await pauseStep(this.#host, stopSignalMs, signal);
+      throw error;
+    }
+    signal.throwIfAborted();
+  }
+
+  /** Records that a phase is about to run, and takes that back if the plugin stops meanwhile. */
+  async #countAttempt(pending: PendingChange, change: ChangeContext): Promise<void> {
+    const { signal } = this.#host;
+    await this.#record({ ...pending, times: pending.times + 1 }, change);
+    if (signal.aborted) await this.#record(pending, change);
+    signal.throwIfAborted();
+  }
+
+  #record(pending: PendingChange, { attempt }: ChangeContext): Promise<void> {
+    return this.#journal.enter({ ...pending, attempt });
   }
 
   /**
@@ -204,15 +240,17 @@ export class ResourceChanger {
    * `timeoutMs`.
    */
   async #awaitHealth(
-    { resource: { health }, awaitsRelease, enter }: ChangeContext,
+    { resource: { health }, awaitsRelease, enter, signal }: ChangeContext,
     { forMs = 0, timeoutMs = checkMs, isStarting = false },
   ): Promise<void> {
-    const { signal } = this.#host;
     let wasHealthy = false;
     const beganMs = this.#host.nowMs();
     let sinceMs = beganMs;
     while (health !== undefined && !awaitsRelease) {
-      const problem = await health.check(signal).then(() => undefined, stepError);
+      const problem = await abortable(signal, () => health.check(signal)).then(
+        () => undefined,
+        stepError,
+      );
       signal.throwIfAborted();
       const isHealthy = problem === undefined;
       if (isHealthy !== wasHealthy) sinceMs = this.#host.nowMs();
@@ -228,7 +266,7 @@ export class ResourceChanger {
       }
       const seconds = `${Math.floor(passedMs / 1_000)} of ${forMs / 1_000} s`;
       enter(isHealthy ? `healthy for ${seconds}` : `not healthy yet: ${problem.message}`);
-      await this.#host.pause(checkMs);
+      await pauseStep(this.#host, checkMs, signal);
     }
   }
 
@@ -237,33 +275,40 @@ export class ResourceChanger {
    * now.
    */
   async #rollBack(back: PendingChange, cause: unknown, change: ChangeContext): Promise<StepError> {
-    const { spec, keepsVersion } = back;
+    const { spec, keepsVersion, isHalted } = back;
     const failure = stepError(cause);
     const { message, output } = failure;
     const { signal } = this.#host;
     // The plugin is stopping, so leave the rollback to the next start.
     if (signal.aborted) return failure;
     const enter = (phase: string) => change.enter(`rolling back: ${phase}`);
+    const pending = { ...back, isRollingBack: true, failure: { message, output } };
+    // Record it before the drain, or a restart would resume the change that has failed.
+    await this.#record(pending, change);
     try {
-      await this.#switchTo(
-        { ...back, isRollingBack: true, failure: { message, output } },
-        { ...change, enter },
-      );
+      // Only the plugin's stop interrupts a rollback.
+      await this.#switchTo(pending, { ...change, enter, signal });
     } catch (error) {
       if (signal.aborted) return failure;
       this.isUnhealthy = true;
       await this.#journal.confirm(spec);
       const what = spec === undefined || keepsVersion ? 'undoing it' : 'the previous version';
-      return new StepError(`${message} (${what} also failed: ${stepError(error).message})`, output);
+      const reason = `${message} (${what} also failed: ${stepError(error).message})`;
+      return isHalted ? new HaltedError('undo-failed', reason) : new StepError(reason, output);
     }
     await this.#journal.confirm(spec);
-    if (spec !== undefined) {
-      const now = keepsVersion
-        ? `${spec.version} is running as before`
-        : `rolled back to ${spec.version}`;
-      return new RestoredError(`${message} (${now})`, output);
-    }
-    const outcome = 'this was the first version; any previous contents were restored';
-    return new StepError(`${message} (${outcome})`, output);
+    const reason = `${message} (${await describeRollback(back, change.resource)})`;
+    if (isHalted) return new HaltedError('undone', reason);
+    return spec === undefined ? new StepError(reason, output) : new RestoredError(reason, output);
   }
+}
+
+async function describeRollback(
+  { spec, keepsVersion }: PendingChange,
+  resource: ManagedResource,
+): Promise<string> {
+  if (spec !== undefined)
+    return keepsVersion ? `${spec.version} is running as before` : `rolled back to ${spec.version}`;
+  const state = await resource.describeUndo?.().catch(() => undefined);
+  return `this was the first version; ${state ?? 'it was undone'}`;
 }

@@ -10,10 +10,10 @@ import type { HistoryEntry } from '../protocol/history.js';
 import { clipReason, sampleOf } from '../protocol/limits.js';
 import type {
   Acknowledgment,
+  GrantType,
   MessageInput,
   MessageReply,
   Rejection,
-  StepName,
 } from '../protocol/messages.js';
 import { migratedLimit, versionKey } from '../protocol/migration.js';
 import { compare, readSpec, type Spec, specIdOf } from '../protocol/spec.js';
@@ -112,6 +112,17 @@ export class Target {
     return rejection ?? { status: executor.startStep(spec, message.step, message.sources) };
   }
 
+  async halt(message: MessageInput<'halt'>): Promise<Acknowledgment> {
+    const executor = this.#executorOf(message);
+    const spec = executor?.admission?.spec;
+    if (executor === undefined || spec === undefined) return unknownRollout;
+    // Like an undo, this is allowed even if the operator's key has since been revoked.
+    const rejection = this.#authorize(message.type, spec, message, undefined);
+    if (rejection !== undefined) return rejection;
+    await executor.halt(message.type);
+    return { status: 'ok' };
+  }
+
   async poll(message: MessageInput<'poll'>): Promise<MessageReply<'poll'>> {
     const executor = this.#parts.executors.find(message.resource);
     return executor?.poll(message.rollout, message.step) ?? { status: 'not-started' };
@@ -155,7 +166,9 @@ export class Target {
   async unlock(control: Control): Promise<boolean> {
     const { host } = this.#parts;
     const wasLeased = host.leases.revoke(control.rollout, resourceKey(host, control.resource));
-    await this.#executorOf(control)?.finishRollout();
+    const executor = this.#executorOf(control);
+    // Without leases, there is no telling whether the service can spare this node.
+    await Promise.all([executor?.halt('halt-unless-serving'), executor?.finishRollout()]);
     return wasLeased;
   }
 
@@ -243,7 +256,7 @@ export class Target {
   }
 
   #authorize(
-    type: 'admit' | StepName,
+    type: GrantType,
     spec: Spec,
     { fencingToken, proof }: Grant,
     verdict: Rejection | undefined,

@@ -1,5 +1,6 @@
 import {
   type AskMembersOptions,
+  abortable,
   askMembers,
   type HandlerContext,
   type HandlerLog,
@@ -23,6 +24,7 @@ import type { HistoryEntry } from '../protocol/history.js';
 import type { MessageInput, MessageName, MessageReply } from '../protocol/messages.js';
 import type { Version } from '../protocol/spec.js';
 import type { ResourceHealth } from '../resource/resource.js';
+import type { RestartMarkers } from '../resource/restart-markers.js';
 import type { ManagedResource } from './managed-resource.js';
 
 export type Member = Pick<SerfMember, 'name' | 'tags' | 'status'>;
@@ -128,6 +130,7 @@ export interface RolloutHost {
   /** Returns a random number from 0 to 1. */
   random(): number;
   newId(): string;
+  restartMarkers(resource: string): RestartMarkers;
   /** These take paths relative to the engine's own directory. */
   readonly stateFile: HandlerContext['stateFile'];
   readonly stateDirectory: HandlerContext['stateDirectory'];
@@ -138,6 +141,11 @@ export function inBackground(host: RolloutHost, work: Promise<unknown>): void {
   work.catch((error) => {
     if (!host.signal.aborted) host.log.error(reasonOf(error));
   });
+}
+
+/** Waits for `ms`, and rejects as soon as the signal of a step aborts. */
+export function pauseStep(host: RolloutHost, ms: number, signal: AbortSignal): Promise<void> {
+  return abortable(signal, () => host.pause(ms));
 }
 
 /** Resolves to the result of `work`, or to undefined if that takes longer than `ms`. */

@@ -26,6 +26,7 @@ export interface ManagedResource {
   isEmpty?(): Promise<boolean>;
   difference?(spec: Spec): Promise<string | undefined>;
   verify?(spec: Spec, signal: AbortSignal): Promise<string | undefined>;
+  describeUndo?(): Promise<string | undefined>;
   warning?(): Promise<string | undefined>;
   preview?(spec: Spec, step: EngineStep): Promise<Preview | undefined>;
   isStale?(spec: Spec): Promise<boolean>;

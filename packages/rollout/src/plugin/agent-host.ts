@@ -1,9 +1,10 @@
 import { randomUUID } from 'node:crypto';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { type HandlerContext, problemText, reasonOf, TserfError } from '@tserf/agent/plugin';
 import type { RolloutHost } from '../host/host.js';
 import { briefReason, commandOf, type HistoryEntry } from '../protocol/history.js';
 import type { RolloutKind } from '../protocol/kind.js';
+import { restartMarkersIn } from '../resource/restart-markers.js';
 import { DeclaredServices } from './declared-services.js';
 import type { RolloutContext } from './definition.js';
 import { Network } from './network.js';
@@ -67,6 +68,7 @@ export function agentHost(
     pause: pausesUntil(signal),
     random: () => Math.random(),
     newId: () => randomUUID(),
+    restartMarkers: (resource) => restartMarkersIn(resolve(context.dir), resource),
     stateFile: (path, format) => context.stateFile(join('rollouts', path), format),
     stateDirectory: (path, format) => context.stateDirectory(join('rollouts', path), format),
   };

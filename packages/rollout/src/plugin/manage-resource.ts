@@ -78,6 +78,7 @@ export function manageResource(
     ...(resource.isEmpty && { isEmpty: async () => (await resource.isEmpty?.()) ?? false }),
     difference: async (spec) => resource.difference?.(accepted(spec)),
     ...(resource.verify && { verify }),
+    describeUndo: async () => resource.describeUndo?.(),
     warning: async () => resource.warning?.(),
     preview: async (spec, step) => resource.preview?.(accepted(spec), stepFor(spec, step)),
     isStale: async (spec) => (await resource.isStale?.(accepted(spec))) ?? false,

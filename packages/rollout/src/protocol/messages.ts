@@ -10,6 +10,7 @@
  *       step migrate, poll … ──────────▶ one target, if the version needs it
  *       migrated ──────────────────────▶ records the migration
  *       step apply, poll … ────────────▶
+ *       halt ──────────────────────────▶ stops applying, if the rollout is being undone
  *       commit or abort ───────────────▶ stores the outcome
  *       release ───────────────────────▶
  */
@@ -56,6 +57,22 @@ export const stepNames = ['prepare', 'migrate', 'apply', 'check', 'undo'] as con
 
 export type StepName = (typeof stepNames)[number];
 
+/** `halt-unless-serving` has no effect on a node that is back in rotation on the new version. */
+const haltTypeSchema = z.enum(['halt', 'halt-unless-serving']);
+
+export type HaltType = z.output<typeof haltTypeSchema>;
+
+/** Where a halted step has left its node. */
+const haltResultSchema = z.enum(['untouched', 'undone', 'undo-failed']);
+
+export type HaltResult = z.output<typeof haltResultSchema>;
+
+/** What a coordinator can ask of a node only while it holds the node's lease. */
+export type GrantType = 'admit' | StepName | HaltType;
+
+export const interruptedTwice =
+  'the step was interrupted twice, because the agent or its plugin stopped';
+
 const rejectionSchema = z.object({
   status: z.literal('rejected'),
   code: z.enum([
@@ -98,6 +115,7 @@ export const stepOutcomeSchema = z.discriminatedUnion('status', [
     isRestored: z.boolean().optional(),
     /** The step was stopped before it finished. */
     isInterrupted: z.boolean().optional(),
+    halted: haltResultSchema.optional(),
   }),
 ]);
 
@@ -207,6 +225,8 @@ export const engineMessages = {
     },
     z.discriminatedUnion('status', [only('started'), only('busy'), rejectionSchema]),
   ),
+  /** Tells a target to stop its `apply` step and go back. `poll` reports the result. */
+  halt: message({ ...rolloutShape, ...grantShape, type: haltTypeSchema }, acknowledgmentSchema),
   /**
    * Asks for the state of a step. The reply is delayed for up to half a second while the step runs.
    */

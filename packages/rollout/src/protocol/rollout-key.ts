@@ -8,7 +8,7 @@ import {
   sign,
   verify,
 } from 'node:crypto';
-import type { StepName } from './messages.js';
+import type { GrantType } from './messages.js';
 import type { Spec } from './spec.js';
 
 /**
@@ -16,7 +16,7 @@ import type { Spec } from './spec.js';
  * one node and one lease.
  */
 export type Statement =
-  | { readonly type: 'admit' | StepName; readonly node: string; readonly fencingToken: string }
+  | { readonly type: GrantType; readonly node: string; readonly fencingToken: string }
   | { readonly type: 'preview'; readonly node: string }
   | { readonly type: 'commit' | 'abort' | 'migrated' };
 

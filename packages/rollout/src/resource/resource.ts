@@ -49,10 +49,12 @@ export interface Resource<C extends Content = Content> {
    */
   activate(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<void>;
   /**
-   * Starts or reloads the service after `activate`. If the agent crashes during this step, the step
-   * is retried at most once.
+   * Starts or reloads the service after `activate`. If the agent stops or crashes during this step,
+   * it runs again once. Use {@link runStepCommand} for a command that may restart the agent.
    */
   start?(spec: AcceptedSpec<C> | undefined, step: StepContext): MaybePromise<void>;
+  /** Tells the operator what undoing the first version has left, such as `the file was removed`. */
+  describeUndo?(): MaybePromise<string>;
   /**
    * The service that a change interrupts, such as `shop`. Rollouts for the same service are queued,
    * even across plugins, and never take down the service's last serving node. By default there is
@@ -132,7 +134,10 @@ export interface Preview {
 
 /** The context passed to each step of a {@link Resource}. */
 export interface StepContext {
-  /** Aborted when the plugin stops or, during `prepare`, when the version is no longer needed. */
+  /**
+   * Aborted when the plugin stops. Except in `migrate` and while rolling back, it is also aborted
+   * when the version is no longer wanted, as after `cancel`.
+   */
   readonly signal: AbortSignal;
   /**
    * Members that have the content or are fetching it. The list is only a hint, and may be empty.
@@ -152,6 +157,8 @@ export interface StepContext {
    * Set if the agent restarted during this change, so the step may already be partly or fully done.
    */
   readonly isResuming?: boolean;
+  /** Set in `start`, for {@link runStepCommand}. */
+  readonly restartMarkerOf?: (command: string) => string;
   /** Reports the current phase to the operator, such as `installing`. */
   enter(phase: string): void;
   /**

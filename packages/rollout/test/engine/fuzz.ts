@@ -158,6 +158,7 @@ function inputsWith(sealed: Sealed, rogue: Rogue): [InputName, object][] {
       'preview',
       { envelope, proof: key.prove(id, { type: 'preview', node: 'web-1' }), sources: [] },
     ],
+    ['halt', { ...name, type: 'halt', ...rogue.grant(sealed, 'halt') }],
     ['commit', { envelope: committed(sealed), entry }],
     ['abort', { ...name, proof: key.prove(id, { type: 'abort' }), entry }],
     [pick(['promote', 'cancel', 'unlock'] as const), { command: envelope.spec }],

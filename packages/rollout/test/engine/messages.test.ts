@@ -42,6 +42,7 @@ test.for<[MessageName, input: object, reply: unknown]>([
   ['admit', { envelope, ...grant }, { status: 'admitted', holds: 'other' }],
   ['step', { ...name, step: 'apply', ...grant, sources: ['ops'] }, { status: 'started' }],
   ['poll', { ...name, step: 'apply' }, { status: 'failed', reason: 'not healthy', output: 'log' }],
+  ['halt', { ...name, type: 'halt', ...grant }, ok],
   ['commit', { envelope, entry }, ok],
   ['abort', { ...name, proof, entry }, { status: 'rejected', code: 'bad-proof', message: 'text' }],
   ['preview', { envelope, proof, sources: ['ops'] }, { status: 'running' }],

@@ -95,7 +95,7 @@ describe('a restart', () => {
     expect(startsOf(web)).toEqual(['1,1,1', '1,1,1']);
   });
 
-  test('can be canceled, and finishes the node that it is changing', async () => {
+  test('can be canceled, and puts the node that it is draining back into service', async () => {
     const { world, web, client } = await runningCluster(3);
     const rollout = await world.finish(client.restart('shop'));
     await world.until(() => !web[0].service().isServing);
@@ -104,7 +104,12 @@ describe('a restart', () => {
     const progress = await world.finish(client.follow(rollout));
 
     expect(progress.end?.result).toBe('canceled');
-    expect(statesOf(progress)).toEqual({ 'web-1': 'done', 'web-2': 'waiting', 'web-3': 'waiting' });
+    expect(statesOf(progress)).toEqual({
+      'web-1': 'waiting',
+      'web-2': 'waiting',
+      'web-3': 'waiting',
+    });
+    expect(web[0].service().isServing).toBe(true);
   });
 
   test('is completed by a node whose agent crashed during it', async () => {

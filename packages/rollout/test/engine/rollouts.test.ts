@@ -182,27 +182,6 @@ describe('a target that restarts', () => {
     expect(web[1].service().isChangedByHand).toBe(false);
   });
 
-  test.for(['2', 'bad'])(
-    'because its command stops the agent runs it once (version %s)',
-    async (version) => {
-      const { world, clock, web, begin } = await runningCluster(2);
-      const { started } = web[0].service();
-      const rollout = begin('shop', version);
-
-      for (const count of version === 'bad' ? [2, 3] : [2]) {
-        await world.until(() => started.length === count);
-        web[0].leave(second);
-      }
-      const { nodes } = await world.finish(rollout);
-      await clock.run(minute);
-
-      expect(started).toEqual(version === 'bad' ? ['1', 'bad', '1'] : ['1', '2']);
-      expect(nodes[0]).toMatchObject(
-        version === 'bad' ? { state: 'failed', output: 'no such table' } : { state: 'done' },
-      );
-    },
-  );
-
   test('after a crash retries its command once, after draining', async () => {
     const { world, clock, web, begin } = await runningCluster(2);
     const { started } = web[0].service();
@@ -212,8 +191,6 @@ describe('a target that restarts', () => {
     web[0].crash(0);
     await clock.run(0.9 * second);
     expect(started).toHaveLength(2);
-    await world.until(() => started.length === 3);
-    web[0].crash(0);
 
     expect((await world.finish(rollout)).end?.result).toBe('succeeded');
     expect(started).toEqual(['1', '2', '2']);
@@ -242,7 +219,7 @@ test.for(['inspect', 'survey', 'acquire', 'admit', 'step', 'poll', 'commit', 're
 test('a node that is switching to another version ends up with the desired one', async () => {
   const { world, web, client, deploy, versions } = await runningCluster(2);
   const rollout = await world.finish(client.update('shop', '2'));
-  await world.until(() => !web[0].service().isServing);
+  await world.until(() => versions()[0] === '2');
   await world.finish(client.operator.control('unlock', 'shop', rollout));
 
   expect(statesOf(await deploy('1'))).toEqual({ 'web-1': 'done', 'web-2': 'unchanged' });

@@ -108,11 +108,11 @@ export async function runCommand(
     };
     const result = await runProcess(options, limited);
     const output = new TextDecoder().decode(result.output);
+    // A command that traps SIGTERM exits with a status, even 0, although it was interrupted.
     const failure = isTimeout(limited)
       ? `timed out after ${formatGoDuration(timeoutMs)}`
-      : failureText(result.end, program.file);
+      : (failureText(result.end, program.file) ?? (limited.aborted ? 'aborted' : undefined));
     if (failure === undefined) return output;
-    // A command that traps SIGTERM exits with a status even though it was interrupted.
     const wasKilled = limited.aborted || result.end.type === 'signalled';
     throw new ShellCommandError(name ?? quotedName(script), failure, output, { wasKilled });
   });

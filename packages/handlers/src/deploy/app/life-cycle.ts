@@ -149,6 +149,13 @@ export class App implements Resource {
     if (settings !== undefined) await this.#runtimeAt(settings.location).start(settings, step);
   }
 
+  async describeUndo(): Promise<string> {
+    const current = await this.#runtime.current();
+    if (current !== undefined) return `the app is back on ${current.name}`;
+    const mayRun = this.#location.runtime === 'hooks' && this.#options.after !== undefined;
+    return `the node has no release now${mayRun ? ", but whatever 'after' started was not stopped" : ''}`;
+  }
+
   /** Records the running release as healthy, and deletes the oldest ones that no spec needs. */
   async prune(specs: readonly Spec[]): Promise<void> {
     this.#settings.assertReadable();

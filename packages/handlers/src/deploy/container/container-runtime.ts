@@ -1,5 +1,11 @@
-import { type Check, checkSchema, runCommand, withSignal } from '@tserf/agent/plugin';
-import { healthOf, type ResourceHealth, type StepContext, StepError } from '@tserf/rollout';
+import { type Check, checkSchema, withSignal } from '@tserf/agent/plugin';
+import {
+  healthOf,
+  type ResourceHealth,
+  runStepCommand,
+  type StepContext,
+  StepError,
+} from '@tserf/rollout';
 import type { LogLine, LogOptions, Removal, RemoveOptions } from '../app/app.js';
 import { defaultDrainMs } from '../app/options.js';
 import type { Current, Release } from '../app/release.js';
@@ -241,10 +247,10 @@ export class ContainerRuntime implements Runtime {
    * Hooks run on the node itself, so they get neither `env` nor the secrets, which are meant for
    * the container.
    */
-  async #runHook(hook: 'before' | 'after', settings: Settings, { enter, signal }: StepContext) {
+  async #runHook(hook: 'before' | 'after', settings: Settings, step: StepContext) {
     const command = hook === 'after' ? settings.after : this.#context.options.before;
     if (command === undefined) return;
-    enter(`running '${hook}'`);
+    step.enter(`running '${hook}'`);
     const environment = {
       DEPLOY_APP: this.#name,
       DEPLOY_VERSION: settings.version,
@@ -253,7 +259,7 @@ export class ContainerRuntime implements Runtime {
     const timeoutMs = this.#context.options.command_timeout;
     const name = `the hook '${hook}'`;
     await this.#context.masking.masked(
-      runCommand(command, { name, signal, timeoutMs, environment }),
+      runStepCommand(command, step, { name, timeoutMs, environment }),
     );
   }
 }

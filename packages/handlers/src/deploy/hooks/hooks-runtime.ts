@@ -6,6 +6,7 @@ import {
   manifestOf,
   type Preview,
   type ResourceHealth,
+  runStepCommand,
   type StepContext,
   StepError,
   sha256Schema,
@@ -314,11 +315,10 @@ export class HooksRuntime implements Runtime {
   ): Promise<string> {
     if (command === undefined) return '';
     step.enter(`running '${name}'`);
-    const running = runCommand(command, {
+    const running = runStepCommand(command, step, {
       dir,
       environment: environmentOf(this.#context.name, settings),
       name: `the hook '${name}'`,
-      signal: step.signal,
       timeoutMs: this.#context.options.command_timeout,
       keepBackground: name === 'before' || name === 'after',
     });

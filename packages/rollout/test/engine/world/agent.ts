@@ -201,6 +201,11 @@ export class Agent {
       signal: this.#stopping.signal,
       random: () => clock.random(),
       newId: () => clock.newId(),
+      restartMarkers: (resource) => ({
+        pathOf: () => resource,
+        count: async () => Number(machine.disk.restartMarkers.has(resource)),
+        clear: async () => void machine.disk.restartMarkers.delete(resource),
+      }),
       stateFile: (path, format) => stateFiles.open(path, format),
       stateDirectory: (path, format) => stateFiles.openDirectory(path, format),
     };

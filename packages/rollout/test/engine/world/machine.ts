@@ -27,6 +27,8 @@ class Disk {
   readonly state = { deploy: new Map<string, string>(), files: new Map<string, string>() };
   /** When each version arrived. */
   readonly content = new Map<string, number>();
+  /** The resources whose command has announced that it restarts the agent. */
+  readonly restartMarkers = new Set<string>();
   readonly usedCommands = new Set<string>();
   readonly audit: AuditEntry[] = [];
   records: string | undefined;

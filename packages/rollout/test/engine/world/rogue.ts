@@ -1,7 +1,7 @@
 import type { LeaseHolder } from '@tserf/agent/plugin';
 import { splitSignedText } from '@tserf/signing';
 import { scopeOf } from '../../../src/leases/keys.js';
-import type { MessageName, StepName } from '../../../src/protocol/messages.js';
+import type { GrantType, MessageName, StepName } from '../../../src/protocol/messages.js';
 import { RolloutKey, type Statement } from '../../../src/protocol/rollout-key.js';
 import { type Envelope, type SpecFields, specIdOf } from '../../../src/protocol/spec.js';
 import { second } from './clock.js';
@@ -70,7 +70,7 @@ export class Rogue {
     await this.#ask('agent', 'release', { token: this.fencingToken });
   }
 
-  grant({ id, key }: Sealed, type: 'admit' | StepName) {
+  grant({ id, key }: Sealed, type: GrantType) {
     const { fencingToken } = this;
     const statement: Statement = { type, node: this.#victim.name, fencingToken };
     return { fencingToken, proof: key.prove(id, statement) };

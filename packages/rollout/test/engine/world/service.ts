@@ -1,8 +1,9 @@
+import { abortable } from '@tserf/agent/plugin';
 import type { EngineStep, ManagedResource } from '../../../src/host/managed-resource.js';
 import type { Spec } from '../../../src/protocol/spec.js';
 import { StepError } from '../../../src/resource/resource.js';
 import type { Agent } from './agent.js';
-import { second } from './clock.js';
+import { minute, second } from './clock.js';
 import type { Machine, PluginName } from './machine.js';
 import { Secrets, secretsOf } from './secrets.js';
 
@@ -32,6 +33,12 @@ export class Service {
   readonly started: (string | undefined)[] = [];
   /** If set, the app or the file refuses all specs with this reason. */
   readonly refusals: Partial<Record<PluginName, string | undefined>> = {};
+  /** The version whose start command hangs. */
+  hangsOn: string | undefined;
+  /** Whether the start command restarts the agent, as `tserf unit restart tserf` does. */
+  restartsAgent = false;
+  /** The plugins whose last activation has not been followed by a complete start command. */
+  readonly unstarted = new Set<PluginName>();
   isChangedByHand = false;
   /**
    * The app's configuration. The next activation applies it, and a value that is named like a bad
@@ -125,6 +132,7 @@ export class Service {
         this.#healthyFromMs = Number.POSITIVE_INFINITY;
         await agent.pause(clock.between(50, 500));
         this.installed[plugin] = spec?.version;
+        this.unstarted.add(plugin);
         if (this.installed.deploy === undefined) this.#uncheckedFile = this.installed.files;
         this.isChangedByHand = false;
         if (plugin !== 'deploy') return;
@@ -133,11 +141,22 @@ export class Service {
         if (!step.isRollingBack) this.#settingsBefore = this.appliedSettings;
         this.appliedSettings = step.isRollingBack ? this.#settingsBefore : this.settings;
       },
-      start: async (spec) => {
+      start: async (spec, { signal, enter }) => {
+        const { restartMarkers } = machine.disk;
+        const name = resourceOf(plugin, this.name);
+        if (restartMarkers.has(name)) return;
+        enter('starting');
         const startMs = clock.between(0.3, 3) * second;
         this.started.push(spec?.version);
         this.#restart(startMs);
-        await agent.pause(startMs);
+        if (this.restartsAgent) {
+          restartMarkers.add(name);
+          this.unstarted.delete(plugin);
+          machine.shutDown(second);
+        }
+        const hangs = spec !== undefined && spec.version === this.hangsOn;
+        await abortable(signal, () => agent.pause(hangs ? 5 * minute : startMs));
+        this.unstarted.delete(plugin);
       },
       health: {
         timeoutMs: 3 * second,
